@@ -13,16 +13,16 @@ from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from typing import Any, Protocol, runtime_checkable
 
-from molecule.component.batches.list_builder import ListBuilder, Spilled
 from molecule.component.http_response import Answer
+from molecule.data.lists.list_builder import ListBuilder, Spilled
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import (
+    FieldTypes,
+)
 from molecule.expression.names import Names
 from molecule.model.document import Document, DocumentRef
 from molecule.model.effect import Effect
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
-from molecule.model.field_types import (
-    FieldTypes,
-)
 from molecule.model.naming.ids import EffectKey
 
 

@@ -7,10 +7,10 @@ single document whose value is the whole packed list.
 from collections.abc import Iterable
 from typing import Any
 
-from molecule.model.document import Document
-from molecule.model.field_types import (
+from molecule.data.types.field_types import (
     NO_TYPES,
 )
+from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
 
 

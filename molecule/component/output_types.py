@@ -7,13 +7,13 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from molecule.component.contract import Emit
-from molecule.model.document import Document, nested_type
-from molecule.model.field_types import (
+from molecule.data.types.field_types import (
     NO_TYPES,
     FieldTypes,
     unnest,
 )
-from molecule.model.type_inheritance import TypeSource, has_types
+from molecule.data.types.value_matching import TypeSource, has_types
+from molecule.model.document import Document, nested_type
 
 
 def with_types(document: Document, emits: tuple[Emit, ...]) -> tuple[Emit, ...]:

@@ -13,8 +13,8 @@ from typing import Any, Final
 import orjson
 import yaml
 
-from molecule.model.encoding import lossless_json
-from molecule.model.encoding.exact_number import exact_integer
+from molecule.data.codec import lossless_json
+from molecule.data.types.exact_number import exact_integer
 from molecule.model.errors import InvalidConfig
 
 DEPTH_MAX: Final = 128

@@ -10,9 +10,9 @@ from decimal import Decimal
 from typing import Any, Final
 
 from molecule.component.exact_numbers import decimal_of
+from molecule.data.codec import lossless_json
+from molecule.data.types.exact_number import ExactNumber
 from molecule.expression.expression import data_error, format_value
-from molecule.model.encoding import lossless_json
-from molecule.model.encoding.exact_number import ExactNumber
 
 TYPES: Final = re.compile(
     r"BOOLEAN|INTEGER|BIGINT|HUGEINT|DOUBLE|VARCHAR|DATE|TIME|TIMESTAMP|TIMESTAMPTZ|UUID|JSON"

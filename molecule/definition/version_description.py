@@ -16,6 +16,7 @@ from molecule.component.listener_protocols import ProcessBodies
 from molecule.component.registry import Registry
 from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.config import Limits
+from molecule.data.codec import lossless_json
 from molecule.definition import package as packages
 from molecule.definition import package_marks
 from molecule.definition.imported import packaging
@@ -26,7 +27,6 @@ from molecule.definition.resources.build_results import Connection, ParsedReposi
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, load
 from molecule.model.effect import Effect
-from molecule.model.encoding import lossless_json
 from molecule.model.errors import Finding, InvalidProcess
 from molecule.model.naming.ids import ProcessName
 

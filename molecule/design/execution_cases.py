@@ -15,6 +15,8 @@ from typing import Any
 import yaml
 
 from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.data.codec import lossless_json, payload
+from molecule.data.rows.long_results import SUMMARY_MEDIA_TYPE
 from molecule.definition import package, package_marks
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import Environment, ParsedRepository
@@ -23,8 +25,6 @@ from molecule.design import simulation
 from molecule.design.task_input import TaskInput
 from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import lossless_json, payload
-from molecule.model.encoding.long_results import SUMMARY_MEDIA_TYPE
 from molecule.model.errors import InvalidInput, StepError
 from molecule.model.naming.ids import ProcessName
 from molecule.model.runtime.execution_states import ExecutionState

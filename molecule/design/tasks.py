@@ -15,6 +15,7 @@ import orjson
 
 from molecule.component.registry import Registry
 from molecule.config import Limits
+from molecule.data.codec import lossless_json
 from molecule.design import (
     catalog,
     draft_runs,
@@ -32,7 +33,6 @@ from molecule.design.schemas import handlers as schemas
 from molecule.design.task_input import TaskInput
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.design_tasks import REPLAY_TASKS, Task
-from molecule.model.encoding import lossless_json
 from molecule.rehearsal.replay import pages
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import Services

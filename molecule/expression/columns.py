@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from molecule.model.encoding.columns import Column
+from molecule.data.rows.columns import Column
 from molecule.model.errors import StepError
 
 

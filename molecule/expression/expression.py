@@ -12,6 +12,7 @@ from typing import Any, Final, NoReturn
 
 import orjson
 
+from molecule.data.codec import lossless_json
 from molecule.expression.backend import ExpressionError, Program
 from molecule.expression.columns import Columns, Evaluated, rows_at
 from molecule.expression.compiled.program import CompiledProgram
@@ -25,7 +26,6 @@ from molecule.expression.precision import long_numbers
 from molecule.expression.state import cache_function, shared_state
 from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import lossless_json
 from molecule.model.errors import StepError
 
 _PREVIEW_LENGTH: Final = 120

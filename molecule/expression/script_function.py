@@ -8,11 +8,11 @@ from typing import Any, Final, Protocol
 
 import orjson
 
+from molecule.data.codec import lossless_json
 from molecule.expression.backend import Program
 from molecule.expression.custom_function import function_error
 from molecule.expression.precision import long_numbers
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import lossless_json
 from molecule.model.errors import StepError
 
 JAVASCRIPT: Final = "javascript"

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any
 
+from molecule.data.types.exact_number import ExactNumber
 from molecule.expression.backend import ExpressionError
 from molecule.expression.engine import Engine
 from molecule.expression.expression import (
@@ -21,7 +22,6 @@ from molecule.expression.expression import (
 )
 from molecule.expression.names import Names
 from molecule.model.document import Document
-from molecule.model.encoding.exact_number import ExactNumber
 
 Escape = Callable[[str], str]
 

@@ -11,6 +11,10 @@ from io import BytesIO
 from typing import Any, Final
 
 from molecule.component.sql_cells import CellReader, UnsupportedValue, cell_readers
+from molecule.data.rows import json_nulls
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import FieldTypes, nest
 from molecule.formats.decompression import join_chunks
 from molecule.formats.parquet_database import (
     PATH,
@@ -27,10 +31,6 @@ from molecule.formats.records import (
     RecordBlock,
     UnreadableInput,
 )
-from molecule.model.encoding import json_nulls
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.row_batches import Rows
-from molecule.model.field_types import FieldTypes, nest
 
 _SELECT_ALL: Final = f"SELECT * FROM read_parquet('{PATH}')"  # noqa: S608 - a constant
 _WIDE_DECIMALS: Final = f"SELECT name FROM parquet_schema('{PATH}') WHERE precision > 38"  # noqa: S608 - a constant

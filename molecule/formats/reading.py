@@ -15,6 +15,8 @@ from typing import Any, Final
 from molecule.component import time_limit
 from molecule.component.contract import FailedRecord
 from molecule.component.failed_records import BAD_RECORD
+from molecule.data.codec import lossless_json
+from molecule.data.types.field_types import NO_TYPES
 from molecule.formats.binary.layout import BINARY_FORMATS, BinaryLayout
 from molecule.formats.decompression import decompress
 from molecule.formats.delimited.columnar_reading import LineBuffer
@@ -56,8 +58,6 @@ from molecule.formats.text_input import (
 )
 from molecule.formats.xml.reading import xml_records
 from molecule.formats.zip_archives import zip_records
-from molecule.model.encoding import lossless_json
-from molecule.model.field_types import NO_TYPES
 
 RECORD_BYTES: Final = 440
 _OBJECT_BYTES: Final = 160

@@ -5,10 +5,10 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 from typing import IO, Any, Final
 
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import NO_TYPES, FieldTypes
 from molecule.formats.layouts import Layout
 from molecule.formats.schemas.json_schema import Schema
-from molecule.model.encoding.row_batches import Rows
-from molecule.model.field_types import NO_TYPES, FieldTypes
 
 FORMATS: Final = (
     "csv", "fixed_width", "x12", "edifact", "hl7", "xml", "excel", "parquet", "json",

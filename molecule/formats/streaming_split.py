@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
+from molecule.data.types.field_types import NO_TYPES, FieldTypes
 from molecule.expression.expression import data_error
 from molecule.formats.reading import record_facts
 from molecule.formats.records import (
@@ -19,7 +20,6 @@ from molecule.formats.records import (
 )
 from molecule.formats.resumable_reading import ChunksFrom, Mark, ResumableRecords
 from molecule.model.document import Document, Stored
-from molecule.model.field_types import NO_TYPES, FieldTypes
 from molecule.model.naming.ids import DocumentId
 from molecule.model.runtime import error_details
 

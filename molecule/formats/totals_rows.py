@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from itertools import zip_longest
 from typing import Final
 
-from molecule.model.encoding.columns import Column
+from molecule.data.rows.columns import Column
 
 _LABEL: Final = re.compile(
     r"\s*(?:(?:grand |sub)?totals?|sum|summe|gesamt|totaal|totale):?\s*", re.IGNORECASE

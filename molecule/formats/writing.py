@@ -9,6 +9,10 @@ from typing import Any, Final
 
 import orjson
 
+from molecule.data.codec import lossless_json
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import NO_TYPES, FieldTypes, nest
 from molecule.expression.expression import data_error
 from molecule.formats.binary.layout import BINARY_FORMATS, BinaryLayout
 from molecule.formats.delimited.writing import format_csv, format_csv_rows
@@ -31,10 +35,6 @@ from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.text_cells import with_text_cells
 from molecule.formats.xml.writing import format_xml
 from molecule.model.document import Stored
-from molecule.model.encoding import lossless_json
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.row_batches import Rows
-from molecule.model.field_types import NO_TYPES, FieldTypes, nest
 
 BATCH_FORMATS: Final = (
     "json",

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Mapping
 from typing import Any, Final
 
-from molecule.model.field_types import FieldTypes, binary_part, merged_types, nest, unnest
+from molecule.data.types.field_types import FieldTypes, binary_part, merged_types, nest, unnest
 
 _TYPES_PROPERTY: Final = "$types"
 """Names the properties whose base64 strings stand for bytes."""

@@ -9,15 +9,15 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from molecule.model.field_types import (
+from molecule.data.types.field_types import (
     NO_TYPES,
     FieldTypes,
     merged_types,
     nest,
     shared_type,
 )
+from molecule.data.types.value_matching import inherited_types
 from molecule.model.naming.ids import Digest, DocumentId
-from molecule.model.type_inheritance import inherited_types
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ import orjson
 
 from molecule.component.registry import discover
 from molecule.config import Limits
-from molecule.model.encoding import lossless_json
+from molecule.data.codec import lossless_json
 from molecule.rehearsal import suite
 
 

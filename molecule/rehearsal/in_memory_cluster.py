@@ -16,8 +16,8 @@ from molecule.cluster.rules.data import site_event_streams
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.component.contract import TableChange
+from molecule.data.codec import lossless_json
 from molecule.engine.protocol.instructions import Confirmed
-from molecule.model.encoding import lossless_json
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import EffectKey, ExecutionId, NodeId
 from molecule.rehearsal.mock_targets import MissingAnswer

@@ -18,6 +18,7 @@ from molecule.component.contract import CallContext, StepContext
 from molecule.component.http_response import Answer
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.config import Limits, Timing
+from molecule.data.codec import payload
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.checkpoints import positions
 from molecule.engine.interpreter import Interpreter
@@ -57,7 +58,6 @@ from molecule.expression.names import Names
 from molecule.expression.state.shared_state import SharedState
 from molecule.model.document import Document, is_batch
 from molecule.model.effect import Effect, ErrorClass
-from molecule.model.encoding import payload
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import Digest, DocumentId, EffectKey, SignalId
 from molecule.model.runtime.execution_states import ExecutionState

@@ -62,6 +62,8 @@ from molecule.connectors.support.target_errors import (
     refused,
 )
 from molecule.connectors.support.unreachable import unreachable
+from molecule.data.codec.lossless_json import dumps as to_json
+from molecule.data.codec.payload import encode_value
 from molecule.expression.expression import (
     NOTHING,
     Expression,
@@ -73,8 +75,6 @@ from molecule.expression.names import Names
 from molecule.expression.template import StringTemplate, Template, format_scalar
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import Effect, ErrorClass, WriteKind
-from molecule.model.encoding.lossless_json import dumps as to_json
-from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import InvalidConfig, MoleculeError, StaleToken, StepError
 from molecule.model.instants import format_utc
 from molecule.model.naming.ids import DocumentId, EffectKey

@@ -1,6 +1,7 @@
 """The interface with which a component handles a list of any length, one batch at a time."""
 
-from molecule.component.batches.contract import (
+from molecule.component.contract import RowKeys
+from molecule.data.batches.contract import (
     BatchOperation,
     LongList,
     RowsOutcome,
@@ -8,12 +9,11 @@ from molecule.component.batches.contract import (
     blame_row,
     refuse_batches,
 )
-from molecule.component.batches.list_builder import ListBuilder
-from molecule.component.batches.list_step import BatchListStep, reject_rows
-from molecule.component.batches.mapping import evaluate_column
-from molecule.component.contract import RowKeys
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
+from molecule.data.batches.list_step import BatchListStep, reject_rows
+from molecule.data.batches.mapping import evaluate_column
+from molecule.data.lists.list_builder import ListBuilder
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
 
 __all__ = [
     "BatchListStep",

@@ -1,12 +1,13 @@
 """X12 and EDIFACT envelopes and schemas, and the records of exchanges with trading partners."""
 
-from molecule.component.batches.binary_fields import content_of
 from molecule.component.clients.connection_choice import (
     MORE_CONNECTIONS,
     ConnectionChoice,
     chosen_client,
 )
 from molecule.component.contract import ClusterClient, FailedRecord, TableChange
+from molecule.data.batches.binary_fields import content_of
+from molecule.data.types.field_types import shared_fields
 from molecule.formats.edi.envelopes import Defect, Envelope, read_envelopes
 from molecule.formats.edi.layout import parse_edi_layout
 from molecule.formats.edi.messages.model import Problem, Violation, describe_violations
@@ -16,7 +17,6 @@ from molecule.formats.edi.messages.writer import write_messages
 from molecule.formats.edi.segments import element_value, flatten
 from molecule.formats.edi.writing import format_edi, format_ta1
 from molecule.formats.schemas.json_schema import Schema
-from molecule.model.field_types import shared_fields
 from molecule.model.runtime.edi_exchanges import EXCHANGES_TABLE, Exchange, ExchangeState
 
 __all__ = [

@@ -8,7 +8,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 from typing import TypeVar
 
-from molecule.model.encoding.row_batches import Rows
+from molecule.data.rows.row_batches import Rows
 
 _Item = TypeVar("_Item")
 Work = Callable[[], object]

@@ -29,6 +29,7 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
+from molecule.data.codec.payload import encode_value
 from molecule.expression.names import Names
 from molecule.formats import records
 from molecule.formats.binary.layout import BINARY_FORMATS
@@ -41,7 +42,6 @@ from molecule.formats.reading import read_all
 from molecule.formats.schema_field import SCHEMA, schema_of
 from molecule.formats.zip_archives import MEMBERS, members_pattern
 from molecule.model.document import Document
-from molecule.model.encoding.payload import encode_value
 from molecule.model.encoding.trace_context import HEADER
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId

@@ -3,8 +3,8 @@
 import asyncio
 from types import SimpleNamespace
 
-from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.contract import CallContext, Request
+from molecule.data.lists.list_builder import ListBuilder
 from tests.components.builders import a_step
 
 

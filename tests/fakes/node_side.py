@@ -12,9 +12,10 @@ from dataclasses import dataclass, field
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.component.registry import Registry
 from molecule.config import Limits
+from molecule.data.codec import payload
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.model.document import Document
-from molecule.model.encoding import dead_letter_batches, payload
+from molecule.model.encoding import dead_letter_batches
 from molecule.model.encoding.dead_letter_origin import decode_origin
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w

@@ -5,7 +5,6 @@ from collections.abc import Coroutine
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from molecule.component.batches.contract import refuse_rows
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import Registry, discover, operation, trigger
@@ -13,11 +12,12 @@ from molecule.component.spec import Field, Spec
 from molecule.component.triggering import TriggerContext
 from molecule.component.writes import APPENDS, SENDS, Writes
 from molecule.connectors.sql.batches.tables import converted_values
+from molecule.data.batches.contract import refuse_rows
+from molecule.data.codec import payload
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass, WriteKind
-from molecule.model.encoding import payload
 from molecule.model.errors import StepError
 
 

@@ -6,8 +6,8 @@ from functools import partial
 from itertools import count
 from types import SimpleNamespace
 
+from molecule.data.codec import payload
 from molecule.design import tasks
-from molecule.model.encoding import payload
 from molecule.node.documents.package_cache import PackageCache, StoredPackages
 from molecule.node.leader import assignment_messages
 from molecule.node.workers.request_handler import WorkerRequestHandler, WorkerStateReader

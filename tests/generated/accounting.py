@@ -4,8 +4,8 @@ from collections import Counter
 
 import orjson
 
+from molecule.data.codec import payload
 from molecule.definition.process import step_roles
-from molecule.model.encoding import payload
 from molecule.model.records.id_lists import descends
 from tests.fakes import records
 from tests.generated.reference.steps import WRITES

@@ -4,8 +4,8 @@ import orjson
 from hypothesis import given
 from hypothesis import strategies as st
 
+from molecule.data.codec import payload
 from molecule.model.document import DocumentRef, Stored
-from molecule.model.encoding import payload
 
 _TEXTS = st.sampled_from(["$bytes", "$map", "a", '"$', "\\", "ä"]) | st.text(max_size=3)
 _STORED = st.builds(

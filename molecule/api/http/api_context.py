@@ -18,7 +18,7 @@ from molecule.api.http.query_parameters import Parameter
 from molecule.api.http.raw_request import RawRequest
 from molecule.api.http.retry import RetryTiming
 from molecule.config import Limits
-from molecule.model.encoding import lossless_json
+from molecule.data.codec import lossless_json
 from molecule.model.errors import (
     DeadlineExceeded,
     LimitExceeded,

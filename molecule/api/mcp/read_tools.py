@@ -15,7 +15,7 @@ from molecule.api.http.api_context import ApiContext, request_caller, with_defin
 from molecule.api.mcp import process_tools
 from molecule.api.routes.execution.executions import FILTERS
 from molecule.api.schemas.base_models import ClosedModel
-from molecule.model.encoding import lossless_json
+from molecule.data.codec import lossless_json
 from molecule.model.operations import design
 from molecule.model.operations.executions import EXPLAIN_EXECUTION, LIST_EXECUTIONS
 

@@ -10,12 +10,12 @@ from molecule.boomi import select_list
 from molecule.boomi.export_reader import ExportError
 from molecule.boomi.verification.execution_documents import SavedDocument
 from molecule.component.config import Config
+from molecule.data.codec import lossless_json
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.formats.layouts import read_layout
 from molecule.formats.records import ReadOptions
 from molecule.formats.xml.documents import decode_xml
 from molecule.model.effect import Effect
-from molecule.model.encoding import lossless_json
 
 TRIGGER: Final = "trigger"
 RESULT: Final = "result"

@@ -6,7 +6,7 @@ from typing import Any
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.key_table import KeyRow, KeyTable, TableName
-from molecule.model.encoding import lossless_json
+from molecule.data.codec import lossless_json
 
 View = Mapping[str, Any]
 

@@ -7,7 +7,8 @@ from typing import Any
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.queue_item import Item, ItemQueue, QueueName
 from molecule.cluster.views import override_views
-from molecule.model.encoding import lossless_json, queue_items
+from molecule.data.codec import lossless_json
+from molecule.model.encoding import queue_items
 
 View = Mapping[str, Any]
 

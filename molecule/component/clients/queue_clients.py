@@ -5,9 +5,9 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from molecule.component.contract import Reply
+from molecule.data.types.field_types import NO_TYPES, FieldTypes
 from molecule.model.document import Document, DocumentRef
 from molecule.model.encoding.sent_changes import Changes
-from molecule.model.field_types import NO_TYPES, FieldTypes
 from molecule.model.naming.ids import EffectKey
 from molecule.model.naming.site_addresses import Target
 

@@ -17,7 +17,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
-from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.failed_records import FailedRecordList
@@ -33,6 +32,8 @@ from molecule.connectors.file.connector import (
     open_regular_file,
 )
 from molecule.connectors.file.path_style import PathStyle
+from molecule.data.lists.list_builder import ListBuilder
+from molecule.data.types.field_types import nest, shared_type, unnest
 from molecule.expression.expression import data_error
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import failed_record, read_all, record_facts
@@ -56,7 +57,6 @@ from molecule.formats.zip_archives import MEMBERS, members_pattern
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import nest, shared_type, unnest
 from molecule.support.call_timeouts import time_limit
 from molecule.support.pipelining import packing, pipelined
 from molecule.support.scratch_files import spooled

@@ -9,8 +9,6 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from molecule.component.batches.binary_fields import content_of
-from molecule.component.batches.result_types import template_types
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.file_path_conflicts import (
@@ -32,6 +30,8 @@ from molecule.connectors.file.directories import (
 )
 from molecule.connectors.file.outgoing import Outgoing
 from molecule.connectors.file.path_style import PathStyle
+from molecule.data.batches.binary_fields import content_of
+from molecule.data.batches.result_types import template_types
 from molecule.formats import writing
 from molecule.formats.layouts import CsvLayout, read_layout
 from molecule.formats.records import CHARSETS, FORMATS

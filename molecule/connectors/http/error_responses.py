@@ -11,8 +11,8 @@ from molecule.component.contract import Request
 from molecule.connectors.http.connector import SAFE_METHODS, Http
 from molecule.connectors.http.content_types import ContentType
 from molecule.connectors.http.response_bodies import decode_text, parse_body
+from molecule.data.codec import payload
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import payload
 from molecule.model.errors import StepError
 
 ERROR_BYTES_MAX: Final = 256 * 1024

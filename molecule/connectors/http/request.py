@@ -24,13 +24,13 @@ from molecule.connectors.http.response_bodies import (
     parse_body,
     parse_body_async,
 )
+from molecule.data.types.field_types import NO_TYPES, nest
+from molecule.data.types.shapes import UNKNOWN
 from molecule.expression.template import StringTemplate, Template
 from molecule.formats.schema_field import schema_of
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import NO_TYPES, nest
-from molecule.model.shapes import UNKNOWN
 
 _METHODS: Final = ("GET", "HEAD", "OPTIONS", "PUT", "DELETE", "POST", "PATCH")
 _GONE: Final = (404, 410)

@@ -12,10 +12,11 @@ from urllib.parse import urlencode
 
 import orjson
 
-from molecule.component.batches.binary_fields import content_of, is_binary_media, with_all_bytes
 from molecule.component.spec import Field, FieldKind
 from molecule.connectors.http.content_types import ContentType, xml_charset
 from molecule.connectors.http.parameters import flatten
+from molecule.data.batches.binary_fields import content_of, is_binary_media, with_all_bytes
+from molecule.data.codec import lossless_json
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.expression.template import Template, format_scalar
@@ -23,7 +24,6 @@ from molecule.formats import writing
 from molecule.formats.layouts import read_layout
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.document import Document, Stored
-from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidConfig, StepError
 
 Content = bytes | list[bytes | Stored]

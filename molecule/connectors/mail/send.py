@@ -7,7 +7,6 @@ can recognize a duplicate.
 import hashlib
 from typing import Any, Final
 
-from molecule.component.batches.binary_fields import with_bytes
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -16,11 +15,12 @@ from molecule.component.writes import APPENDS
 from molecule.connectors.mail import mime
 from molecule.connectors.mail.connector import Envelope, Mail
 from molecule.connectors.mail.mime import Attachment, OutgoingMail, check_addresses
+from molecule.data.batches.binary_fields import with_bytes
+from molecule.data.types.field_types import nest
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import nest
 
 _RECIPIENTS_MAX: Final = 100
 """The number of recipients that RFC 5321 requires every server to accept."""

@@ -24,10 +24,10 @@ from molecule.connectors.odata.resource import (
 from molecule.connectors.odata.responses import read_result
 from molecule.connectors.odata.values import is_v2_list, literal, to_wire
 from molecule.connectors.odata.writes import send_entity, write_reply
+from molecule.data.codec import lossless_json
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.model.encoding import lossless_json
 
 _FIELDS: Final = {
     "name": Field.text("Name to call. If it is bound to an entity, include its namespace."),

@@ -20,8 +20,8 @@ from molecule.connectors.odata.responses import (
     not_odata,
     response_error,
 )
+from molecule.data.codec import lossless_json
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import lossless_json
 from molecule.model.errors import StepError
 
 if TYPE_CHECKING:

@@ -19,8 +19,8 @@ from molecule.component.triggering import (
 )
 from molecule.connectors.odata import urls
 from molecule.connectors.odata.changes import Change, ChangeSource, DeltaSource, TimestampSource
+from molecule.data.codec.payload import encode_value
 from molecule.model.document import Document
-from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
 from molecule.triggers.messages import key_of, record_to_dead_letters, with_default_order

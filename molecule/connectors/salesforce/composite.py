@@ -23,10 +23,10 @@ from molecule.connectors.salesforce import soql
 from molecule.connectors.salesforce.connector import ERRORS, Salesforce, describe_errors
 from molecule.connectors.salesforce.records import require_field, require_id
 from molecule.connectors.support.target_errors import refused
+from molecule.data.codec.payload import encode_value
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
-from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import StepError
 
 _WRITES_MAX: Final = 25

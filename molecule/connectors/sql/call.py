@@ -2,7 +2,6 @@
 
 from typing import TYPE_CHECKING, Final
 
-from molecule.component.batches.result_types import value_types
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -17,11 +16,12 @@ from molecule.connectors.sql.rows import EXACTLY_ONCE, ROWS, shape_output
 from molecule.connectors.sql.statement import typed_parameters
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
+from molecule.data.batches.result_types import value_types
+from molecule.data.types.field_types import merged_types, nest, shared_fields
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import merged_types, nest, shared_fields
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection

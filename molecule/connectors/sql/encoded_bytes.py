@@ -9,10 +9,10 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.row_batches import Rows
-from molecule.model.field_types import BINARY, Family, FieldTypes, is_binary, parse
-from molecule.model.type_inheritance import may_hold_bytes
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import BINARY, Family, FieldTypes, is_binary, parse
+from molecule.data.types.value_matching import may_hold_bytes
 
 _BASE64: Final = re.compile(r"[A-Za-z0-9+/]{2,}+={1,2}|[A-Za-z0-9+/]{16,}+")
 

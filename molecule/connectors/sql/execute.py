@@ -13,9 +13,9 @@ from molecule.connectors.sql.prepared import statements
 from molecule.connectors.sql.rows import EXACTLY_ONCE
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
+from molecule.data.rows.row_batches import Rows
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.model.encoding.row_batches import Rows
 
 
 @operation(

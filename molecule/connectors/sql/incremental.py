@@ -20,8 +20,8 @@ from molecule.connectors.sql.statement import Statement
 from molecule.connectors.support import saved_cursors
 from molecule.connectors.support.cursor_values import NOT_FINITE, NUMBER, TIME, is_future
 from molecule.connectors.support.saved_cursors import CursorSettings, SavedCursor, cursor_text
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.exact_number import exact_fraction, exact_integer
+from molecule.data.rows.columns import Column
+from molecule.data.types.exact_number import exact_fraction, exact_integer
 from molecule.model.errors import InvalidConfig
 
 FIELDS: Final = {

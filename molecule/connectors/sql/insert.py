@@ -19,10 +19,10 @@ from molecule.connectors.sql.row_source import RowSource
 from molecule.connectors.sql.rows import EXACTLY_ONCE, table_clause
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.connectors.sql.typed_rows import described_row
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import NO_TYPES, FieldTypes, shared_fields
 from molecule.model.document import Document
 from molecule.model.effect import Effect, WriteKind
-from molecule.model.encoding.row_batches import Rows
-from molecule.model.field_types import NO_TYPES, FieldTypes, shared_fields
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection

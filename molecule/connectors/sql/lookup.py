@@ -3,9 +3,6 @@
 from collections.abc import Mapping
 from typing import Any
 
-from molecule.component.batches.binary_fields import with_bytes
-from molecule.component.batches.contract import refuse_rows
-from molecule.component.batches.result_types import result_type
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -16,14 +13,17 @@ from molecule.connectors.sql.batches.tables import converted_values
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
+from molecule.data.batches.binary_fields import with_bytes
+from molecule.data.batches.contract import refuse_rows
+from molecule.data.batches.result_types import result_type
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import NO_TYPES, FieldTypes, binary_part, nest
+from molecule.data.types.value_matching import TypeSource
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import NO_TYPES, FieldTypes, binary_part, nest
-from molecule.model.type_inheritance import TypeSource
 
 
 @operation(

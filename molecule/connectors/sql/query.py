@@ -21,10 +21,10 @@ from molecule.connectors.sql.statement import Statement
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.connectors.sql.typed_rows import TypedRows
 from molecule.connectors.support.saved_cursors import SEARCH_TERMS
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import NO_TYPES, FieldTypes, nullable, parse
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.model.encoding.row_batches import Rows
-from molecule.model.field_types import NO_TYPES, FieldTypes, nullable, parse
 
 _LOOKUP_S_MAX: Final = 1.0
 

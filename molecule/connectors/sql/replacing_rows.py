@@ -4,7 +4,6 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import accumulate
 from typing import NamedTuple
 
-from molecule.component.batches.list_builder import BATCH_ROWS
 from molecule.component.config import Config
 from molecule.component.contract import JointPart, StepContext
 from molecule.connectors.sql.batches.replacement import Portion
@@ -12,11 +11,12 @@ from molecule.connectors.sql.batches.tables import FEW_ROWS
 from molecule.connectors.sql.dialects.base import check_column_name
 from molecule.connectors.sql.row_source import Row, RowSource
 from molecule.connectors.sql.schema import column_names
+from molecule.data.lists.list_builder import BATCH_ROWS
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import FieldTypes
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import FieldTypes
 
 Refuse = Callable[[int, StepError], None]
 """Sets aside the document at a position, or raises."""

@@ -3,20 +3,20 @@
 from collections.abc import Mapping
 from typing import Any, TypeVar
 
-from molecule.component.batches.mapping import evaluate_column, map_rows
-from molecule.component.batches.result_types import mapped_types, value_types
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.connectors.sql.batches import tables
 from molecule.connectors.sql.dialects.base import check_column_name, is_column_name
 from molecule.connectors.sql.encoded_bytes import mark_bytes, marked_types, may_have_bytes
 from molecule.connectors.sql.schema import column_names
+from molecule.data.batches.mapping import evaluate_column, map_rows
+from molecule.data.batches.result_types import mapped_types, value_types
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import FieldTypes, unnest
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig
-from molecule.model.field_types import FieldTypes, unnest
 
 Row = dict[str, Any]
 _Cell = TypeVar("_Cell")

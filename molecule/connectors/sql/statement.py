@@ -6,8 +6,6 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
-from molecule.component.batches.mapping import map_rows
-from molecule.component.batches.result_types import mapped_types
 from molecule.component.config import Config
 from molecule.component.contract import Request, StepContext
 from molecule.connectors.sql.encoded_bytes import (
@@ -17,11 +15,13 @@ from molecule.connectors.sql.encoded_bytes import (
     marked_types,
     may_have_bytes,
 )
+from molecule.data.batches.mapping import map_rows
+from molecule.data.batches.result_types import mapped_types
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import FieldTypes
 from molecule.expression.expression import Expressions, data_error
 from molecule.model.document import Document
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig
-from molecule.model.field_types import FieldTypes
 
 _QUOTED: Final = re.compile(
     r"'(?:[^']|'')*'|\"(?:[^\"]|\"\")*\"|`[^`]*`|--[^\n]*|/\*.*?\*/", re.DOTALL

@@ -8,10 +8,10 @@ import hashlib
 from typing import TYPE_CHECKING, Any
 
 from molecule.connectors.sql.dialects.base import ANSWERS_TABLE, Dialect
+from molecule.data.codec.payload import decode_value, encode_value
+from molecule.data.types.field_types import NO_TYPES, Family, FieldTypes, parse
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.payload import decode_value, encode_value
 from molecule.model.errors import StepError
-from molecule.model.field_types import NO_TYPES, Family, FieldTypes, parse
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection

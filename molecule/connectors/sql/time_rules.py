@@ -15,8 +15,8 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply
 from molecule.component.list_traits import ListTraits
 from molecule.component.spec import Field
+from molecule.data.rows.columns import Column
 from molecule.expression.expression import data_error
-from molecule.model.encoding.columns import Column
 from molecule.model.runtime.failure_causes import FailureCause
 
 FIELDS: Final = {

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Any
 from molecule.connectors.sql.dialects.base import Dialect
 from molecule.connectors.sql.dialects.first_rows import FirstRows, Result
 from molecule.connectors.sql.rows import read_rows
-from molecule.model.encoding import json_nulls
-from molecule.model.field_types import NO_TYPES, FieldTypes, shared_fields
+from molecule.data.rows import json_nulls
+from molecule.data.types.field_types import NO_TYPES, FieldTypes, shared_fields
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection

@@ -11,9 +11,9 @@ from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.prepared import table_writes
 from molecule.connectors.sql.row_source import RowSource
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
+from molecule.data.rows.row_batches import Rows
 from molecule.model.document import Document
 from molecule.model.effect import Effect, WriteKind
-from molecule.model.encoding.row_batches import Rows
 
 
 @operation(

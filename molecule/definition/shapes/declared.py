@@ -8,12 +8,12 @@ from typing import Any
 
 from molecule.component.config import Config
 from molecule.component.spec import ValueSchema
+from molecule.data.types.shapes import UNKNOWN, Shape
 from molecule.definition.process.model import StepNode, TriggerNode
 from molecule.definition.process.subprocess_calls import CALLED_TRIGGER
 from molecule.formats.schema_field import record_shape
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.json_schema_reader import from_json_schema
-from molecule.model.shapes import UNKNOWN, Shape
 
 
 def schema_of(config: Config, field: str = "schema") -> Schema | None:

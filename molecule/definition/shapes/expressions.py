@@ -3,6 +3,8 @@
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
+from molecule.data.types.field_types import Family
+from molecule.data.types.shapes import UNKNOWN, Kind, Shape, list_of, scalar
 from molecule.definition.shapes import inferred, problems
 from molecule.definition.shapes.inferred import (
     BOOLEAN,
@@ -19,8 +21,6 @@ from molecule.definition.shapes.inferred import (
 from molecule.definition.shapes.problems import Excerpt
 from molecule.expression import source_tree
 from molecule.expression.source_tree import Form, Term
-from molecule.model.field_types import Family
-from molecule.model.shapes import UNKNOWN, Kind, Shape, list_of, scalar
 
 Report = Callable[[str, str, Excerpt], None]
 """Receives a mistake, a hint and the piece of the expression."""

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from molecule.component.contract import Table
+from molecule.data.types.shapes import UNKNOWN, Shape, list_of
 from molecule.definition.process.model import (
     OnError,
     OutputMode,
@@ -20,7 +21,6 @@ from molecule.definition.shapes.inferred import record, with_field, with_fields
 from molecule.definition.shapes.problems import Problem
 from molecule.definition.shapes.settings import Documents, Settings
 from molecule.model.errors import InvalidConfig
-from molecule.model.shapes import UNKNOWN, Shape, list_of
 
 _ONE_TO_ONE: Final = step_results.PASSING | {
     "map",

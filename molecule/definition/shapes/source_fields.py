@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from molecule.data.types.shapes import UNKNOWN
 from molecule.definition.process.field_checks import FieldCheck, FieldRead, FieldSource, SourceKind
 from molecule.definition.process.model import (
     OnError,
@@ -23,7 +24,6 @@ from molecule.definition.shapes import flow, step_results
 from molecule.expression.compiled.syntax import DOCUMENT
 from molecule.expression.field_paths import FieldPath, Need, paths_read
 from molecule.model.records.tally import Role
-from molecule.model.shapes import UNKNOWN
 
 _TABLE_FORMATS: Final = ("csv", "excel", "parquet")
 _TABLE_READERS: Final = ("sql.query", "sql.watch")

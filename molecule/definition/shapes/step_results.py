@@ -4,6 +4,8 @@ from collections.abc import Mapping
 from typing import Final
 
 from molecule.component.contract import Table
+from molecule.data.types.field_types import Family
+from molecule.data.types.shapes import UNKNOWN, Kind, Shape, list_of
 from molecule.definition.process.model import StepNode
 from molecule.definition.shapes import declared, inferred, map_step
 from molecule.definition.shapes.inferred import item_of, record, sequence, union, with_fields
@@ -11,8 +13,6 @@ from molecule.definition.shapes.problems import Keys
 from molecule.definition.shapes.settings import Settings
 from molecule.expression.template import StringTemplate
 from molecule.formats.schemas import field_lists
-from molecule.model.field_types import Family
-from molecule.model.shapes import UNKNOWN, Kind, Shape, list_of
 
 PASSING: Final = frozenset(
     {

@@ -11,20 +11,20 @@ from typing import Any, Final, NoReturn
 
 import orjson
 
-from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.contract import CallContext, Reply
+from molecule.data.codec import lossless_json
+from molecule.data.lists.list_builder import ListBuilder
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import (
+    NO_TYPES,
+    FieldTypes,
+)
 from molecule.design.live.connections import DraftConnections
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest
 from molecule.model.effect import Effect, ErrorClass
-from molecule.model.encoding import lossless_json
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
-from molecule.model.field_types import (
-    NO_TYPES,
-    FieldTypes,
-)
 from molecule.rehearsal.mock_targets import REPEAT_LAST, readable
 
 DOCUMENTS_MAX: Final = 100

@@ -6,6 +6,10 @@ from collections.abc import Sequence
 from itertools import islice
 from typing import Any, Final
 
+from molecule.data.types import shapes
+from molecule.data.types.exact_number import ExactNumber
+from molecule.data.types.field_types import Family, have_form
+from molecule.data.types.shapes import Shape
 from molecule.design.schemas.inputs import ImportRequest, Translation
 from molecule.design.schemas.xml_samples import shape_of_xml
 from molecule.formats.preview import Preview, Settings, Source, read_values
@@ -13,11 +17,7 @@ from molecule.formats.records import UnreadableInput
 from molecule.formats.schemas import field_lists, shape_limits
 from molecule.formats.schemas.mismatch import show
 from molecule.formats.schemas.sources import FOLDER
-from molecule.model import shapes
-from molecule.model.encoding.exact_number import ExactNumber
 from molecule.model.errors import InvalidConfig
-from molecule.model.field_types import Family, have_form
-from molecule.model.shapes import Shape
 
 _RECORDS_MAX: Final = 5_000
 _MAJORITY: Final = 2 / 3

@@ -13,6 +13,7 @@ from itertools import groupby
 from typing import Any
 
 from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import StepFlow
 from molecule.engine.accounting import entries
 from molecule.engine.state.run_state import Run
@@ -20,7 +21,6 @@ from molecule.expression.expression import Expression
 from molecule.expression.field_usage import field_usage
 from molecule.expression.names import Names
 from molecule.model.document import Document
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 from molecule.model.records.id_lists import IdList
 from molecule.model.records.journal import ALL_RECORDS, Heading, Kind, Mark, key_digests

@@ -7,14 +7,14 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain, compress, repeat
 from operator import not_
 
+from molecule.data.lists.row_index import lineage
+from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import StepFlow, StepNode
 from molecule.engine.accounting import entries
-from molecule.engine.lists.row_index import lineage
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.run_state import Run
 from molecule.expression.names import Names
 from molecule.model.document import Document
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId
 from molecule.model.records.id_lists import IdList

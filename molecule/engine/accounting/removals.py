@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import takewhile
 
+from molecule.data.rows.row_batches import Rows
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import StepFlow, StepNode
 from molecule.engine.accounting import business_keys, entries
@@ -11,7 +12,6 @@ from molecule.engine.accounting.business_keys import Key
 from molecule.engine.state.run_state import Run
 from molecule.expression.field_usage import field_usage
 from molecule.model.document import Document, count_documents
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.records.journal import Heading, Kind, Mark, key_digests
 from molecule.model.records.tally import Role
 

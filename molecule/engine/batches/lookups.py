@@ -1,13 +1,13 @@
 """Add the results of a lookup to all rows of its request at once."""
 
 from molecule.component.contract import Reply
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import nest
 from molecule.engine.flow import step_outcomes
 from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import BrokenInvariant
-from molecule.model.field_types import nest
 
 
 def with_results(run: Run, frame: Effects, rows: Rows, reply: Reply) -> Rows:

@@ -10,9 +10,9 @@ step.
 
 from typing import Final
 
-from molecule.component.batches.contract import NO_BATCHES, REFUSED_ROWS_MAX, BatchOperation
-from molecule.component.batches.list_builder import BATCH_ROWS
 from molecule.component.contract import Request
+from molecule.data.batches.contract import NO_BATCHES, REFUSED_ROWS_MAX, BatchOperation
+from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.definition.process.model import OutputMode, StepNode, WhenEmpty
 from molecule.engine.batches import windows
 from molecule.engine.flow import error_catching, step_contexts

@@ -10,14 +10,14 @@ from dataclasses import replace
 from typing import Any
 
 from molecule.component.contract import Request
+from molecule.data.codec import payload
+from molecule.data.types.field_types import nest, unnest
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
 from molecule.engine.state.document_lists import Block, DocumentList, block_of
 from molecule.engine.state.frames import Batching, Effects, Joint, Pages, Sequence
 from molecule.model.document import is_batch
 from molecule.model.effect import Effect, ErrorClass
-from molecule.model.encoding import payload
-from molecule.model.field_types import nest, unnest
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.execution_states import WaitReason
 

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from molecule.component.contract import Request
+from molecule.data.codec import lossless_json, payload
 from molecule.definition.process.model import StepNode
 from molecule.engine.checkpoints import batch_codec, effect_codec, paused_codec, stream_codec
 from molecule.engine.checkpoints.variable_codec import VariableDecoder
@@ -31,7 +32,6 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.parents import Parents
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
-from molecule.model.encoding import lossless_json, payload
 from molecule.model.errors import DamagedData
 from molecule.model.naming.ids import Digest, DocumentId
 

@@ -14,6 +14,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.component.contract import Request
+from molecule.data.codec import lossless_json
 from molecule.engine.checkpoints import batch_codec, effect_codec, paused_codec, stream_codec
 from molecule.engine.checkpoints.frame_decoder import FrameDecoder
 from molecule.engine.checkpoints.stream_codec import RecordRange
@@ -45,7 +46,7 @@ from molecule.engine.state.parents import Parents
 from molecule.engine.state.run_state import Run
 from molecule.engine.state.written_files import WrittenFiles
 from molecule.model.document import Document, DocumentRef
-from molecule.model.encoding import delayed_requests, load_progress, lossless_json, quoted_secrets
+from molecule.model.encoding import delayed_requests, load_progress, quoted_secrets
 from molecule.model.encoding.delayed_requests import DelayedRequest
 from molecule.model.encoding.load_progress import LoadProgress
 from molecule.model.errors import DamagedData

@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from molecule.component.http_response import Answer
+from molecule.data.rows import long_results
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.events import StepRan
 from molecule.engine.protocol.failures import Failure
@@ -16,7 +17,6 @@ from molecule.engine.recovery import resume_points
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, is_batch
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import long_results
 
 _CODE: Final = "invalid_response"
 

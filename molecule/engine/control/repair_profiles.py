@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import Final
 
-from molecule.component.batches.contract import BatchOperation, JointOperation
+from molecule.data.batches.contract import BatchOperation, JointOperation
 from molecule.definition.process import rereads, step_roles
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.engine.control import start_at_step

@@ -10,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 
 from molecule.component.contract import Emit, EndExecution, Pause, StepContext
+from molecule.data.lists import date_order
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.accounting import entries
@@ -31,7 +32,6 @@ from molecule.engine.flow import (
     variable_access,
     whole_list_operations,
 )
-from molecule.engine.lists import date_order
 from molecule.engine.operations import (
     effects,
     joint_writes,

@@ -2,7 +2,7 @@
 
 from itertools import groupby
 
-from molecule.component.batches.contract import LongListStep
+from molecule.data.batches.contract import LongListStep
 from molecule.definition.process.model import OutputMode, StepNode, WhenEmpty
 from molecule.engine.batches import writes
 from molecule.engine.control import streaming

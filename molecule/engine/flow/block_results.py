@@ -7,6 +7,9 @@ an object is rejected before anything in the block starts.
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from molecule.data.types.field_types import (
+    nest,
+)
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.document_lists import DocumentList, ancestor
@@ -14,9 +17,6 @@ from molecule.engine.state.frames import Try
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, nested_type
 from molecule.model.effect import ErrorClass
-from molecule.model.field_types import (
-    nest,
-)
 
 
 def into_field(node: StepNode) -> str:

@@ -14,6 +14,7 @@ from dataclasses import replace
 from itertools import islice
 from typing import Any, Final, TypeGuard
 
+from molecule.data.types.exact_equality import is_identical
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.document_lists import DocumentList, lineage
@@ -35,7 +36,6 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.exact_equality import is_identical
 
 _OPEN: Final = (Stage.PERFORMING, Stage.VERIFYING, Stage.IN_DOUBT)
 

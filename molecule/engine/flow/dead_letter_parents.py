@@ -4,14 +4,14 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
 
+from molecule.data.codec import payload
+from molecule.data.types.field_types import nest, unnest
 from molecule.engine.flow import redriven_variables, step_contexts
 from molecule.engine.state.execution_variables import DEAD_LETTER_PROPERTY
 from molecule.engine.state.frames import Sequence
 from molecule.engine.state.run_state import Run
 from molecule.expression.names import NOT_KEPT
 from molecule.model.document import Document, Stored
-from molecule.model.encoding import payload
-from molecule.model.field_types import nest, unnest
 from molecule.model.naming.ids import DocumentId
 
 _PROPERTY: Final = "$parent"

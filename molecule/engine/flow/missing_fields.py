@@ -8,18 +8,18 @@ from collections.abc import Iterator, Mapping
 from itertools import compress
 from typing import Final
 
+from molecule.data.lists import field_search
+from molecule.data.lists.field_search import Owners, Part
+from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.field_checks import FieldCheck, FieldRead, FieldSource, SourceKind
 from molecule.definition.process.model import ProcessDefinition
 from molecule.engine.accounting import entries
 from molecule.engine.flow import step_accounting
-from molecule.engine.lists import field_search
-from molecule.engine.lists.field_search import Owners, Part
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Sequence, Streamed
 from molecule.engine.state.run_state import Run
 from molecule.expression.field_paths import FieldPath
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.naming import renamed_fields
 from molecule.model.records import field_counts
 from molecule.model.records.field_counts import ABSENT, CHECKED, RECORDS_MIN, Evidence, MissingField

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from collections.abc import Sequence as SequenceOf
 
 from molecule.component import document_lists
+from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import StepFlow, StepNode
 from molecule.engine.accounting import business_keys, entries, list_changes, removals
 from molecule.engine.flow import step_contexts
@@ -11,7 +12,6 @@ from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Batched, Effects, Foreach, Paths, Sequence, Streamed, walk
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, count_documents
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 from molecule.model.records import field_counts
 from molecule.model.records.journal import Kind

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from molecule.component.contract import StepContext
 from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.data.types.field_types import NO_TYPES
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import StepNode, WhenEmpty
 from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
@@ -33,7 +34,6 @@ from molecule.expression.names import NOT_KEPT, NULL, Names, error_in
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.model.field_types import NO_TYPES
 from molecule.model.naming.ids import DocumentId, EffectKey
 
 ERROR_PROPERTY: Final = "error"

@@ -12,6 +12,12 @@ from molecule.component import failed_records
 from molecule.component.contract import Emit, FailedRecord, Reply
 from molecule.component.http_response import Answer
 from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.data.types.field_types import (
+    NO_TYPES,
+    FieldTypes,
+    nest,
+)
+from molecule.data.types.value_matching import TypeSource, has_types
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.flow import (
@@ -32,14 +38,8 @@ from molecule.formats.reported_rows import LocatedReply
 from molecule.model.binary_properties import with_property_types
 from molecule.model.document import Batch, Document, Stored, nested_type
 from molecule.model.effect import ErrorClass
-from molecule.model.field_types import (
-    NO_TYPES,
-    FieldTypes,
-    nest,
-)
 from molecule.model.naming.ids import DocumentId
 from molecule.model.records.journal import Kind
-from molecule.model.type_inheritance import TypeSource, has_types
 
 ANSWERED = "the caller has already received a response, so this one is ignored"
 _HANDLED_AS = {OnError.CONTINUE: Kind.CONTINUED, OnError.DROP: Kind.DROPPED}

@@ -13,6 +13,7 @@ from itertools import islice
 from typing import Final
 
 from molecule.component.clients.dispatch_client import ExecutionStarted
+from molecule.data.codec import payload
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import early_return, step_contexts, step_outcomes
 from molecule.engine.flow import quoted_secrets as stored_quotes
@@ -36,7 +37,7 @@ from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import ParentContext, Run
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import payload, quoted_secrets
+from molecule.model.encoding import quoted_secrets
 from molecule.model.naming import completion_signals as dispatched
 from molecule.model.naming.ids import DocumentId
 

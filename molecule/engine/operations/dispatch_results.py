@@ -9,6 +9,7 @@ for that document.
 
 from typing import Any, Final
 
+from molecule.data.rows.long_results import SUMMARY_MEDIA_TYPE
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.events import StoredSignal
 from molecule.engine.protocol.failures import Failure
@@ -17,7 +18,6 @@ from molecule.engine.state.document_lists import DocumentList, ancestor
 from molecule.engine.state.frames import Effects, Paused
 from molecule.engine.state.pending_document import Pending
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.long_results import SUMMARY_MEDIA_TYPE
 from molecule.model.naming import completion_signals
 from molecule.model.runtime.execution_states import ExecutionState
 

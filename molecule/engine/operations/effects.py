@@ -18,6 +18,10 @@ from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.clients.queue_clients import ComparedList, TakenItems
 from molecule.component.contract import Reply, Request
 from molecule.component.paging import page_key
+from molecule.data.types.field_types import (
+    NO_TYPES,
+    FieldTypes,
+)
 from molecule.definition.process.model import OnError
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.batches import lookups, progress, windows, writes
@@ -72,10 +76,6 @@ from molecule.engine.state.run_state import Run
 from molecule.formats.reported_rows import LocatedReply
 from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import Effect, ErrorClass
-from molecule.model.field_types import (
-    NO_TYPES,
-    FieldTypes,
-)
 from molecule.model.records.journal import Kind
 from molecule.model.runtime.execution_states import WaitReason
 

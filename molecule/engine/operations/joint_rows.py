@@ -10,6 +10,9 @@ from dataclasses import replace
 from itertools import groupby
 
 from molecule.component.contract import Reply
+from molecule.data.lists import merging
+from molecule.data.lists.list_writer import store_rows
+from molecule.data.rows.row_batches import Rows
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.accounting import failures as failure_accounting
@@ -20,8 +23,6 @@ from molecule.engine.flow import (
     step_contexts,
     step_outcomes,
 )
-from molecule.engine.lists import merging
-from molecule.engine.lists.list_writer import store_rows
 from molecule.engine.operations import operation_progress, request_accounting
 from molecule.engine.protocol.instructions import JointList
 from molecule.engine.protocol.rejected_records import JointReply
@@ -29,7 +30,6 @@ from molecule.engine.state.frames import Effects, Foreach, Joint, Sequence, Stre
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.row_batches import Rows
 
 _IN_LOOP = "other iterations of a loop write to the same table"
 _UNREADABLE_ROWS = (

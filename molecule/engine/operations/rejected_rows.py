@@ -6,19 +6,19 @@ together with those rows, so none counts as written if an operator resolves the 
 Invariant: a row is left out only if its failure cannot fail the step or any other row.
 """
 
-from molecule.component.batches.contract import REFUSED_ROWS_MAX
+from molecule.data.batches.contract import REFUSED_ROWS_MAX
+from molecule.data.lists import merging
+from molecule.data.lists.list_writer import store_rows
+from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import OnError
 from molecule.engine.batches import writes
 from molecule.engine.flow import error_catching, step_outcomes
-from molecule.engine.lists import merging
-from molecule.engine.lists.list_writer import store_rows
 from molecule.engine.operations import retries
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Batching, Effects
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, is_batch
-from molecule.model.encoding.row_batches import Rows
 
 
 def first_to_send_alone(run: Run, frame: Effects, refused: dict[int, Failure]) -> int | None:

@@ -13,6 +13,7 @@ from typing import Final
 
 from molecule.component.approval_pause import Question
 from molecule.component.contract import Pause
+from molecule.data.types.field_types import NO_TYPES, FieldTypes, unnest
 from molecule.definition.process.model import OutputMode
 from molecule.engine.flow import step_outcomes
 from molecule.engine.operations import approvals, child_executions, dispatch_results, signal_checks
@@ -25,7 +26,6 @@ from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, nested_type
 from molecule.model.effect import ErrorClass
-from molecule.model.field_types import NO_TYPES, FieldTypes, unnest
 from molecule.model.naming import completion_signals as dispatched
 from molecule.model.runtime.execution_states import WaitReason
 

@@ -10,9 +10,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from molecule.component.batches.contract import refused_rows
+from molecule.data.batches.contract import refused_rows
+from molecule.data.codec import payload
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import payload
 from molecule.model.errors import StepError
 from molecule.model.runtime import error_details
 from molecule.model.runtime.failure_causes import cause_of

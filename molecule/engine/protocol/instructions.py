@@ -13,8 +13,8 @@ from typing import Any, Literal
 from molecule.component.contract import Request, StepContext
 from molecule.component.failed_records import RecordBlock
 from molecule.component.http_response import Answer
+from molecule.data.lists.list_writer import BatchAccess
 from molecule.definition.process.model import RowSource, StepNode
-from molecule.engine.lists.list_writer import BatchAccess
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.held_progress import HeldProgress
 from molecule.expression.names import Names

@@ -6,12 +6,12 @@ from dataclasses import replace
 from enum import StrEnum
 from typing import Any, Final
 
+from molecule.data.codec import payload
 from molecule.definition.process.model import StateDefinition, StepNode
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Sequence
 from molecule.expression.state.shared_state import UNKNOWN, SharedState
 from molecule.model.document import Document
-from molecule.model.encoding import payload
 
 DEAD_LETTER_PROPERTY: Final = "$variables"
 _DEAD_LETTER_BYTES_PER_ATTEMPT_MAX: Final = 32 * 1024 * 1024

@@ -20,6 +20,9 @@ from typing import Any, Final
 
 from molecule.component.child_execution import PART
 from molecule.component.contract import FailedRecord, Request
+from molecule.data.types.field_types import (
+    FieldTypes,
+)
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.child_execution_steps import parent_steps
@@ -32,9 +35,6 @@ from molecule.expression.state.shared_state import SharedState
 from molecule.formats.streaming_split import START, Cursor
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.model.field_types import (
-    FieldTypes,
-)
 from molecule.model.naming.ids import DocumentId, EffectKey
 from molecule.model.runtime.execution_states import WaitReason
 

@@ -4,11 +4,11 @@ from bisect import bisect_right
 from functools import lru_cache
 from typing import Final
 
-from molecule.engine.lists.row_index import ABSENT, RowIndex
+from molecule.data.codec import payload
+from molecule.data.lists.row_index import ABSENT, RowIndex
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
 from molecule.model.document import Document
-from molecule.model.encoding import payload
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.row_batches import Rows
 
 _CHUNK_ROWS: Final = 64
 """Small, because lookups after a `sort` come in any order."""

@@ -3,11 +3,11 @@
 from collections.abc import Iterable
 from dataclasses import replace
 
-from molecule.engine.lists.list_writer import BatchAccess
+from molecule.data.lists.list_writer import BatchAccess
+from molecule.data.types.exact_equality import is_identical
 from molecule.engine.state.document_lists import DocumentList, lineage
 from molecule.engine.state.packed_documents import PackedDocuments
 from molecule.model.document import Document, is_batch
-from molecule.model.exact_equality import is_identical
 from molecule.model.naming.ids import DocumentId
 
 

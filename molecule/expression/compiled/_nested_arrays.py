@@ -8,11 +8,11 @@ from collections.abc import Mapping
 from functools import reduce
 from typing import Any, Final, NamedTuple
 
+from molecule.data.rows.arrow_arrays import Array, pa, pc
+from molecule.data.rows.arrow_columns import as_arrow, objects_of
+from molecule.data.rows.columns import Column, Kind
 from molecule.expression.compiled.syntax import DOCUMENT, Node, Object, Operation, Path
 from molecule.expression.nothing import NOTHING
-from molecule.model.encoding.arrow_arrays import Array, pa, pc
-from molecule.model.encoding.arrow_columns import as_arrow, objects_of
-from molecule.model.encoding.columns import Column, Kind
 
 _INDEX_MAX: Final = 2**20
 _FIELD_BYTES: Final = 24

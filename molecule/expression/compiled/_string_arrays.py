@@ -7,11 +7,11 @@ whole batch is left to the generated Python code.
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 
+from molecule.data.rows.arrow_arrays import Array, characters, integers, pa, pc, text
+from molecule.data.rows.arrow_columns import ArrowColumn
+from molecule.data.rows.columns import Column, Kind
 from molecule.expression.compiled.syntax import DOCUMENT, Literal, Node, Operation, Path
 from molecule.expression.compiled.values import Unsupported
-from molecule.model.encoding.arrow_arrays import Array, characters, integers, pa, pc, text
-from molecule.model.encoding.arrow_columns import ArrowColumn
-from molecule.model.encoding.columns import Column, Kind
 
 _DIGITS: Final = 18
 _PLACES_MAX: Final = 6

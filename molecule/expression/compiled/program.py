@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Final
 
+from molecule.data.rows.columns import Column, Kind
 from molecule.expression.backend import EvaluationLimits, Program
 from molecule.expression.columns import Columns
 from molecule.expression.compiled import functions, syntax
@@ -34,7 +35,6 @@ from molecule.expression.custom_function import Function
 from molecule.expression.names import Names
 from molecule.expression.nothing import NOTHING
 from molecule.expression.script_function import ScriptCall
-from molecule.model.encoding.columns import Column, Kind
 from molecule.model.errors import StepError
 
 RUNS_BEFORE_COMPILING: Final = 32

@@ -13,8 +13,8 @@ from typing import Any, Final
 
 import orjson
 
+from molecule.data.types.exact_number import SAFE_INTEGER_MAX
 from molecule.expression.nothing import NOTHING, Nothing
-from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
 
 Types = frozenset[type]
 

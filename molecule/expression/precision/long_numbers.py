@@ -18,8 +18,8 @@ from contextvars import ContextVar
 from decimal import Decimal
 from typing import Any, Final
 
+from molecule.data.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
 from molecule.expression.backend import ExpressionError
-from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX, ExactNumber
 from molecule.model.errors import StepError
 
 FOUND: Final = "long_number"

@@ -8,11 +8,11 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from molecule.data.codec import payload
+from molecule.data.types.field_types import NO_TYPES, binary_part, nest, unnest
+from molecule.data.types.value_matching import TypeSource, has_types
 from molecule.model.document import Document
-from molecule.model.encoding import payload
-from molecule.model.field_types import NO_TYPES, binary_part, nest, unnest
 from molecule.model.naming.ids import DocumentId
-from molecule.model.type_inheritance import TypeSource, has_types
 
 Key = tuple[str, ...]
 _NO_ID: Final = DocumentId("")

@@ -9,12 +9,12 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from molecule.config import Limits
+from molecule.data.codec import payload
 from molecule.expression.nothing import NOTHING
 from molecule.expression.state import indexed_cache
 from molecule.expression.state.indexed_cache import IndexedCache, Key
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import payload
 from molecule.model.errors import StepError
 
 VARIABLES_FEATURE: Final = "$variables"

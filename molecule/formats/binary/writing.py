@@ -6,6 +6,7 @@ from typing import Final
 
 import orjson
 
+from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error
 from molecule.formats.binary.block_compression import COMPRESSIONS
 from molecule.formats.binary.layout import AVRO_MAGIC, BinaryLayout, codec_of
@@ -13,7 +14,6 @@ from molecule.formats.codecs.avro.inference import infer_schema
 from molecule.formats.codecs.avro.schema import AvroSchema, avro_of
 from molecule.formats.codecs.codec import Codec
 from molecule.formats.codecs.varints import encode_signed, encode_unsigned
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig
 
 _BLOCK_BYTES: Final = 64 * 1024

@@ -10,10 +10,10 @@ from typing import Final
 
 from pyarrow import csv
 
+from molecule.data.rows.arrow_arrays import Array, characters, contiguous, pa, pc, text
+from molecule.data.rows.arrow_columns import ArrowColumn
+from molecule.data.rows.columns import Column, Kind
 from molecule.formats.delimited.row_splitting import Dialect
-from molecule.model.encoding.arrow_arrays import Array, characters, contiguous, pa, pc, text
-from molecule.model.encoding.arrow_columns import ArrowColumn
-from molecule.model.encoding.columns import Column, Kind
 
 _ASCII_WHITESPACE: Final = b" \t\n\v\f\r\x1c\x1d\x1e\x1f"
 

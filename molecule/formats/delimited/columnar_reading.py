@@ -10,15 +10,15 @@ from dataclasses import dataclass
 from itertools import repeat
 from typing import Any, Final
 
-from molecule.component.batches.list_builder import BATCH_BYTES, BATCH_ROWS
+from molecule.data.lists.list_builder import BATCH_BYTES, BATCH_ROWS
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.row_splitting import Row, csv_reader
 from molecule.formats.delimited.table_structure import Table
 from molecule.formats.delimited.typed_values import FieldTypes, declared_type
 from molecule.formats.records import RecordBlock, UnreadableInput
 from molecule.formats.text_input import NumberedLine
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.row_batches import Rows
 
 _LINES_MAX: Final = 512
 _ARROW_FROM_LINE: Final = 8_192

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 from itertools import dropwhile
 from typing import Any, Final, cast
 
+from molecule.data.types.field_types import NO_TYPES, Family
 from molecule.formats.delimited.columnar_reading import Block, BlockReader, LineBuffer
 from molecule.formats.delimited.detection import COMMENT_PREFIXES
 from molecule.formats.delimited.layout import CsvLayout
@@ -28,7 +29,6 @@ from molecule.formats.records import (
 )
 from molecule.formats.text_input import NumberedLine
 from molecule.formats.totals_rows import ColumnSums, has_totals_label
-from molecule.model.field_types import NO_TYPES, Family
 
 _KEY_LENGTH_MAX: Final = 256
 """The fields of a bad row are kept only to find its business keys."""

@@ -6,8 +6,8 @@ from datetime import date, datetime
 from decimal import Decimal
 from typing import Any, Final
 
+from molecule.data.codec import lossless_json
 from molecule.formats.delimited.layout import CsvLayout
-from molecule.model.encoding import lossless_json
 
 _BOOLEANS: Final[Mapping[str, bool]] = {
     **dict.fromkeys(("true", "yes", "y", "t", "1"), True),

@@ -6,11 +6,11 @@ from collections.abc import Mapping, Sequence
 from itertools import repeat
 from typing import Any, Final
 
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.typed_values import FieldTypes
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.row_batches import Rows
 
 _CRLF: Final = "\r\n"
 _FORMULAS: Final[Mapping[str, re.Pattern[str]]] = {
@@ -90,7 +90,7 @@ def format_csv_rows(names: Sequence[str], rows: Rows, layout: CsvLayout) -> str:
 
 def _with_arrow(columns: Sequence[Column], layout: CsvLayout) -> str | None:
     """Format columns without an object for each plain field. Return None if a row may be blank."""
-    from molecule.model.encoding.arrow_arrays import characters, joined, pa, pc, text
+    from molecule.data.rows.arrow_arrays import characters, joined, pa, pc, text
 
     types, delimiter, arrays = FieldTypes(layout), layout.delimiter or ",", []
     marks = [mark.encode() for mark in f"{delimiter}{layout.quote}{_CRLF}"]

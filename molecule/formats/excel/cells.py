@@ -7,7 +7,7 @@ from decimal import Decimal
 from typing import Any, Final
 
 from molecule.component.exact_numbers import decimal_of, document_value
-from molecule.model.field_types import Family
+from molecule.data.types.field_types import Family
 
 DIGITS: Final = 15
 """The significant digits that Excel keeps. Any further digits are rounding noise."""

@@ -7,11 +7,11 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
+from molecule.data.types import field_types, shapes
+from molecule.data.types.field_types import Family
+from molecule.data.types.shapes import ANNOTATIONS, CONSTRAINTS, Kind, LazyFields, Shape
 from molecule.formats.schemas import scalars, shape_limits
-from molecule.model import field_types, shapes
 from molecule.model.errors import InvalidConfig
-from molecule.model.field_types import Family
-from molecule.model.shapes import ANNOTATIONS, CONSTRAINTS, Kind, LazyFields, Shape
 
 TYPE_NAMES: Final[Mapping[str, str]] = {
     "text": "text",

@@ -16,11 +16,11 @@ from decimal import Decimal
 from functools import cache, lru_cache
 from typing import Any, Final
 
+from molecule.data.types import field_types
+from molecule.data.types.exact_number import ExactNumber, exact_fraction, exact_integer
+from molecule.data.types.field_types import Family
+from molecule.data.types.shapes import Kind, Shape
 from molecule.formats.schemas.mismatch import show
-from molecule.model import field_types
-from molecule.model.encoding.exact_number import ExactNumber, exact_fraction, exact_integer
-from molecule.model.field_types import Family
-from molecule.model.shapes import Kind, Shape
 
 Converter = Callable[[Any], Any]
 Check = tuple[Callable[[Any], bool], str]

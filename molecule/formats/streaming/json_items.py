@@ -8,6 +8,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final
 
+from molecule.data.codec import lossless_json
 from molecule.formats.records import (
     BadRecord,
     ReadOptions,
@@ -15,7 +16,6 @@ from molecule.formats.records import (
     Record,
     UnreadableInput,
 )
-from molecule.model.encoding import lossless_json
 
 # Possessive repeats of groups are avoided, because early Python 3.11 releases match them wrongly.
 _STRING: Final = rb'"[^"\\]*+(?:\\.[^"\\]*+)*"'

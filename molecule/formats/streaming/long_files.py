@@ -4,7 +4,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Final
 
-from molecule.component.batches.list_builder import BATCH_BYTES, BATCH_ROWS
+from molecule.data.lists.list_builder import BATCH_BYTES, BATCH_ROWS
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
 from molecule.formats.reading import MEMORY_LIMIT, RECORD_BYTES, read
 from molecule.formats.records import (
     BadRecord,
@@ -13,8 +15,6 @@ from molecule.formats.records import (
     RecordBlock,
     UnreadableInput,
 )
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.row_batches import Rows
 
 _EXPANSION_MAX: Final = 500
 """Real files stay far below this ratio, and an uncompressed file cannot reach it."""

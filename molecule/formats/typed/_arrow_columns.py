@@ -2,13 +2,13 @@
 
 from typing import Any, Final
 
+from molecule.data.codec import payload
+from molecule.data.rows.arrow_arrays import Array, characters, joined, pa, pc, text
+from molecule.data.rows.arrow_columns import ArrowColumn, array_of
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.types.exact_number import SAFE_INTEGER_MAX
+from molecule.data.types.field_types import Family
 from molecule.formats.schemas.scalars import NUMERIC
-from molecule.model.encoding import payload
-from molecule.model.encoding.arrow_arrays import Array, characters, joined, pa, pc, text
-from molecule.model.encoding.arrow_columns import ArrowColumn, array_of
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
-from molecule.model.field_types import Family
 
 _TIMESTAMP: Final = r"[1-9]\d{3}-\d\d-\d\dT(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d{1,6})?"
 _TIMESTAMPS: Final = {

@@ -6,13 +6,13 @@ from decimal import Decimal
 from functools import partial
 from typing import Any, Final
 
+from molecule.data.types import field_types
+from molecule.data.types.field_types import Family
+from molecule.data.types.shapes import Shape
 from molecule.formats.delimited.date_formats import DateFormat
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.typed_values import FieldTypes
-from molecule.model import field_types
 from molecule.model.errors import InvalidConfig
-from molecule.model.field_types import Family
-from molecule.model.shapes import Shape
 
 _KINDS: Final = {
     **dict.fromkeys((Family.INTEGER, Family.DECIMAL, Family.FLOAT), "number"),

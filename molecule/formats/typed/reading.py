@@ -3,6 +3,9 @@
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 
+from molecule.data.codec import lossless_json
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import Family, FieldTypes
 from molecule.formats.records import (
     BadRecord,
     ReadOptions,
@@ -18,9 +21,6 @@ from molecule.formats.schemas.scalars import NUMERIC
 from molecule.formats.typed import notations
 from molecule.formats.typed.columns import TableConformer
 from molecule.formats.typed.layout_defaults import FLAT_FORMATS
-from molecule.model.encoding import lossless_json
-from molecule.model.encoding.row_batches import Rows
-from molecule.model.field_types import Family, FieldTypes
 
 _RUN_RECORDS_MIN: Final = 16
 """Fewer records are converted faster one by one."""

@@ -14,14 +14,14 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from molecule.component import sql_columns
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error
 from molecule.formats.layouts import ParquetLayout
 from molecule.formats.parquet_database import ParquetDatabase, error_summary
 from molecule.formats.writers.callback_file import CallbackFile
 from molecule.formats.writers.parquet_arrays import arrow_type, exact_array
 from molecule.formats.writers.parquet_schema import choose_columns, fields_of
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
 
 _GROUP_ROWS_MAX: Final = 122_880
 _GROUP_BYTES_MAX: Final = 32 * 1024 * 1024

@@ -7,10 +7,10 @@ from decimal import Decimal
 from typing import Any, Final
 
 from molecule.component.sql_columns import json_text
-from molecule.model.encoding import json_nulls
-from molecule.model.encoding.arrow_arrays import characters, pa, pc
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.field_types import Family, parse
+from molecule.data.rows import json_nulls
+from molecule.data.rows.arrow_arrays import characters, pa, pc
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.types.field_types import Family, parse
 
 DECIMAL_DIGITS_USUAL: Final = 38
 """Most programs read no wider decimals."""

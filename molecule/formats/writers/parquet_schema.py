@@ -8,6 +8,9 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
 from molecule.component import sql_columns
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import Family, have_form, parse, widest
 from molecule.expression.expression import data_error
 from molecule.formats.layouts import ParquetLayout
 from molecule.formats.writers import parquet_arrays
@@ -15,9 +18,6 @@ from molecule.formats.writers.parquet_arrays import (
     DECIMAL_DIGITS_MAX,
     DECIMAL_DIGITS_USUAL,
 )
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.row_batches import Rows
-from molecule.model.field_types import Family, have_form, parse, widest
 
 
 def fields_of(rows: Rows) -> Mapping[str, Column]:

@@ -10,10 +10,10 @@ import re
 from collections.abc import Iterable
 from typing import Any, Final
 
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
 from molecule.formats.xml.layout import XmlLayout
 from molecule.formats.xml.names import TEXT
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
 
 _NAME: Final = re.compile(r"[^\W\d_][\w.-]*")
 _EMPTY_ELEMENT: Final = re.compile(rf"<({_NAME.pattern}) */>")

@@ -15,6 +15,8 @@ from difflib import get_close_matches
 from itertools import chain
 from typing import Any, Final
 
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
 from molecule.formats.records import (
     BadRecord,
     ReadOptions,
@@ -26,8 +28,6 @@ from molecule.formats.records import (
 from molecule.formats.xml.flat_xml import FlatRecords
 from molecule.formats.xml.layout import XmlLayout
 from molecule.formats.xml.names import TEXT, XmlNames, import_etree
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
 
 _FEED_BYTES: Final = 32 * 1024
 """A fixed feed size, so that results do not depend on how the input is chunked."""

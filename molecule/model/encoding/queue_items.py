@@ -2,7 +2,7 @@
 
 from typing import Any, Final
 
-from molecule.model.field_types import NO_TYPES, FieldTypes, nest
+from molecule.data.types.field_types import NO_TYPES, FieldTypes, nest
 
 RULES: Final = 9
 """The first rules version in which every node reads items with types."""

@@ -6,7 +6,7 @@ from itertools import accumulate, chain
 from operator import sub
 from typing import Any
 
-from molecule.model.encoding.row_batches import Rows
+from molecule.data.rows.row_batches import Rows
 
 
 def descends(name: str, ancestor: str) -> bool:

@@ -10,8 +10,8 @@ from collections.abc import Iterable
 from itertools import islice
 from typing import Any, Final
 
+from molecule.data.codec import payload
 from molecule.model.document import Document
-from molecule.model.encoding import payload
 
 DOCUMENTS_MAX: Final = 10
 INPUT_SIZE_MAX: Final = 256 * 1024

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.model.encoding import lossless_json
+from molecule.data.codec import lossless_json
 
 Details = Mapping[str, str]
 

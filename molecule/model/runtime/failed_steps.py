@@ -7,8 +7,8 @@ limit, storage and retention.
 import re
 from typing import Any, Final
 
+from molecule.data.codec import lossless_json
 from molecule.model.document import Document, Stored
-from molecule.model.encoding import lossless_json
 from molecule.model.runtime import document_samples
 
 RESUME_SLOT: Final = "resume"

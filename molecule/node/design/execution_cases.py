@@ -7,8 +7,8 @@ from typing import Final
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.data.codec import lossless_json
 from molecule.model.design_tasks import Task
-from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput, NotFound, WrongState
 from molecule.model.operations import design
 from molecule.model.runtime.execution_states import ExecutionState

@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from typing import Any, Final
 
+from molecule.data.codec import lossless_json
 from molecule.model.design_tasks import Task
-from molecule.model.encoding import lossless_json
 from molecule.model.errors import (
     Finding,
     InvalidInput,

@@ -14,8 +14,8 @@ import structlog
 
 from molecule.cluster.rules.executions.data_loss_window import LOST_DOCUMENT
 from molecule.config import Limits
+from molecule.data.rows import long_results
 from molecule.model.document import DocumentRef
-from molecule.model.encoding import long_results
 from molecule.model.errors import (
     DiskFailed,
     LimitExceeded,

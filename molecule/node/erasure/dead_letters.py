@@ -7,7 +7,8 @@ from functools import partial
 from typing import Final
 
 from molecule.cluster.rules.executions import dead_letter_resolution
-from molecule.model.encoding import dead_letter_batches, payload
+from molecule.data.codec import payload
+from molecule.model.encoding import dead_letter_batches
 from molecule.model.encoding.dead_letter_origin import decode_origin
 from molecule.model.naming.ids import LetterId
 from molecule.model.records.journeys import UNREAD

@@ -5,8 +5,8 @@ from dataclasses import replace
 from itertools import chain
 from typing import Any, Final
 
+from molecule.data.codec import payload
 from molecule.model.document import DocumentRef
-from molecule.model.encoding import payload
 from molecule.model.naming.ids import Digest
 from molecule.model.runtime import document_samples, error_details
 from molecule.model.runtime.failed_steps import RESUME_SLOT

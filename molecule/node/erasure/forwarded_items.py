@@ -3,7 +3,7 @@
 import asyncio
 from typing import Any
 
-from molecule.model.encoding import payload
+from molecule.data.codec import payload
 from molecule.model.errors import NotFound
 from molecule.model.records import journal
 from molecule.model.runtime.journal_rows import ANY_EFFECT, link_of

@@ -7,7 +7,8 @@ from typing import Any, Final, TypeVar
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.records.queue_item import QueueName
-from molecule.model.encoding import lossless_json, payload, queue_items
+from molecule.data.codec import lossless_json, payload
+from molecule.model.encoding import queue_items
 from molecule.node.erasure.findings import Finding, Kind, Obstacle, policy_obstacle
 from molecule.node.erasure.forwarded_items import ForwardedItems
 from molecule.node.erasure.sources import Sources

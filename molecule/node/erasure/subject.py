@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.model.encoding import lossless_json
+from molecule.data.codec import lossless_json
 from molecule.model.records import journal
 from molecule.node.erasure.content import positions
 

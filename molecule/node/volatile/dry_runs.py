@@ -13,8 +13,8 @@ from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.handlers.executions import volatile_execution_commands
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.data.codec import lossless_json, payload
 from molecule.model.document import Document
-from molecule.model.encoding import lossless_json, payload
 from molecule.model.errors import InvalidInput, LimitExceeded, MoleculeError, NotFound, Unavailable
 from molecule.model.naming.ids import DocumentId
 from molecule.model.operations.processes import DRY_RUN, DryRunArguments

@@ -10,6 +10,7 @@ from typing import Any, Final, NamedTuple
 
 from molecule.component.contract import JointRows, Receipt, Reply, Request
 from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.data.codec import payload
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.protocol import failures
@@ -27,7 +28,6 @@ from molecule.engine.protocol.instructions import (
 from molecule.engine.state.run_state import ExecutionFacts
 from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import Effect, ErrorClass
-from molecule.model.encoding import payload
 from molecule.model.errors import StepError
 from molecule.model.replay_skips import NotReplayable, Skip
 from molecule.model.runtime import failed_steps

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from os.path import commonprefix
 from typing import Any, Final
 
+from molecule.data.codec import lossless_json, payload
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import FailedDocument
@@ -17,7 +18,6 @@ from molecule.engine.state.document_lists import lineage
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import lossless_json, payload
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId
 from molecule.model.replay_skips import Skip

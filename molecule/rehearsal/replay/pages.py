@@ -9,8 +9,8 @@ from typing import Any, Final
 
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.component.registry import Registry
+from molecule.data.codec import lossless_json
 from molecule.model.document import Document, is_batch
-from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidInput, InvalidProcess, Unavailable
 from molecule.model.replay_skips import NotReplayable, Skip
 from molecule.rehearsal.replay import recorded_responses

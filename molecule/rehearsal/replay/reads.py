@@ -12,12 +12,12 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from molecule.component.contract import CallContext, Reply
+from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import OnError
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest
 from molecule.model.document import DocumentRef
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import NotFound
 from molecule.model.naming.ids import Digest, EffectKey
 from molecule.model.replay_skips import NotReplayable, Skip

@@ -9,9 +9,9 @@ from typing import Any, Final
 from molecule.component.contract import StepContext
 from molecule.component.registry import Registry
 from molecule.config import Limits
+from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import OnError, StepNode
 from molecule.definition.resources.build_results import Environment, ProcessStamper, RunnableProcess
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.naming.ids import VersionId
 from molecule.rehearsal.case_files import Case
 from molecule.rehearsal.simulated_execution import SimulatedExecution

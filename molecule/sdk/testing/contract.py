@@ -22,11 +22,11 @@ from molecule.component.contract import (
 from molecule.component.registry import Component, Kind, Registry
 from molecule.component.spec import ConnectorSpec, Example, FieldKind, Spec
 from molecule.config import Limits
+from molecule.data.codec.payload import decode_value, encode_value
 from molecule.definition.process.model import StepNode
 from molecule.definition.process.parser import parse_process
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.model.encoding.payload import decode_value, encode_value
 from molecule.model.errors import Finding, StepError
 from molecule.sdk.testing.assertions import Problems, require
 from molecule.sdk.testing.batch_sizes import check_batch_sizes

@@ -18,8 +18,8 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
+from molecule.data.codec.payload import encode_value
 from molecule.model.document import Document, DocumentRef
-from molecule.model.encoding.payload import encode_value
 from molecule.model.naming.ids import Digest
 from molecule.sdk.testing.assertions import require
 from molecule.sdk.testing.builders import make_trigger

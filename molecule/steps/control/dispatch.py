@@ -1,16 +1,16 @@
 """The `dispatch` step: start an execution of another process for each document."""
 
-from molecule.component.batches.result_types import template_types
 from molecule.component.clients.dispatch_client import Dispatcher, ExecutionStarted
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import SENDS
+from molecule.data.batches.result_types import template_types
+from molecule.data.codec import payload
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.model.encoding import payload
 from molecule.model.naming.ids import DocumentId
 
 

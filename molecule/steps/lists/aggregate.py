@@ -6,19 +6,19 @@ from itertools import pairwise
 from operator import sub
 from typing import Any
 
-from molecule.component.batches.contract import LongList
-from molecule.component.batches.list_step import BatchListStep
-from molecule.component.batches.mapping import names_for, without_failed
 from molecule.component.config import Config
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.data.batches.contract import LongList
+from molecule.data.batches.list_step import BatchListStep
+from molecule.data.batches.mapping import names_for, without_failed
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import Family, list_type, parse, unnest, widest
+from molecule.data.types.value_matching import inherited_types
 from molecule.expression.expression import NOTHING
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import Family, list_type, parse, unnest, widest
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE
-from molecule.model.type_inheritance import inherited_types
 from molecule.steps.lists.aggregate_functions import FUNCTIONS, Accumulator
 from molecule.steps.lists.aggregate_inputs import (
     WHOLE_VALUE,

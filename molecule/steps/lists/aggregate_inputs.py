@@ -6,15 +6,15 @@ from typing import Any, Final, NamedTuple
 
 import orjson
 
-from molecule.component.batches.contract import LongList
-from molecule.component.batches.list_step import reject_rows
-from molecule.component.batches.mapping import evaluate_columns, without_failed
 from molecule.component.exact_numbers import is_number
+from molecule.data.batches.contract import LongList
+from molecule.data.batches.list_step import reject_rows
+from molecule.data.batches.mapping import evaluate_columns, without_failed
+from molecule.data.codec import lossless_json
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import NOTHING, Expressions, data_error, format_value
 from molecule.expression.names import Names
-from molecule.model.encoding import lossless_json
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 from molecule.steps.lists.long_list_grouping import Grouping, KeyedRows
 
@@ -98,7 +98,7 @@ class AggregateInputs:
             elif filled is not column:
                 fields[f"{_ABSENT}{index}"] = Column([one is NOTHING for one in column.values])
         if any(column.is_arrow for column in columns):
-            from molecule.model.encoding.arrow_columns import as_arrow
+            from molecule.data.rows.arrow_columns import as_arrow
 
             fields = {name: as_arrow(column) for name, column in fields.items()}
         heads = replace(rows, columns=dict(zip(by.items, keys, strict=True)) or None, whole=None)

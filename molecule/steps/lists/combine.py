@@ -6,12 +6,14 @@ from functools import partial
 from itertools import pairwise
 from typing import Any, Final
 
-from molecule.component.batches.contract import LongList
-from molecule.component.batches.list_step import BatchListStep, reject_rows
-from molecule.component.batches.mapping import keys_and_errors, without_failed
 from molecule.component.config import Config
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.data.batches.contract import LongList
+from molecule.data.batches.list_step import BatchListStep, reject_rows
+from molecule.data.batches.mapping import keys_and_errors, without_failed
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
 from molecule.formats.layouts import read_layout
 from molecule.formats.records import CHARSETS, FORMATS, MEDIA_TYPES
 from molecule.formats.schema_field import SCHEMA, record_shape, schema_of
@@ -19,8 +21,6 @@ from molecule.formats.writers.file_sink import FileSink
 from molecule.formats.writing import BATCH_FORMATS, Table, write, write_batches
 from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.steps.data.content import emit_result
 from molecule.steps.lists.long_list_grouping import (

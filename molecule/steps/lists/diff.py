@@ -9,25 +9,25 @@ from itertools import chain, compress, islice, starmap
 from typing import Any, Final, TypeVar
 
 from molecule.component import document_lists
-from molecule.component.batches.contract import LongList
-from molecule.component.batches.external_sort import ExternalSort
-from molecule.component.batches.list_builder import SHORT_LIST_MAX, InMemory
-from molecule.component.batches.list_step import reject_rows
-from molecule.component.batches.mapping import evaluate_column, keys_and_errors
 from molecule.component.clients.queue_clients import ComparedList, Comparer
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.data.batches.contract import LongList
+from molecule.data.batches.list_step import reject_rows
+from molecule.data.batches.mapping import evaluate_column, keys_and_errors
+from molecule.data.codec import payload
+from molecule.data.lists.external_sort import ExternalSort
+from molecule.data.lists.list_builder import SHORT_LIST_MAX, InMemory
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import FieldTypes, nest
 from molecule.expression.expression import NOTHING, data_error
 from molecule.expression.names import Names
 from molecule.model.document import Document, DocumentRef
 from molecule.model.effect import Effect, ErrorClass
-from molecule.model.encoding import payload
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.encoding.uncertain_baselines import is_uncertain
 from molecule.model.errors import StepError
-from molecule.model.field_types import FieldTypes, nest
 from molecule.model.naming.ids import EffectKey
 from molecule.steps.lists import diff_entries
 from molecule.steps.lists.diff_comparison import Comparison, entries_of

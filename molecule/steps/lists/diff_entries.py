@@ -15,10 +15,10 @@ from typing import Any, NamedTuple
 
 import orjson
 
-from molecule.component.batches.external_sort import ExternalSort
-from molecule.component.batches.list_builder import Spilled
+from molecule.data.codec import lossless_json, payload
+from molecule.data.lists.external_sort import ExternalSort
+from molecule.data.lists.list_builder import Spilled
 from molecule.model.document import DocumentRef
-from molecule.model.encoding import lossless_json, payload
 
 Entry = Sequence[Any]
 """A document's key, its position, and its value and compared part as encoded by `to_text`."""

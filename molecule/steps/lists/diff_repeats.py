@@ -8,7 +8,7 @@ import hashlib
 from array import array
 from collections.abc import Iterable, Iterator, Mapping
 
-from molecule.model.encoding import lossless_json, payload
+from molecule.data.codec import lossless_json, payload
 from molecule.model.encoding.sent_changes import Changes, bits_of
 from molecule.model.encoding.uncertain_baselines import RENAMED
 from molecule.steps.lists.diff_entries import DOUBT, Difference, Entry

@@ -8,10 +8,10 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import chain
 from typing import Any, Final
 
-from molecule.component.batches import external_sort
-from molecule.component.batches.contract import LongList
-from molecule.component.batches.list_builder import Spilled
-from molecule.model.encoding import payload
+from molecule.data.batches.contract import LongList
+from molecule.data.codec import payload
+from molecule.data.lists import external_sort
+from molecule.data.lists.list_builder import Spilled
 
 _ENTRY_BYTES: Final = 130
 _KEYS_PER_BLOCK: Final = 2_048

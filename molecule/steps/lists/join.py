@@ -5,24 +5,24 @@ from itertools import groupby
 from operator import itemgetter
 from typing import Any, Final
 
-from molecule.component.batches import external_sort
-from molecule.component.batches.contract import LongList
-from molecule.component.batches.external_sort import ExternalSort
-from molecule.component.batches.list_step import BatchListStep, reject_rows
-from molecule.component.batches.mapping import evaluate_column, names_for
-from molecule.component.batches.result_types import mapped_types
 from molecule.component.config import Config
 from molecule.component.contract import StepContext, Table
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, FieldKind, Spec
+from molecule.data.batches.contract import LongList
+from molecule.data.batches.list_step import BatchListStep, reject_rows
+from molecule.data.batches.mapping import evaluate_column, names_for
+from molecule.data.batches.result_types import mapped_types
+from molecule.data.lists import external_sort
+from molecule.data.lists.external_sort import ExternalSort
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import shared_type, unnest
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.names import Names
 from molecule.formats.reading import MEMORY_LIMIT
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError, invariant
-from molecule.model.field_types import shared_type, unnest
 
 _MATCHES_DEFAULT: Final = 100_000
 _MATCHES_MAX: Final = 1_000_000_000

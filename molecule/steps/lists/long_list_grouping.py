@@ -12,15 +12,15 @@ from dataclasses import dataclass, replace
 from itertools import accumulate, compress, pairwise
 from operator import eq
 
-from molecule.component.batches import external_sort
-from molecule.component.batches.contract import LongList
+from molecule.data.batches.contract import LongList
+from molecule.data.lists import external_sort
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import shared_type
 from molecule.expression.names import Names
 from molecule.formats.reading import MEMORY_LIMIT
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
-from molecule.model.field_types import shared_type
 from molecule.steps.lists.group_leaders import GroupLeaders
 from molecule.steps.lists.spilled_rows import SpilledRows, memory_bytes, sort_by_number, spill
 

@@ -5,18 +5,19 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any
 
-from molecule.component.batches.contract import LongList
-from molecule.component.batches.list_step import BatchListStep
-from molecule.component.batches.mapping import names_for
 from molecule.component.config import Config
 from molecule.component.exact_numbers import decimal_of, document_value, exact_sum
 from molecule.component.list_traits import ListTraits
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.data.batches.contract import LongList
+from molecule.data.batches.list_step import BatchListStep
+from molecule.data.batches.mapping import names_for
+from molecule.data.codec import payload
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.expression.names import Names
 from molecule.model.document import Document
-from molecule.model.encoding import key_sets, payload
+from molecule.model.encoding import key_sets
 from molecule.model.errors import StepError
 
 

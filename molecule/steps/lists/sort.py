@@ -6,20 +6,20 @@ from decimal import Decimal
 from itertools import compress
 from typing import Any, Final
 
-from molecule.component.batches.contract import LongList
-from molecule.component.batches.external_sort import ExternalSort, document_fields
-from molecule.component.batches.list_step import BatchListStep, reject_rows
-from molecule.component.batches.mapping import evaluate_column
 from molecule.component.config import Config
 from molecule.component.exact_numbers import decimal_of
 from molecule.component.registry import step
 from molecule.component.sort_key import SortKey
 from molecule.component.spec import Example, Field, FieldKind, Spec
+from molecule.data.batches.contract import LongList
+from molecule.data.batches.list_step import BatchListStep, reject_rows
+from molecule.data.batches.mapping import evaluate_column
+from molecule.data.lists.external_sort import ExternalSort, document_fields
+from molecule.data.rows.columns import Kind
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.expression.names import Names
-from molecule.model.encoding.columns import Kind
-from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX, ExactNumber
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 
 _KINDS: Final[dict[type, str]] = {str: "text", bool: "boolean"} | dict.fromkeys(

@@ -6,12 +6,12 @@ from functools import partial
 from operator import itemgetter
 from typing import Final
 
-from molecule.component.batches import external_sort
-from molecule.component.batches.contract import LongList
-from molecule.component.batches.list_builder import Spilled
+from molecule.data.batches.contract import LongList
+from molecule.data.lists import external_sort
+from molecule.data.lists.list_builder import Spilled
+from molecule.data.rows import row_batches
+from molecule.data.rows.row_batches import Rows
 from molecule.model.document import Batch, Document, DocumentRef
-from molecule.model.encoding import row_batches
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.naming.ids import Digest
 
 SpilledRows = Callable[[], Rows]

@@ -6,12 +6,13 @@ from dataclasses import replace
 from itertools import islice
 from typing import Any, Final
 
-from molecule.component.batches.result_types import result_type
 from molecule.component.config import Config
 from molecule.component.contract import Emit, FailedRecord, StepContext
 from molecule.component.failed_records import BAD_RECORD
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.data.batches.result_types import result_type
+from molecule.data.types.field_types import NO_TYPES, FieldTypes, unnest
 from molecule.expression.expression import NOTHING, data_error
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import failed_record, read_all, record_facts
@@ -32,7 +33,6 @@ from molecule.formats.zip_archives import MEMBERS, members_pattern
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import NO_TYPES, FieldTypes, unnest
 from molecule.steps.lists.split_input import select_contents
 
 _PARTS_DEFAULT: Final = 10_000

@@ -2,17 +2,17 @@
 
 from typing import Any, Final
 
-from molecule.component.batches.binary_fields import content_of, is_binary_media
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.http_response import Answer
 from molecule.component.listener_protocols import HEADER_LENGTH_MAX, HEADER_NAME, RESERVED_HEADERS
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.data.batches.binary_fields import content_of, is_binary_media
+from molecule.data.codec import lossless_json
 from molecule.expression.expression import format_value
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import lossless_json
 from molecule.model.errors import StepError
 
 BODY_BYTES_MAX: Final = 64 * 1024

@@ -2,11 +2,11 @@
 
 from typing import Final
 
-from molecule.component.batches.result_types import template_types
 from molecule.component.config import Config
 from molecule.component.contract import Cache, CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.data.batches.result_types import template_types
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 

@@ -1,16 +1,16 @@
 """The `queue.put` step: add a document to a cluster queue."""
 
-from molecule.component.batches.result_types import template_types
 from molecule.component.clients.queue_clients import Queues
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import SENDS
+from molecule.data.batches.result_types import template_types
+from molecule.data.codec.lossless_json import as_base64
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.model.encoding.lossless_json import as_base64
 from molecule.model.naming import queue_names
 from molecule.steps.state.table_put import canonical_json
 

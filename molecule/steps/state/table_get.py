@@ -15,10 +15,10 @@ from molecule.component.contract import (
 )
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.data.codec import lossless_json
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.model.encoding import lossless_json
 
 
 @operation(

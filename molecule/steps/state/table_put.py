@@ -14,11 +14,11 @@ from molecule.component.contract import (
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import Writes, named_by
+from molecule.data.codec import lossless_json
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass, WriteKind
-from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidConfig, StepError
 
 

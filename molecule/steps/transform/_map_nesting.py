@@ -7,7 +7,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from molecule.component.batches.result_types import result_type
+from molecule.data.batches.result_types import result_type
+from molecule.data.codec import lossless_json
+from molecule.data.types.field_types import FieldTypes, list_type, nest, shared_type, unnest
 from molecule.expression import tokenizer
 from molecule.expression.expression import (
     NOTHING,
@@ -19,9 +21,7 @@ from molecule.expression.expression import (
 )
 from molecule.expression.names import Names
 from molecule.model.document import Document
-from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidConfig
-from molecule.model.field_types import FieldTypes, list_type, nest, shared_type, unnest
 
 
 @dataclass(frozen=True, slots=True)

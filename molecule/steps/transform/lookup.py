@@ -5,10 +5,10 @@ from molecule.component.contract import Emit, StepContext
 from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.data.types.field_types import NO_TYPES
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.errors import invariant
-from molecule.model.field_types import NO_TYPES
 
 
 @step(

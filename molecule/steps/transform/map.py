@@ -4,21 +4,21 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Any, Final
 
-from molecule.component.batches.contract import RowsOutcome
-from molecule.component.batches.mapping import map_rows, merge_rows, without_failed
-from molecule.component.batches.result_types import mapped_types, value_types
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.data.batches.contract import RowsOutcome
+from molecule.data.batches.mapping import map_rows, merge_rows, without_failed
+from molecule.data.batches.result_types import mapped_types, value_types
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import FieldTypes
 from molecule.expression.expression import NOTHING, data_error
 from molecule.formats.streaming_split import part_of
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import FieldTypes
 from molecule.steps.transform._map_nesting import Nesting
 
 _FLAT_ROWS_MAX: Final = 100_000

@@ -2,11 +2,11 @@
 
 from dataclasses import replace
 
-from molecule.component.batches.result_types import template_types
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.data.batches.result_types import template_types
 from molecule.model.document import Document
 
 

@@ -5,12 +5,16 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
-from molecule.component.batches.contract import RowsOutcome
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.config import Limits
+from molecule.data.batches.contract import RowsOutcome
+from molecule.data.codec import lossless_json
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import completed, nest, unnest
+from molecule.data.types.value_matching import inherited_types
 from molecule.expression.backend import ExpressionError
 from molecule.expression.json_text import to_exact_text, to_text
 from molecule.expression.names import Names
@@ -19,11 +23,7 @@ from molecule.expression.script_function import JAVASCRIPT, SandboxedCode, Sandb
 from molecule.model.binary_properties import property_types, visible_properties
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import lossless_json
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import completed, nest, unnest
-from molecule.model.type_inheritance import inherited_types
 from molecule.steps.transform.javascript_sandbox import JavaScript
 from molecule.steps.transform.script_sandbox import Python, shared_pool
 

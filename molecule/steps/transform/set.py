@@ -4,21 +4,21 @@ from dataclasses import replace
 from itertools import repeat
 from typing import Any
 
-from molecule.component.batches.contract import RowsOutcome
-from molecule.component.batches.mapping import map_rows
-from molecule.component.batches.result_types import mapped_types
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.data.batches.contract import RowsOutcome
+from molecule.data.batches.mapping import map_rows
+from molecule.data.batches.result_types import mapped_types
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import FieldTypes
 from molecule.model.binary_properties import with_property_types
 from molecule.model.document import Document
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import FieldTypes
 from molecule.model.naming.ids import DocumentId
 
 

@@ -19,8 +19,8 @@ from typing import IO, TYPE_CHECKING, Any, Final
 import orjson
 
 from molecule.component.sql_cells import UnsupportedValue, cell_readers
-from molecule.model.encoding import lossless_json
-from molecule.model.encoding.payload import decode_value
+from molecule.data.codec import lossless_json
+from molecule.data.codec.payload import decode_value
 from molecule.model.errors import InvalidConfig
 from molecule.model.settings.optional_extras import install_hint
 

@@ -8,9 +8,9 @@ import base64
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.row_batches import Rows
-from molecule.model.field_types import (
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import (
     BINARY,
     Family,
     FieldTypes,
@@ -21,7 +21,7 @@ from molecule.model.field_types import (
     unnest,
     widest,
 )
-from molecule.model.type_inheritance import array_key
+from molecule.data.types.value_matching import array_key
 
 _SAMPLE_PER_PART: Final = 32
 _SHOWN_BY_VALUES: Final = frozenset(

@@ -12,11 +12,6 @@ from operator import itemgetter
 from typing import Any, Final
 
 from molecule.component import time_limit
-from molecule.component.batches.contract import LongList
-from molecule.component.batches.external_sort import ExternalSort
-from molecule.component.batches.list_builder import Spilled
-from molecule.component.batches.list_step import BatchListStep, reject_rows
-from molecule.component.batches.mapping import without_failed
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.component.registry import step
@@ -29,12 +24,17 @@ from molecule.component.sql_columns import (
     text_columns,
     types_of,
 )
+from molecule.data.batches.contract import LongList
+from molecule.data.batches.list_step import BatchListStep, reject_rows
+from molecule.data.batches.mapping import without_failed
+from molecule.data.codec.payload import decode_value, encode_value
+from molecule.data.lists.external_sort import ExternalSort
+from molecule.data.lists.list_builder import Spilled
+from molecule.data.rows.columns import Kind
+from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.columns import Kind
-from molecule.model.encoding.payload import decode_value, encode_value
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError, invariant
 from molecule.steps.transform import sql_database, sql_subprocess
 from molecule.steps.transform.sql_result_types import ResultTypes

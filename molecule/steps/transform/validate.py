@@ -3,12 +3,15 @@
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from molecule.component.batches.contract import RowsOutcome
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.data.batches.contract import RowsOutcome
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import Family
+from molecule.data.types.shapes import Shape
 from molecule.expression.expression import Expression
 from molecule.expression.tokenizer import tokenize
 from molecule.formats.schemas import field_lists
@@ -17,10 +20,7 @@ from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.mismatch import MISSING, Mismatch
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import Family
-from molecule.model.shapes import Shape
 
 REJECTED = "rejected"
 INVALID = "invalid"

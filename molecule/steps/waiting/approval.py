@@ -9,9 +9,9 @@ from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.data.codec import lossless_json
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
-from molecule.model.encoding import lossless_json
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming.signal_names import is_signal_name
 

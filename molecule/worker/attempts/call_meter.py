@@ -4,10 +4,10 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from molecule.component.contract import Request
+from molecule.data.rows.row_batches import Rows
 from molecule.definition.resources import destinations
 from molecule.definition.resources.build_results import Connection
 from molecule.model.document import Stored
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.runtime.destination_totals import SentTo
 from molecule.worker.node_client.destination_totals import SentTotals
 

@@ -17,6 +17,7 @@ from typing import Any, Final, TypeVar, assert_never
 import structlog
 
 from molecule.config import Limits
+from molecule.data.rows.row_batches import ARROW_RULES
 from molecule.engine.interpreter import Interpreter
 from molecule.engine.protocol.events import (
     BatchesRan,
@@ -43,7 +44,6 @@ from molecule.engine.protocol.instructions import (
 from molecule.model import error_text
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.key_sets import KEEP_RULES
-from molecule.model.encoding.row_batches import ARROW_RULES
 from molecule.model.errors import Forbidden, MoleculeError, StepError
 from molecule.model.naming import part_ids
 from molecule.model.runtime import scheduling_reasons

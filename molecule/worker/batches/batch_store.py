@@ -12,10 +12,10 @@ from collections.abc import Callable, Coroutine, Iterable
 from concurrent.futures import Future
 from typing import Any, Final, TypeVar
 
+from molecule.data.rows import row_batches as row_codec
+from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error
 from molecule.model.document import Batch, Document, DocumentRef
-from molecule.model.encoding import row_batches as row_codec
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import Digest
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE, BatchSize

@@ -6,8 +6,10 @@ from dataclasses import replace
 from itertools import accumulate, compress, groupby
 from typing import Final
 
-from molecule.component.batches.list_builder import Spilled
 from molecule.component.contract import FailedRecord, JointPart, Receipt, Reply
+from molecule.data.lists.list_builder import Spilled
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.exact_equality import ExactKey
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.protocol import failures, rejected_records
@@ -16,9 +18,7 @@ from molecule.engine.protocol.instructions import JointList, JointWrite
 from molecule.engine.protocol.rejected_records import JointReply
 from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
-from molecule.model.exact_equality import ExactKey
 from molecule.worker.batches.batch_store import BatchStore
 
 _REFUSED_MAX: Final = 100_000

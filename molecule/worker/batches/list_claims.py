@@ -9,19 +9,19 @@ from functools import partial
 from itertools import islice
 from typing import Final
 
-from molecule.component.batches.contract import LongList
-from molecule.component.batches.list_step import reject_rows
-from molecule.component.batches.mapping import keys_and_errors
+from molecule.data.batches.contract import LongList
+from molecule.data.batches.list_step import reject_rows
+from molecule.data.batches.mapping import keys_and_errors
+from molecule.data.lists.key_partitions import Partitions, Record
+from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.flow import step_outcomes
 from molecule.engine.protocol.failures import Failure
 from molecule.model.document import Document, DocumentRef
 from molecule.model.encoding import key_sets
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.worker.batches.batch_store import BatchStore
-from molecule.worker.batches.key_partitions import Partitions, Record
 from molecule.worker.node_client.cluster_operations import ClusterOperations
 from molecule.worker.node_client.key_set_client import Holder, Listing
 

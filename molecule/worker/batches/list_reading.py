@@ -5,10 +5,10 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from molecule.component.batches.list_builder import ListBuilder
+from molecule.data.lists.list_builder import ListBuilder
+from molecule.data.rows.columns import Kind
+from molecule.data.rows.row_batches import Rows
 from molecule.model.document import Batch
-from molecule.model.encoding.columns import Kind
-from molecule.model.encoding.row_batches import Rows
 from molecule.support.call_timeouts import RollingTimeouts
 from molecule.worker.batches.batch_store import BatchStore
 from molecule.worker.security.redaction import Redactor

@@ -8,8 +8,9 @@ from functools import partial
 from itertools import count, islice
 from typing import Any, TypeVar
 
-from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.contract import JointRequests, PartStore, Reply
+from molecule.data.lists.list_builder import ListBuilder
+from molecule.data.rows import long_results
 from molecule.engine.flow.delivered_claims import DeliveredRows
 from molecule.engine.protocol.events import BatchOutcome
 from molecule.engine.protocol.failures import Failure
@@ -24,7 +25,6 @@ from molecule.engine.protocol.instructions import (
     RunStep,
 )
 from molecule.model.document import Document, DocumentRef, Stored, is_batch
-from molecule.model.encoding import long_results
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime import document_samples

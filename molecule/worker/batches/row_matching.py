@@ -14,15 +14,16 @@ from functools import partial
 from itertools import groupby
 from typing import Any, Final
 
+from molecule.data.codec import payload
+from molecule.data.lists.key_partitions import Partitions, Record
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import MatchRows
 from molecule.engine.state.list_operations import Lists
 from molecule.model.document import Document, DocumentRef, Stored, count_documents, is_batch
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import key_sets, payload
+from molecule.model.encoding import key_sets
 from molecule.model.naming.ids import DocumentId
 from molecule.worker.batches.batch_store import BatchStore
-from molecule.worker.batches.key_partitions import Partitions, Record
 from molecule.worker.node_client.key_set_client import KeySetClient, StoredKeySet
 
 _GENERATION_SIZE: Final = 10**9

@@ -7,12 +7,14 @@ from functools import partial
 from itertools import groupby
 from typing import Final
 
-from molecule.component.batches.contract import RowsOutcome, RowsStep
 from molecule.component.contract import Emit, EndExecution, StepContext
+from molecule.data.batches.contract import RowsOutcome, RowsStep
+from molecule.data.lists import merging
+from molecule.data.lists.list_writer import BatchAccess, ListWriter, store_rows
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.exact_equality import ExactKey
 from molecule.definition.process.model import OnError, OutputMode
 from molecule.engine.flow import block_results, step_outcomes
-from molecule.engine.lists import merging
-from molecule.engine.lists.list_writer import BatchAccess, ListWriter, store_rows
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import SELECTED, BatchOutcome, FailedRow, Outcome
 from molecule.engine.protocol.failures import Failure
@@ -20,9 +22,7 @@ from molecule.engine.protocol.instructions import RunBatches, RunStep
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.list_operations import Lists
 from molecule.model.document import Document
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
-from molecule.model.exact_equality import ExactKey
 from molecule.worker.runtime import component_calls
 
 _DOCUMENTS_PER_CALL: Final = 1_024

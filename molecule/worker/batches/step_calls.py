@@ -8,10 +8,12 @@ from dataclasses import replace
 from itertools import groupby
 from typing import Final
 
-from molecule.component.batches.contract import LongList
 from molecule.component.contract import StepContext
-from molecule.engine.lists import merging
-from molecule.engine.lists.list_writer import store_rows
+from molecule.data.batches.contract import LongList
+from molecule.data.lists import merging
+from molecule.data.lists.list_writer import store_rows
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.exact_equality import ExactKey
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import BatchOutcome, FailedRow
 from molecule.engine.protocol.failures import Failure
@@ -20,10 +22,8 @@ from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.list_operations import Lists
 from molecule.formats.reading import MEMORY_LIMIT
 from molecule.model.document import Document, DocumentRef, count_documents
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.encoding.sent_changes import Changes
 from molecule.model.errors import MoleculeError, StepError
-from molecule.model.exact_equality import ExactKey
 from molecule.model.naming.ids import EffectKey
 from molecule.worker.batches import row_steps
 from molecule.worker.batches.batch_store import BatchStore

@@ -4,18 +4,18 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import compress
 
-from molecule.component.batches.contract import refuse_batches, refuse_rows
-from molecule.component.batches.mapping import keys_and_errors
 from molecule.component.contract import Reply, Request, RowKeys
+from molecule.data.batches.contract import refuse_batches, refuse_rows
+from molecule.data.batches.mapping import keys_and_errors
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.exact_equality import is_identical
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import BatchWrite, JointWrite, PerformRequest
 from molecule.expression.expression import data_error
 from molecule.model.document import is_batch
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
-from molecule.model.exact_equality import is_identical
 from molecule.model.naming.ids import EffectKey
 from molecule.worker.batches import step_calls
 from molecule.worker.batches.batch_store import BatchStore

@@ -14,6 +14,8 @@ from typing import Final, Protocol
 
 from molecule.component.http_response import Answer
 from molecule.config import Limits
+from molecule.data.codec import payload
+from molecule.data.rows import long_results
 from molecule.engine.protocol.events import StoredSignal
 from molecule.engine.protocol.failures import escape_invalid
 from molecule.engine.protocol.instructions import (
@@ -31,7 +33,7 @@ from molecule.engine.protocol.instructions import (
     StepOutput,
 )
 from molecule.model.document import Document, DocumentRef, Stored
-from molecule.model.encoding import dead_letter_batches, long_results, payload
+from molecule.model.encoding import dead_letter_batches
 from molecule.model.errors import Conflict, LimitExceeded, MoleculeError
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import SignalId

@@ -14,13 +14,14 @@ from typing import Any, Final
 
 from molecule.component.clients.queue_clients import CollectedDocument, TakenItems
 from molecule.component.contract import KeyAnswer, RowsWritten, TableChange
+from molecule.data.codec import lossless_json, payload
+from molecule.data.types.field_types import NO_TYPES, FieldTypes, nest, shared_type, unnest
 from molecule.definition.process.model import BaselinePlan
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import key_sets, lossless_json, payload, queue_items
+from molecule.model.encoding import key_sets, queue_items
 from molecule.model.encoding.uncertain_baselines import is_uncertain
 from molecule.model.errors import LimitExceeded, StepError
-from molecule.model.field_types import NO_TYPES, FieldTypes, nest, shared_type, unnest
 from molecule.model.naming import queue_names
 from molecule.model.naming.ids import Digest, DocumentId, EffectKey
 from molecule.model.naming.site_addresses import Target

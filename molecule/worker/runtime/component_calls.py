@@ -27,6 +27,7 @@ from molecule.component.contract import (
 )
 from molecule.component.output_types import with_list_types, with_types
 from molecule.component.paging import perform_all
+from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import FailedRow, Outcome, StepRan
@@ -35,7 +36,6 @@ from molecule.engine.protocol.instructions import PerformRequest, PrepareRequest
 from molecule.model import error_text
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import MoleculeError, StepError
 from molecule.support.call_timeouts import time_limit
 

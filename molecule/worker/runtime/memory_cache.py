@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from molecule.config import Limits
-from molecule.model.encoding import payload
+from molecule.data.codec import payload
 
 _Key = tuple[str, str, str]
 

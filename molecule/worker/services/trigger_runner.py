@@ -29,13 +29,14 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
+from molecule.data.codec import lossless_json, payload
 from molecule.definition import network_dependencies
 from molecule.definition.resources.build_results import ProcessStamper
 from molecule.engine.protocol.failures import escape_invalid, from_error
 from molecule.model import error_text, instants
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import lossless_json, payload, queue_items, trace_context
+from molecule.model.encoding import queue_items, trace_context
 from molecule.model.errors import (
     InvalidConfig,
     LimitExceeded,

@@ -14,6 +14,8 @@ from typing import Final
 
 from molecule.component.contract import Reply, Request
 from molecule.config import Limits
+from molecule.data.codec import payload
+from molecule.data.rows.long_results import SUMMARY_MEDIA_TYPE
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.definition.resources.build_results import RunnableProcess
@@ -23,8 +25,6 @@ from molecule.engine.protocol import events, instructions
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.rejected_records import JointReply
 from molecule.model.document import Stored, is_batch
-from molecule.model.encoding import payload
-from molecule.model.encoding.long_results import SUMMARY_MEDIA_TYPE
 from molecule.model.errors import StepError
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.repair_profile import RAN_TO_END, PredictedWrite

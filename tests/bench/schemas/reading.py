@@ -10,11 +10,11 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, Final
 
-from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.contract import CallContext, Request
+from molecule.data.lists.list_builder import ListBuilder
+from molecule.data.rows import row_batches
 from molecule.formats.records import Record
 from molecule.formats.resumable_reading import Mark, ResumableRecords
-from molecule.model.encoding import row_batches
 from molecule.sdk.testing import make_client
 from tests.bench.bench_cluster import Disturbed
 from tests.bench.figures import Figures, Goal, Scale

@@ -6,10 +6,10 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from molecule.config import Limits
+from molecule.data.codec import lossless_json
 from molecule.expression.names import Names
 from molecule.expression.script_function import ScriptError
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import lossless_json
 from molecule.model.errors import StepError
 from molecule.steps.transform.javascript_sandbox import JavaScript
 from tests.components.builders import a_context, a_document, a_step

@@ -6,8 +6,9 @@ import pytest
 
 from molecule.config import Limits
 from molecule.connectors.file.watch import whole_file
+from molecule.data.codec import payload
+from molecule.data.rows import row_batches
 from molecule.model.document import is_batch
-from molecule.model.encoding import payload, row_batches
 from molecule.model.runtime import document_samples
 from tests.components.trigger_fakes import Cluster
 from tests.connectors.file.test_file_watch import a_trigger, live

@@ -11,8 +11,8 @@ from aiohttp import web
 
 from molecule.component.contract import Request
 from molecule.connectors.http.connector import Http
+from molecule.data.codec.payload import decode_value, encode_value
 from molecule.model.effect import Effect, ErrorClass
-from molecule.model.encoding.payload import decode_value, encode_value
 from molecule.model.errors import StaleToken, StepError
 from tests.components.builders import (
     Fence,

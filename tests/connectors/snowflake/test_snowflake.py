@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from molecule.connectors.support.outbound_guard import OutboundGuard
-from molecule.model.encoding.exact_number import ExactNumber
+from molecule.data.types.exact_number import ExactNumber
 from molecule.model.settings.outbound_list import OutboundList
 from molecule.sdk import ErrorClass, StaleToken, StepError, testing, warehouses
 from tests.connectors import certificates, snowflake_server

@@ -6,8 +6,8 @@ from typing import NamedTuple
 import pytest
 from lxml import etree
 
+from molecule.data.types.exact_number import ExactNumber
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.exact_number import ExactNumber
 from molecule.model.errors import InvalidConfig, StepError
 from tests.connectors.soap.builders import NAMESPACES, a_schema, an_echo, received, reply_to, sent
 

@@ -10,8 +10,8 @@ from molecule.component.contract import RowKeys
 from molecule.connectors.sql import effect_expiry
 from molecule.connectors.sql.batches import effect_ledger, writing
 from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
-from molecule.model.encoding.arrow_columns import as_arrow
-from molecule.model.encoding.row_batches import Rows
+from molecule.data.rows.arrow_columns import as_arrow
+from molecule.data.rows.row_batches import Rows
 from molecule.model.naming.execution_ids import make_id
 from tests.components.builders import a_call
 from tests.connectors.sql.test_sql_batches import INSERT, ORIGIN, database, rows, target  # noqa: F401

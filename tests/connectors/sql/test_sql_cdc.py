@@ -15,8 +15,8 @@ from molecule.cli.client.polling import poll_until
 from molecule.component.triggering import SubmissionRefused
 from molecule.connectors.sql.cdc import polling
 from molecule.connectors.sql.cdc.position import parse_lsn
+from molecule.data.types.field_types import unnest
 from molecule.model.errors import StepError
-from molecule.model.field_types import unnest
 from molecule.model.runtime import trigger_offsets
 from molecule.model.settings import outbound_list
 from molecule.model.settings.outbound_list import OutboundList

@@ -7,12 +7,12 @@ import pytest
 import pytest_asyncio
 
 from molecule.cli.client.polling import poll_until
-from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.contract import CallContext
 from molecule.connectors.sql import query as module
 from molecule.connectors.sql.batches.postgresql import reads as postgresql_reads
 from molecule.connectors.sql.batches.reading import read_all
 from molecule.connectors.sql.statement import Statement
+from molecule.data.lists.list_builder import ListBuilder
 from molecule.model.document import Batch, DocumentRef
 from molecule.model.errors import StepError
 from molecule.support.call_timeouts import RollingTimeouts

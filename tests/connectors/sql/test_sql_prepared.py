@@ -7,11 +7,11 @@ from dataclasses import replace
 import pytest
 import pytest_asyncio
 
-from molecule.component.batches.contract import refused_rows
 from molecule.component.contract import RowKeys
 from molecule.connectors.sql.prepared.session import Session
+from molecule.data.batches.contract import refused_rows
+from molecule.data.rows.row_batches import Rows
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StaleToken, StepError
 from tests.components import postgresql_server
 from tests.components.builders import Fence, a_call, a_context, a_document, a_step

@@ -4,7 +4,7 @@ import pyarrow as pa
 import pytest
 from pyarrow import parquet
 
-from molecule.model.field_types import Family, parse
+from molecule.data.types.field_types import Family, parse
 from molecule.model.settings.limits import Limits
 from tests.connectors.sql import test_sql_batches
 from tests.fakes.loads import Load

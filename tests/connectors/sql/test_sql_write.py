@@ -14,7 +14,7 @@ from molecule.connectors.sql.target._rows import RowSender
 from molecule.connectors.support.warehouses import survey
 from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable, Scope
 from molecule.connectors.support.warehouses.target import WriteMode
-from molecule.model.encoding.exact_number import ExactNumber
+from molecule.data.types.exact_number import ExactNumber
 from molecule.model.errors import StepError
 from molecule.sdk import testing
 from tests.connectors.mariadb_server import IS_MYSQL

@@ -9,8 +9,8 @@ from molecule import sdk
 from molecule.component.triggering import BAD_RECORDS
 from molecule.config import Limits
 from molecule.connectors.support.warehouses import survey
+from molecule.data.codec import payload
 from molecule.model.document import Document
-from molecule.model.encoding import payload
 from molecule.model.errors import Conflict
 from molecule.model.records import tally
 from molecule.model.records.balance import balance_of

@@ -5,12 +5,12 @@ import random
 import pytest
 
 from molecule.config import Limits
+from molecule.data.rows.arrow_columns import as_arrow, objects_of
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
 from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import compile_one
 from molecule.expression.names import Names
-from molecule.model.encoding.arrow_columns import as_arrow, objects_of
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
 
 ENGINE = create_engine("jlens", Limits())
 NUMBERS = [

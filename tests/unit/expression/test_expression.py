@@ -10,6 +10,7 @@ import jlens
 import pytest
 
 from molecule.config import Limits
+from molecule.data.codec.payload import decode_value, encode_value
 from molecule.definition.resources.build_results import Environment
 from molecule.expression.backend import ExpressionError
 from molecule.expression.engine import Engine
@@ -25,7 +26,6 @@ from molecule.expression.expression import (
 from molecule.expression.names import BOUND, Names
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.payload import decode_value, encode_value
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
 

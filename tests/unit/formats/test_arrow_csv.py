@@ -4,14 +4,14 @@ import random
 
 import pytest
 
+from molecule.data.rows.arrow_columns import as_arrow
+from molecule.data.rows.row_batches import Rows
 from molecule.formats.delimited import columnar_reading
 from molecule.formats.delimited.writing import format_csv, format_csv_rows
 from molecule.formats.layouts import CsvLayout, read_layout
 from molecule.formats.reading import read
 from molecule.formats.records import BadRecord, ReadOptions, RecordBlock
 from molecule.formats.streaming.long_files import read_long
-from molecule.model.encoding.arrow_columns import as_arrow
-from molecule.model.encoding.row_batches import Rows
 
 REGULAR = ["a", "é", "", " ", "\xa0", " b\x1f", "NA", '"a,b"', '"say ""x"""', '""', "\\", "\0"]
 IRREGULAR = ['"a"b', 'a"b', ' "a"', '"a\nb"', "a\rb", "a,b", '"', "a\n", "a\n,,,", "a\n\x1a, ,,"]

@@ -5,13 +5,13 @@ from functools import partial
 
 import pytest
 
+from molecule.data.rows.row_batches import Rows
 from molecule.formats.excel import writing as excel_writing
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read
 from molecule.formats.records import ReadOptions
 from molecule.formats.writers import parquet
 from molecule.formats.writing import Table, write, write_batches
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 
 

@@ -6,6 +6,9 @@ from typing import Any
 
 import pytest
 
+from molecule.data.rows.arrow_columns import as_arrow
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
 from molecule.formats.bodies import decode_body, encode_body
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read
@@ -14,9 +17,6 @@ from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.streaming.long_files import read_long
 from molecule.formats.typed.columns import TableConformer
 from molecule.formats.writing import BATCH_FORMATS, write
-from molecule.model.encoding.arrow_columns import as_arrow
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
 from tests.fakes.schema_files import ITEM, ITEM_TYPES, item, item_file, named, read_with, write_with
 

@@ -5,11 +5,11 @@ from io import BytesIO
 import pyarrow.parquet as pq
 import pytest
 
+from molecule.data.rows.row_batches import Rows
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read
 from molecule.formats.records import ReadOptions
 from molecule.formats.writing import Table, write_batches
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 
 pytestmark = pytest.mark.slow

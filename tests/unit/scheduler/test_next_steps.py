@@ -2,8 +2,8 @@
 
 import pytest
 
+from molecule.data.codec import payload
 from molecule.model.document import Document
-from molecule.model.encoding import payload
 from molecule.model.responses.timelines import Why
 from molecule.model.runtime import error_details, failure_codes
 from molecule.model.runtime.failure_causes import FailureCause

@@ -13,7 +13,7 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import file_response_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, Parameter, parameter_docs
 from molecule.api.routes.execution.executions import ExecutionName
-from molecule.model.encoding import lossless_json
+from molecule.data.codec import lossless_json
 from molecule.model.errors import Forbidden, InvalidInput
 from molecule.model.operations.dead_letters import LIST_REJECTED_ROWS
 from molecule.model.operations.executions import GET_PROGRESS

@@ -61,6 +61,7 @@ from molecule.connectors.file.watch.grown_files import Readings, unchanged_recor
 from molecule.connectors.file.watch.markers import Markers
 from molecule.connectors.file.watch.shared_listing import SharedListing, subscribe
 from molecule.connectors.file.watch.whole_file import WholeFile
+from molecule.data.codec.payload import encode_value
 from molecule.formats import records
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read, read_all
@@ -70,7 +71,6 @@ from molecule.formats.streaming.long_files import read_guarded
 from molecule.formats.zip_archives import MEMBERS, members_pattern
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.payload import encode_value
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
 from molecule.support.scratch_files import spooled

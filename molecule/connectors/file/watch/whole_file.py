@@ -13,9 +13,13 @@ from dataclasses import asdict, replace
 from functools import partial
 from typing import Final
 
-from molecule.component.batches.list_builder import BATCH_BYTES, BATCHES_MAX
 from molecule.component.triggering import BAD_RECORDS, TRIGGER_PROPERTY, TriggerContext
 from molecule.connectors.file.watch.file_records import FileProgress
+from molecule.data.codec import payload
+from molecule.data.lists.list_builder import BATCH_BYTES, BATCHES_MAX
+from molecule.data.rows import row_batches
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
 from molecule.formats.records import (
     BadRecord,
     ReadOptions,
@@ -25,9 +29,6 @@ from molecule.formats.records import (
 )
 from molecule.formats.reported_rows import UNREAD_PROPERTY, unread_row
 from molecule.model.document import Batch, Document
-from molecule.model.encoding import payload, row_batches
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.settings.batch_size import BatchSize
 from molecule.support.scratch_files import EncryptedFile
 

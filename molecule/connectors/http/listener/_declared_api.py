@@ -11,8 +11,8 @@ from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.connectors.http.listener._parameters import read_parameters
 from molecule.connectors.http.listener._responses import Responses
 from molecule.connectors.http.listener.refusals import refusal
+from molecule.data.types import shapes
 from molecule.formats.schemas.json_schema import Schema
-from molecule.model import shapes
 from molecule.model.document import Document
 from molecule.model.errors import MoleculeError
 

@@ -5,7 +5,6 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from molecule.component.batches.contract import refuse_rows
 from molecule.connectors.sql.batches import tables
 from molecule.connectors.sql.batches.table_rows import TableRows
 from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter
@@ -15,11 +14,12 @@ from molecule.connectors.sql.dialects.value_conversion import json_text
 from molecule.connectors.sql.encoded_bytes import is_unmarked_base64, marked_column, marked_row
 from molecule.connectors.sql.schema import column_names
 from molecule.connectors.sql.schema.precision import Precision
+from molecule.data.batches.contract import refuse_rows
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import NOT_NULL, Family, FieldTypes, parse
 from molecule.expression.expression import data_error
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
-from molecule.model.field_types import NOT_NULL, Family, FieldTypes, parse
 from molecule.model.runtime.failure_causes import FailureCause
 
 

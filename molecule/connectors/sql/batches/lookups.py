@@ -17,9 +17,9 @@ from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.prepared.statements import read_at_most
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
+from molecule.data.types.field_types import NO_TYPES, FieldTypes, shared_fields
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.model.field_types import NO_TYPES, FieldTypes, shared_fields
 
 _Key = Mapping[str, Any]
 _Rows = list[dict[str, Any]]

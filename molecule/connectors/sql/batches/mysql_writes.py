@@ -11,7 +11,6 @@ from decimal import Decimal
 from itertools import chain, islice
 from typing import Any, Final
 
-from molecule.component.batches.contract import NO_BATCHES, REFUSED_ROWS_MAX, refuse_rows
 from molecule.connectors.sql.batches import row_statements, tables
 from molecule.connectors.sql.batches.row_statements import Attempts
 from molecule.connectors.sql.batches.table_rows import TableRows
@@ -22,9 +21,10 @@ from molecule.connectors.sql.dialects.value_conversion import modifiers, stateme
 from molecule.connectors.sql.schema import precision
 from molecule.connectors.sql.schema.precision import Precision
 from molecule.connectors.sql.statement import Statement
+from molecule.data.batches.contract import NO_BATCHES, REFUSED_ROWS_MAX, refuse_rows
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 
 _STAGE: Final = "`molecule staged rows`"

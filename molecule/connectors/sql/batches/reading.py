@@ -4,7 +4,6 @@ import time
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.contract import CallContext
 from molecule.connectors.sql.batches.result_sink import ResultSink
 from molecule.connectors.sql.connector import Sql
@@ -12,9 +11,10 @@ from molecule.connectors.sql.dialects.first_rows import SINK_OPTION
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
 from molecule.connectors.sql.dialects.sqlite.dialect import Sqlite
 from molecule.connectors.sql.statement import Statement
+from molecule.data.lists.list_builder import ListBuilder
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
 from molecule.model.document import Batch
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection

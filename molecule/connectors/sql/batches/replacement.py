@@ -21,8 +21,8 @@ from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import split_table_name, statement_error
 from molecule.connectors.sql.dialects.postgresql.dialect import HAS_SNAPSHOT
 from molecule.connectors.sql.rows import table_clause
+from molecule.data.rows.row_batches import Rows
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import MoleculeError, StepError
 
 if TYPE_CHECKING:

@@ -5,10 +5,10 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, Final
 
-from molecule.component.batches.list_builder import ListBuilder
+from molecule.data.lists.list_builder import ListBuilder
+from molecule.data.rows import json_nulls
+from molecule.data.rows.columns import Column
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import json_nulls
-from molecule.model.encoding.columns import Column
 from molecule.model.errors import StepError
 
 PAGE_ROWS: Final = 2_048

@@ -4,7 +4,6 @@ import sqlite3
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Final
 
-from molecule.component.batches.contract import REFUSED_ROWS_MAX, refuse_rows
 from molecule.connectors.sql.batches import row_statements, tables
 from molecule.connectors.sql.batches.row_statements import Attempts
 from molecule.connectors.sql.batches.table_rows import TableRows
@@ -13,9 +12,10 @@ from molecule.connectors.sql.dialects.sqlite.dialect import parameters
 from molecule.connectors.sql.schema import precision
 from molecule.connectors.sql.schema.precision import Precision
 from molecule.connectors.sql.statement import Statement
+from molecule.data.batches.contract import REFUSED_ROWS_MAX, refuse_rows
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.row_batches import Rows
 
 _RunRow = Callable[[sqlite3.Cursor, Attempts], int]
 _SHORT_NUMBER: Final = rb"-?[0-9]{1,11}+(?:\.[0-9]{1,4}+)?"

@@ -6,7 +6,7 @@ from itertools import compress, pairwise, repeat
 from typing import Any
 
 from molecule.connectors.sql.batches.tables import FEW_ROWS
-from molecule.model.encoding.columns import Column, Kind, Selection
+from molecule.data.rows.columns import Column, Kind, Selection
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,8 +17,8 @@ from molecule.connectors.sql.rows import table_clause
 from molecule.connectors.sql.schema import precision
 from molecule.connectors.sql.schema.precision import Precision
 from molecule.connectors.sql.statement import Statement
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
 from molecule.model.errors import StepError
 
 if TYPE_CHECKING:

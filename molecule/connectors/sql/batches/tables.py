@@ -5,8 +5,8 @@ import re
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.row_batches import Rows
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
 from molecule.model.errors import StepError
 
 if TYPE_CHECKING:

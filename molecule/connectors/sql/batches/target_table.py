@@ -11,7 +11,6 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.component.batches.contract import refuse_rows, refused_rows
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.spec import Field
@@ -29,12 +28,13 @@ from molecule.connectors.sql.schema import column_names
 from molecule.connectors.sql.schema.column_types import Guess, combine
 from molecule.connectors.sql.schema.table_editor import TableEditor
 from molecule.connectors.sql.schema.widening import OwnType
+from molecule.data.batches.contract import refuse_rows, refused_rows
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.exact_number import SAFE_INTEGER_MAX
+from molecule.data.types.field_types import FieldTypes, nest
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
-from molecule.model.field_types import FieldTypes, nest
 from molecule.model.naming import execution_ids
 
 if TYPE_CHECKING:

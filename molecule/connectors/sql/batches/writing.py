@@ -9,8 +9,6 @@ from dataclasses import dataclass
 from itertools import compress
 from typing import Final
 
-from molecule.component.batches.contract import refuse_batches, refuse_rows, refused_rows
-from molecule.component.batches.list_builder import BATCH_ROWS
 from molecule.component.contract import CallContext, Reply
 from molecule.connectors.sql.batches import effect_ledger, tables
 from molecule.connectors.sql.batches.fitting import TableWrite
@@ -20,7 +18,9 @@ from molecule.connectors.sql.batches.target_table import TargetTable
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.prepared import table_writes
 from molecule.connectors.sql.statement import Statement
-from molecule.model.encoding.row_batches import Rows
+from molecule.data.batches.contract import refuse_batches, refuse_rows, refused_rows
+from molecule.data.lists.list_builder import BATCH_ROWS
+from molecule.data.rows.row_batches import Rows
 from molecule.model.errors import StepError
 
 _ROW_CODES: Final = frozenset({"value", "integrity", "statement"})

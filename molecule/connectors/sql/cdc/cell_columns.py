@@ -7,8 +7,8 @@ from typing import Final
 from molecule.connectors.sql.batches.postgresql.copy_text import CONVERTERS
 from molecule.connectors.sql.cdc.session import STABLE_TYPES, Session
 from molecule.connectors.sql.dialects.postgresql.results import document_value
-from molecule.model.encoding import json_nulls
-from molecule.model.encoding.columns import Column, Kind
+from molecule.data.rows import json_nulls
+from molecule.data.rows.columns import Column, Kind
 
 _TYPES: Final = {
     **STABLE_TYPES,

@@ -4,8 +4,8 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 from molecule.connectors.sql.cdc.session import STABLE_TYPES
-from molecule.model.encoding import json_nulls
-from molecule.model.field_types import NO_TYPES, FieldTypes, nest, unnest
+from molecule.data.rows import json_nulls
+from molecule.data.types.field_types import NO_TYPES, FieldTypes, nest, unnest
 
 _MODIFIER_OFFSET: Final = 4
 _SCALE_SIGN: Final = 1024

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any, Final
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.postgresql.catalog_types import TypeCatalog
 from molecule.connectors.sql.dialects.postgresql.results import document_value
+from molecule.data.rows import json_nulls
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import json_nulls
 from molecule.model.errors import StepError
 
 if TYPE_CHECKING:

@@ -19,10 +19,10 @@ from molecule.connectors.sql.dialects.first_rows import FirstRows
 from molecule.connectors.sql.dialects.subqueries import Subquery
 from molecule.connectors.sql.encoded_bytes import marked_row
 from molecule.connectors.support import tls
+from molecule.data.types.field_types import FieldTypes
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import FieldTypes
 from molecule.model.runtime.failure_causes import FailureCause
 
 if TYPE_CHECKING:

@@ -13,9 +13,9 @@ import math
 import uuid
 from typing import Any, Final
 
+from molecule.data.rows import json_nulls
+from molecule.data.types.exact_number import exact_integer
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import json_nulls
-from molecule.model.encoding.exact_number import exact_integer
 from molecule.model.errors import StepError
 
 _WRITTEN_AS_TEXT: Final = (

@@ -15,9 +15,9 @@ import orjson
 
 from molecule.connectors.sql.dialects.base import check_storable
 from molecule.connectors.sql.encoded_bytes import restore_bytes
+from molecule.data.codec import lossless_json
+from molecule.data.types.exact_number import ExactNumber
 from molecule.expression.expression import data_error
-from molecule.model.encoding import lossless_json
-from molecule.model.encoding.exact_number import ExactNumber
 from molecule.model.runtime.failure_causes import FailureCause
 
 INT64: Final = range(-(2**63), 2**63)

@@ -23,8 +23,8 @@ from molecule.connectors.sql.prepared.session import OutdatedError, Session
 from molecule.connectors.sql.rows import read_rows
 from molecule.connectors.sql.statement import Statement, without_terminator
 from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
+from molecule.data.types.field_types import FieldTypes
 from molecule.model.errors import StepError
-from molecule.model.field_types import FieldTypes
 
 _QUICK_S: Final = 0.25
 """A slower query takes the general path, where the server can choose a parallel plan."""

@@ -20,9 +20,9 @@ from molecule.connectors.sql.dialects.postgresql.catalog_types import Postgresql
 from molecule.connectors.sql.dialects.postgresql.dialect import HAS_SNAPSHOT, LOCK_ROWS
 from molecule.connectors.sql.dialects.postgresql.parameters import quoted_name
 from molecule.connectors.sql.prepared.session import TOO_LATE, OutdatedError, Session
-from molecule.model.encoding.row_batches import Rows
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import FieldTypes
 from molecule.model.errors import StepError
-from molecule.model.field_types import FieldTypes
 
 _DELAY_S_MAX: Final = 2.0
 """The server undoes a write without a separate commit that ends this long after its fencing check.

@@ -19,10 +19,11 @@ import orjson
 
 from molecule.connectors.support.warehouses.conversions import EXACT, ZERO_DATE, Conversions
 from molecule.connectors.support.warehouses.target import SQL_TYPE, VERBATIM
-from molecule.model import field_types
-from molecule.model.encoding import json_nulls, lossless_json
-from molecule.model.encoding.exact_number import shortest_single
-from molecule.model.field_types import Family
+from molecule.data.codec import lossless_json
+from molecule.data.rows import json_nulls
+from molecule.data.types import field_types
+from molecule.data.types.exact_number import shortest_single
+from molecule.data.types.field_types import Family
 
 Cells = list[str | None]
 
@@ -80,7 +81,7 @@ def form_for(declared: str, field: Any, conversions: Conversions = EXACT) -> Cel
 
 
 def _exact_form(declared: str, field: Any) -> CellForm:
-    from molecule.model.encoding.arrow_arrays import pa
+    from molecule.data.rows.arrow_arrays import pa
 
     types, stored = pa.types, field.type
     if VERBATIM in (field.metadata or {}):

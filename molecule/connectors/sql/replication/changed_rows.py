@@ -6,10 +6,10 @@ An order has them as compressed `pages` of columns, or has the events in `change
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from molecule.component.batches.list_builder import BATCH_ROWS
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.payload import encode_value
-from molecule.model.field_types import not_null
+from molecule.data.codec.payload import encode_value
+from molecule.data.lists.list_builder import BATCH_ROWS
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.types.field_types import not_null
 from molecule.model.runtime.replicated_tables import TableState
 
 Page = Mapping[str, Column]

@@ -17,10 +17,10 @@ from molecule.connectors.sql.replication.reading import select
 from molecule.connectors.support.warehouses.conversions import EXACT, Conversions
 from molecule.connectors.support.warehouses.step import BlockingWork
 from molecule.connectors.support.warehouses.target import TableTarget, match_column
+from molecule.data.rows import json_nulls
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
 from molecule.model.document import Document
-from molecule.model.encoding import json_nulls
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.model.responses.replications import ComparedTable

@@ -6,7 +6,6 @@ import uuid
 from collections.abc import Mapping
 from typing import Any, Final
 
-from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.list_traits import ListTraits
@@ -22,12 +21,13 @@ from molecule.connectors.sql.replication.hashing import Hasher
 from molecule.connectors.sql.replication.reading import select, within
 from molecule.connectors.sql.replication.row_output import RowOutput
 from molecule.connectors.support.warehouses.replication import Scope
+from molecule.data.codec.payload import encode_value
+from molecule.data.lists.list_builder import ListBuilder
+from molecule.data.rows import json_nulls
+from molecule.data.rows.columns import Column
+from molecule.data.types.field_types import nest, not_null
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.model.encoding import json_nulls
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.payload import encode_value
-from molecule.model.field_types import nest, not_null
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.replicated_tables import SQL_EXTRACT, TableState
 

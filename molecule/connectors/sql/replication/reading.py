@@ -3,7 +3,7 @@
 from molecule.connectors.sql.dialects.base import Dialect
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.support.warehouses.replication import Scope
-from molecule.model.field_types import FieldTypes
+from molecule.data.types.field_types import FieldTypes
 from molecule.model.runtime.replicated_tables import TableState
 
 

@@ -3,10 +3,10 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from molecule.component.batches.list_builder import ListBuilder
 from molecule.component.contract import Reply
 from molecule.connectors.sql.replication.changed_rows import Page
 from molecule.connectors.support.warehouses.replication import DELETE, OPERATION
+from molecule.data.lists.list_builder import ListBuilder
 
 _NO_ROWS: Final[list[Any]] = []
 

@@ -11,9 +11,9 @@ from typing import Final, NamedTuple
 
 from molecule.connectors.sql.dialects.value_conversion import INT64
 from molecule.connectors.sql.encoded_bytes import EncodedBytes
-from molecule.model import field_types
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX, ExactNumber
+from molecule.data.rows.columns import Column
+from molecule.data.types import field_types
+from molecule.data.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
 
 
 class Spellings(NamedTuple):

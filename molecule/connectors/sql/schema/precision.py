@@ -12,8 +12,8 @@ from functools import cache
 from typing import Any, Final
 
 from molecule.connectors.sql.dialects.value_conversion import excerpt
+from molecule.data.rows.columns import Column, Kind
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.columns import Column, Kind
 from molecule.model.errors import StepError
 from molecule.model.runtime.failure_causes import FailureCause
 

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Final, NamedTuple
 
-from molecule.component.batches.contract import refuse_rows, refused_rows
 from molecule.connectors.sql.batches import tables
 from molecule.connectors.sql.batches.fitting import TableWrite
 from molecule.connectors.sql.batches.replacement import data_error_of
@@ -21,11 +20,12 @@ from molecule.connectors.sql.dialects.mysql.values import is_rounded_as_json
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.support.warehouses import _verbatim
 from molecule.connectors.support.warehouses.target import omitted_flag, table_error
+from molecule.data.batches.contract import refuse_rows, refused_rows
+from molecule.data.codec import lossless_json
+from molecule.data.rows.arrow_arrays import integers, pc
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error
-from molecule.model.encoding import lossless_json
-from molecule.model.encoding.arrow_arrays import integers, pc
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 
 Action = Callable[[Any], Awaitable[None]]

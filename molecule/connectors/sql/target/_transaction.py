@@ -37,7 +37,7 @@ from molecule.connectors.support.warehouses.target import (
     WritePlan,
     table_error,
 )
-from molecule.model.encoding.arrow_arrays import pc
+from molecule.data.rows.arrow_arrays import pc
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection

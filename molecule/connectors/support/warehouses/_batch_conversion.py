@@ -15,10 +15,10 @@ from molecule.connectors.support.warehouses.target import (
     WriteMode,
     omitted_flag,
 )
-from molecule.model.encoding.arrow_arrays import Array, pa, pc
-from molecule.model.encoding.arrow_columns import ArrowColumn, array_of
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.row_batches import Rows
+from molecule.data.rows.arrow_arrays import Array, pa, pc
+from molecule.data.rows.arrow_columns import ArrowColumn, array_of
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
 
 _NO_COLUMN: Final = "the table has no such column; add it, rename the field or set `new_columns`"
 _NO_VALUE: Final = "the value is null or missing, which is not allowed"

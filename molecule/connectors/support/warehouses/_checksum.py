@@ -4,10 +4,10 @@ import zlib
 from collections.abc import Mapping
 from typing import Final
 
-from molecule.model.encoding import payload
-from molecule.model.encoding.arrow_arrays import joined, pa, text
-from molecule.model.encoding.arrow_columns import array_of
-from molecule.model.encoding.columns import Column, Kind
+from molecule.data.codec import payload
+from molecule.data.rows.arrow_arrays import joined, pa, text
+from molecule.data.rows.arrow_columns import array_of
+from molecule.data.rows.columns import Column, Kind
 
 _CRC_BITS: Final = 32
 

@@ -9,11 +9,11 @@ from typing import Any, Final
 from molecule.connectors.support.warehouses import _verbatim
 from molecule.connectors.support.warehouses.conversions import EXACT, ROUNDED_SCALE_MIN, Conversions
 from molecule.connectors.support.warehouses.target import SQL_TYPE, TypeTable
-from molecule.model import field_types
-from molecule.model.encoding.arrow_arrays import pa
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.exact_number import ExactNumber
-from molecule.model.field_types import Family, FieldType
+from molecule.data.rows.arrow_arrays import pa
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.types import field_types
+from molecule.data.types.exact_number import ExactNumber
+from molecule.data.types.field_types import Family, FieldType
 
 UNIT_DIGITS: Final = {"s": 0, "ms": 3, "us": 6, "ns": 9}
 _USUAL_SCALE: Final = 18

@@ -9,12 +9,12 @@ from uuid import UUID
 from molecule.connectors.support.target_errors import refused
 from molecule.connectors.support.warehouses import _verbatim
 from molecule.connectors.support.warehouses._column_types import is_list, sql_type
-from molecule.model.encoding import json_nulls
-from molecule.model.encoding.arrow_arrays import Array, characters, contiguous, pa, pc, text
-from molecule.model.encoding.arrow_columns import ArrowColumn
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX, shortest_single
-from molecule.model.field_types import Family, parse
+from molecule.data.rows import json_nulls
+from molecule.data.rows.arrow_arrays import Array, characters, contiguous, pa, pc, text
+from molecule.data.rows.arrow_columns import ArrowColumn
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.types.exact_number import SAFE_INTEGER_MAX, shortest_single
+from molecule.data.types.field_types import Family, parse
 
 
 def to_column(field: Any, array: Array) -> Column:

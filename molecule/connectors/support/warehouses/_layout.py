@@ -17,8 +17,8 @@ from molecule.connectors.support.warehouses.target import (
     match_column,
     table_error,
 )
-from molecule.model import field_types
-from molecule.model.encoding.arrow_arrays import pa
+from molecule.data.rows.arrow_arrays import pa
+from molecule.data.types import field_types
 
 _RESERVED = "_molecule_"
 

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from molecule.connectors.support.warehouses._staging import Staged
 from molecule.connectors.support.warehouses.target import DELETED, TableTarget, omitted_flag
-from molecule.model.encoding.arrow_arrays import Array, integers, pa, pc
+from molecule.data.rows.arrow_arrays import Array, integers, pa, pc
 
 CLAIM: Final = "_molecule_claim"
 """A number for each change that omits values which an earlier row must supply, or else null."""

@@ -15,9 +15,9 @@ from molecule.connectors.support.warehouses.target import (
     match_column,
     table_error,
 )
-from molecule.model.encoding.arrow_arrays import pa, pc
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.row_batches import Rows
+from molecule.data.rows.arrow_arrays import pa, pc
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
 
 COMPARED_ROWS_MAX: Final = 250_000
 """A digest of each row is kept in memory. More rows are written without a comparison."""

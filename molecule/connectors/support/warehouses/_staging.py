@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Final
 
-from molecule.component.batches.list_builder import Spilled
-from molecule.model.encoding.arrow_arrays import pa
+from molecule.data.lists.list_builder import Spilled
+from molecule.data.rows.arrow_arrays import pa
 
 _BATCH_BYTES: Final = 512 * 1024
 _PIECE_BYTES: Final = 896 * 1024

@@ -8,12 +8,12 @@ from typing import Any, Final
 from molecule.connectors.support.warehouses import _cells, _verbatim
 from molecule.connectors.support.warehouses._column_types import UNIT_DIGITS, sql_type
 from molecule.connectors.support.warehouses.target import TypeTable
-from molecule.model import field_types
-from molecule.model.encoding import json_nulls
-from molecule.model.encoding.arrow_arrays import Array, characters, pa, pc
-from molecule.model.encoding.arrow_columns import array_of
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.field_types import Family
+from molecule.data.rows import json_nulls
+from molecule.data.rows.arrow_arrays import Array, characters, pa, pc
+from molecule.data.rows.arrow_columns import array_of
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.types import field_types
+from molecule.data.types.field_types import Family
 
 _DAY_S: Final = 86_400
 _DAYS: Final = range(-719_162, 2_932_897)

@@ -12,9 +12,9 @@ from typing import Any, Final
 from molecule.component.config import Config
 from molecule.component.spec import Field
 from molecule.connectors.support.warehouses.target import match_column
-from molecule.model import field_types
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.field_types import Family
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.types import field_types
+from molecule.data.types.field_types import Family
 
 ROUNDED_SCALE_MIN: Final = 9
 """A column with fewer decimal places would lose too much, so it refuses what it cannot hold."""
@@ -62,14 +62,14 @@ class Conversions:
 
     def clears_zero_dates(self, type_: Any) -> bool:
         """Return whether zero dates become null in a column of this Arrow type."""
-        from molecule.model.encoding.arrow_arrays import pa
+        from molecule.data.rows.arrow_arrays import pa
 
         has_dates = pa.types.is_date(type_) or pa.types.is_timestamp(type_)
         return self.zero_dates == "set_null" and bool(has_dates)
 
     def rounds(self, declared: str, type_: Any) -> bool:
         """Return whether values of the declared type are rounded to this Arrow type's scale."""
-        from molecule.model.encoding.arrow_arrays import pa
+        from molecule.data.rows.arrow_arrays import pa
 
         is_fine = pa.types.is_decimal(type_) and type_.scale >= ROUNDED_SCALE_MIN
         return self.unbounded_decimals == "round" and bool(is_fine) and _is_unbounded(declared)
@@ -102,7 +102,7 @@ def _is_unbounded(declared: str) -> bool:
 
 def _may_exceed(column: Column, scale: int) -> bool:
     """Return False if it is quick to see that no value has more decimal places."""
-    from molecule.model.encoding.arrow_arrays import pc
+    from molecule.data.rows.arrow_arrays import pc
 
     if not column.is_arrow or column.kind is not Kind.TEXT:
         return column.kind is not Kind.INTEGER

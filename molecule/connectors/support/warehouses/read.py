@@ -4,17 +4,17 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final
 
-from molecule.component.batches.list_builder import BATCH_BYTES, BATCH_ROWS
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.list_traits import ListTraits
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.support.target_errors import refused
 from molecule.connectors.support.warehouses.step import BlockingWork, TableStep
 from molecule.connectors.support.warehouses.target import TableTarget, match_column, table_error
+from molecule.data.lists.list_builder import BATCH_BYTES, BATCH_ROWS
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import FieldTypes, shared_fields
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
-from molecule.model.encoding.row_batches import Rows
-from molecule.model.field_types import FieldTypes, shared_fields
 
 _IN_MEMORY_BYTES_MAX: Final = 64 * 1024 * 1024
 

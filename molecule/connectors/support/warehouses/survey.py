@@ -4,16 +4,16 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from molecule.component.batches.list_builder import BATCH_BYTES, BATCH_ROWS
 from molecule.component.contract import JointPart, JointRows
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.connectors.support.warehouses.changes import ChangeReader, Changes, failed_record
 from molecule.connectors.support.warehouses.conversions import EXACT, Conversions
 from molecule.connectors.support.warehouses.replication import ReplicatedTable
 from molecule.connectors.support.warehouses.target import WriteMode
+from molecule.data.lists.list_builder import BATCH_BYTES, BATCH_ROWS
+from molecule.data.rows.row_batches import Rows
 from molecule.expression.names import Names, error_in
 from molecule.model.document import Document
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import StepError
 
 _CACHED_BYTES_MAX: Final = BATCH_BYTES

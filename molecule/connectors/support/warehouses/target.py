@@ -10,12 +10,12 @@ from enum import StrEnum
 from itertools import compress
 from typing import Any, Final, Protocol
 
-from molecule.component.batches.list_builder import InMemory, Spilled
 from molecule.component.contract import CallContext
 from molecule.connectors.support.target_errors import refused
 from molecule.connectors.support.warehouses.rejections import Rejections
+from molecule.data.lists.list_builder import InMemory, Spilled
+from molecule.data.types.field_types import Family
 from molecule.model.errors import StepError
-from molecule.model.field_types import Family
 
 DELETED: Final = "_molecule_deleted"
 """The column after the values in a merge's batches, which is true for a key to delete."""
@@ -116,7 +116,7 @@ class WritePlan:
     @property
     def batch_schema(self) -> Any:
         """The schema of the batches, in which partial columns and all of a merge are nullable."""
-        from molecule.model.encoding.arrow_arrays import pa
+        from molecule.data.rows.arrow_arrays import pa
 
         merges = self.mode is WriteMode.MERGE
         flags = [*([DELETED] if merges else []), *map(omitted_flag, self.partial)]

@@ -4,7 +4,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from molecule.component.batches.list_builder import InMemory, Spilled
 from molecule.component.config import Config
 from molecule.component.contract import (
     CallContext,
@@ -30,13 +29,14 @@ from molecule.connectors.support.warehouses.replication import (
 from molecule.connectors.support.warehouses.step import BlockingWork, TableStep
 from molecule.connectors.support.warehouses.survey import Survey, TableInput, WriteSettings
 from molecule.connectors.support.warehouses.target import WriteMode, table_error
+from molecule.data.lists.list_builder import InMemory, Spilled
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types import field_types
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.expression.template import StringTemplate
-from molecule.model import field_types
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass, WriteKind
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.runtime.replicated_tables import TableState
 

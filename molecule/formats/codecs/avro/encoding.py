@@ -4,13 +4,13 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
+from molecule.data.types.exact_number import ExactNumber
 from molecule.formats.codecs.avro.scalar_types import conversions_of
 from molecule.formats.codecs.avro.types import NO_DEFAULT, AvroField, AvroType
 from molecule.formats.codecs.containers import convert_items, convert_values, to_list, to_object
 from molecule.formats.codecs.errors import Misfit
 from molecule.formats.codecs.scalars import Convert, to_double
 from molecule.formats.schemas.mismatch import MISSING
-from molecule.model.encoding.exact_number import ExactNumber
 
 JSON_KINDS: Final[dict[type, str]] = {
     bool: "boolean",

@@ -8,6 +8,9 @@ from collections.abc import Callable, Iterable, Iterator
 from itertools import count
 from typing import Any, Final
 
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.exact_number import SAFE_INTEGER_MAX
+from molecule.data.types.field_types import Family, nest, parse, unnest, widest
 from molecule.formats.codecs import scalars, times
 from molecule.formats.codecs.avro.derived_schemas import (
     USUAL_PRECISION,
@@ -18,9 +21,6 @@ from molecule.formats.codecs.avro.encoding import JSON_KINDS
 from molecule.formats.codecs.avro.scalar_types import conversions_of
 from molecule.formats.codecs.avro.types import NAME, parse_type
 from molecule.formats.codecs.errors import Misfit
-from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
-from molecule.model.encoding.row_batches import Rows
-from molecule.model.field_types import Family, nest, parse, unnest, widest
 
 _FALLBACKS: Final = {
     "boolean": ("boolean",),

@@ -11,6 +11,9 @@ from google.protobuf.descriptor_pb2 import FileDescriptorProto
 from google.protobuf.message import DecodeError
 from google.protobuf.message_factory import GetMessageClass
 
+from molecule.data.types import shapes
+from molecule.data.types.field_types import FieldTypes
+from molecule.data.types.shapes import LazyFields, Shape
 from molecule.formats.codecs.codec import Codec
 from molecule.formats.codecs.errors import Undecodable
 from molecule.formats.codecs.protobuf import compiler
@@ -23,10 +26,7 @@ from molecule.formats.codecs.protobuf.values import (
 )
 from molecule.formats.codecs.scalars import Convert
 from molecule.formats.schemas.sources import FOLDER, Loaded, text_of
-from molecule.model import shapes
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.field_types import FieldTypes
-from molecule.model.shapes import LazyFields, Shape
 
 _NANOSECONDS: Final = re.compile(r"\.\d{9}")
 

@@ -11,9 +11,9 @@ from dataclasses import replace
 from typing import Any, Final
 
 from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.data.codec import lossless_json, payload
+from molecule.data.rows.long_results import SUMMARY_MEDIA_TYPE
 from molecule.model.document import Stored
-from molecule.model.encoding import lossless_json, payload
-from molecule.model.encoding.long_results import SUMMARY_MEDIA_TYPE
 from molecule.model.errors import InvalidInput, WrongState
 from molecule.model.naming.ids import DocumentId
 from molecule.node.actions.repair.sources import letter_id, letter_of

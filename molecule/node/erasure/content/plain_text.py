@@ -8,8 +8,8 @@ from typing import Final
 
 import orjson
 
+from molecule.data.rows import row_batches
 from molecule.model.document import Batch, Document, DocumentRef
-from molecule.model.encoding import row_batches
 from molecule.model.naming.ids import Digest, DocumentId
 
 _ZSTANDARD: Final = b"\x28\xb5\x2f\xfd"

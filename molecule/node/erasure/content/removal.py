@@ -12,9 +12,10 @@ from dataclasses import replace
 from itertools import chain
 from typing import Any, Final
 
+from molecule.data.codec import lossless_json, payload
+from molecule.data.rows import row_batches
+from molecule.data.rows.row_batches import Rows
 from molecule.model.document import Batch, Document, DocumentRef, Stored
-from molecule.model.encoding import lossless_json, payload, row_batches
-from molecule.model.encoding.row_batches import Rows
 from molecule.model.naming.ids import Digest
 from molecule.model.records.id_lists import IdList
 from molecule.model.runtime import error_details

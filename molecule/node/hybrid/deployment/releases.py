@@ -10,7 +10,7 @@ from typing import Any
 import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
-from molecule.model.encoding import lossless_json
+from molecule.data.codec import lossless_json
 from molecule.model.hybrid.deployment import Active, DeployRequest, EnvironmentStatus
 from molecule.model.settings import site_overrides
 from molecule.node.access.promotion_records import CHANGE_SETS

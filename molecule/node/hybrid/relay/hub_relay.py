@@ -11,7 +11,7 @@ from typing import Any, Final, TypeVar
 from google.protobuf.message import DecodeError
 
 from molecule.access import policy
-from molecule.model.encoding import lossless_json
+from molecule.data.codec import lossless_json
 from molecule.model.errors import Forbidden, InvalidInput, MoleculeError, NotFound, Unauthenticated
 from molecule.model.hybrid import relay
 from molecule.model.hybrid.link_call_types import BinaryMessage, LinkMethod, ReplyT, RequestT

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
-from molecule.model.encoding import lossless_json
+from molecule.data.codec import lossless_json
 from molecule.model.errors import Forbidden
 from molecule.model.hybrid.relay import RelayedOperation, RelayedView
 from molecule.model.naming.ids import ExecutionId

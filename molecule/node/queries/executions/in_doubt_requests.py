@@ -4,7 +4,8 @@ import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
 
-from molecule.model.encoding import lossless_json, payload, quoted_secrets
+from molecule.data.codec import lossless_json, payload
+from molecule.model.encoding import quoted_secrets
 from molecule.model.errors import InvalidInput
 from molecule.model.naming.ids import Digest, EffectKey
 from molecule.model.operations.executions import GET_IN_DOUBT_REQUEST

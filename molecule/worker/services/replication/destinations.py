@@ -6,12 +6,12 @@ from functools import cached_property
 
 from molecule.component.config import Config
 from molecule.connectors.support.warehouses.target import match_column
+from molecule.data.codec.payload import encode_value
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import RowShape, StepNode
 from molecule.definition.process.state_usage import expressions_in
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.expression.template import StringTemplate, Template
-from molecule.model.encoding.payload import encode_value
 from molecule.model.runtime.replicated_tables import Destination, TableState
 from molecule.worker.services.replication.table_routes import Route, TableRoutes
 

@@ -7,8 +7,9 @@ import orjson
 import pytest
 
 from molecule.access.policy import ADMIN
+from molecule.data.codec import payload
 from molecule.model.document import Document
-from molecule.model.encoding import dead_letter_batches, payload
+from molecule.model.encoding import dead_letter_batches
 from molecule.model.errors import Conflict
 from molecule.model.operations.erasure import ERASE, EXPORT_DATA, PLACE_HOLD, RELEASE_HOLD
 from molecule.model.records.id_lists import IdList

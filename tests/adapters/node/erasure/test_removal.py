@@ -2,8 +2,9 @@
 
 import pytest
 
+from molecule.data.codec import payload
+from molecule.data.rows import row_batches
 from molecule.model.document import Batch, Document, Stored
-from molecule.model.encoding import payload, row_batches
 from molecule.node.erasure.content import plain_text
 from molecule.node.erasure.content.record_ids import RecordIds
 from molecule.node.erasure.content.removal import Removal

@@ -4,8 +4,8 @@ import orjson
 import pytest
 
 from molecule.cluster.rules.executions import fencing
+from molecule.data.codec import payload
 from molecule.model.document import Document
-from molecule.model.encoding import payload
 from molecule.model.operations.erasure import ERASE
 from molecule.model.records.id_lists import IdList
 from molecule.model.records.journal import Heading, JournalWriter, Kind, key_digests

@@ -7,8 +7,8 @@ from dataclasses import asdict
 
 import pytest
 
+from molecule.data.codec import payload
 from molecule.model.document import Document
-from molecule.model.encoding import payload
 from molecule.model.encoding.load_progress import FIELD, LoadProgress
 from molecule.node.queries import dead_letters
 from molecule.wire.v1 import commands_pb2 as c

@@ -5,8 +5,8 @@ import time
 import pytest
 
 from molecule.access.grants import Right
+from molecule.data.codec import payload
 from molecule.model.document import Document
-from molecule.model.encoding import payload
 from molecule.node.access.payloads.redaction import REDACTED
 from molecule.node.replication import storage_rows
 from molecule.wire.v1 import commands_pb2 as c

@@ -2,8 +2,8 @@
 
 import pytest
 
+from molecule.data.codec import payload
 from molecule.model.document import Document
-from molecule.model.encoding import payload
 from molecule.model.errors import NoLeader, StorageFull, Unavailable
 from molecule.model.naming.ids import DocumentId, ExecutionId
 from molecule.wire.v1 import worker_pb2 as w

@@ -1,7 +1,7 @@
 """A `large` file stays in the cluster while an execution or a dead letter needs it."""
 
+from molecule.data.codec import payload
 from molecule.model.document import Document, DocumentRef, Stored
-from molecule.model.encoding import payload
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from tests.adapters.node.actions.executions.test_execution_retry import retry

@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Iterator
 import pytest
 
 from molecule.cluster.handlers.executions import submission_commands
-from molecule.model.encoding.exact_number import ExactNumber
+from molecule.data.types.exact_number import ExactNumber
 from molecule.model.errors import (
     Forbidden,
     InvalidInput,

@@ -7,8 +7,8 @@ import weakref
 import pytest
 
 from molecule.config import Limits
+from molecule.data.codec import payload
 from molecule.model.document import DocumentRef, Stored
-from molecule.model.encoding import payload
 from molecule.rpc import error_codec
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w

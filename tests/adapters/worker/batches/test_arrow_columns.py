@@ -5,10 +5,10 @@ import random
 
 import pytest
 
-from molecule.component.batches import external_sort
 from molecule.config import Limits
+from molecule.data.lists import external_sort
+from molecule.data.rows import row_batches
 from molecule.formats.delimited import columnar_reading
-from molecule.model.encoding import row_batches
 from molecule.worker.attempts import runner
 from tests.fakes.loads import Load
 

@@ -6,8 +6,8 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from molecule.model.encoding import payload
-from molecule.model.encoding.row_batches import Rows
+from molecule.data.codec import payload
+from molecule.data.rows.row_batches import Rows
 from tests.components.builders import a_context, a_step
 from tests.fakes.batched_execution import BatchedExecution
 from tests.fakes.executions import a_process, documents

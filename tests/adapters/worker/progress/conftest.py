@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 
 from molecule.config import Limits
-from molecule.worker.batches import key_partitions
+from molecule.data.lists import key_partitions
 from tests.fakes.load_history import LoadHistory
 
 

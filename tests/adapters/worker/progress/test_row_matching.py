@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from molecule.model.encoding import payload
+from molecule.data.codec import payload
 
 pytestmark = pytest.mark.slow
 

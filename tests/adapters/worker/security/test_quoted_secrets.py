@@ -6,7 +6,8 @@ from dataclasses import replace
 import pytest
 
 from molecule.component.contract import Reply
-from molecule.model.encoding import payload, quoted_secrets
+from molecule.data.codec import payload
+from molecule.model.encoding import quoted_secrets
 from molecule.model.encoding.secret_matcher import SecretMatcher
 from molecule.model.runtime.execution_states import ExecutionState
 from tests.adapters.node.gateway_fixture import GatewayFixture

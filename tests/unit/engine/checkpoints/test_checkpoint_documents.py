@@ -5,10 +5,10 @@ from collections.abc import Iterable
 import pytest
 
 from molecule.config import Limits
+from molecule.data.codec.payload import decode_documents
 from molecule.engine.protocol.instructions import Checkpoint, Commit, Instruction
 from molecule.engine.state.document_lists import BLOCK_BYTES_MAX, Block, DocumentList, reference_of
 from molecule.model.document import Document
-from molecule.model.encoding.payload import decode_documents
 from molecule.model.naming.ids import Digest
 from tests.fakes.executions import Execution, a_process, documents
 

@@ -5,9 +5,9 @@ from itertools import count
 import pytest
 
 from molecule.config import Limits
+from molecule.data.codec import payload
 from molecule.engine.protocol.instructions import Commit, StartTimer
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import payload
 from tests.fakes.dispatching_execution import PayloadReplica
 from tests.fakes.distributed_execution import DistributedExecution
 from tests.fakes.executions import Execution, a_process, at_points, documents

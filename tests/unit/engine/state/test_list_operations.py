@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from molecule.engine.lists.row_index import ABSENT
+from molecule.data.lists.row_index import ABSENT
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.list_operations import IN_MEMORY, Lists
 from molecule.model.document import Document, Stored

@@ -11,6 +11,7 @@ import fastavro
 import pyarrow.parquet as pq
 import pytest
 
+from molecule.data.types.exact_number import ExactNumber
 from molecule.formats.binary import block_compression
 from molecule.formats.binary.layout import AVRO_CODECS
 from molecule.formats.codecs.avro.schema import AvroSchema
@@ -22,7 +23,6 @@ from molecule.formats.reading import failed_record, read
 from molecule.formats.records import BadRecord, ReadOptions, UnreadableInput
 from molecule.formats.schemas.schema_files import load_named
 from molecule.formats.writing import write
-from molecule.model.encoding.exact_number import ExactNumber
 from molecule.model.errors import InvalidConfig, StepError
 
 

@@ -11,10 +11,10 @@ from pyarrow import csv
 
 from molecule.connectors.sql.batches.postgresql.copy_text import CONVERTERS, CopiedColumn
 from molecule.connectors.sql.batches.result_sink import Page
-from molecule.model.encoding.arrow_arrays import Array, characters, contiguous, joined, pa, pc, text
-from molecule.model.encoding.arrow_columns import ArrowColumn
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.exact_number import SAFE_INTEGER_MAX
+from molecule.data.rows.arrow_arrays import Array, characters, contiguous, joined, pa, pc, text
+from molecule.data.rows.arrow_columns import ArrowColumn
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.types.exact_number import SAFE_INTEGER_MAX
 
 _NULL: Final = r"\N"
 _BLOCK_BYTES: Final = 512 * 1024

@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 from typing import Final
 
-from molecule.model.encoding.arrow_arrays import Array, characters, joined, pa, pc, text
-from molecule.model.encoding.columns import Column
+from molecule.data.rows.arrow_arrays import Array, characters, joined, pa, pc, text
+from molecule.data.rows.columns import Column
 
 _ESCAPES: Final = {"\\": r"\\", "\t": r"\t", "\n": r"\n", "\r": r"\r"}
 

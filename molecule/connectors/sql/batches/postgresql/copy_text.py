@@ -16,9 +16,9 @@ from typing import Any, Final
 from molecule.connectors.sql.batches.result_sink import Page
 from molecule.connectors.sql.dialects.document_values import to_document_value
 from molecule.connectors.sql.dialects.postgresql.results import document_value
-from molecule.model.encoding import json_nulls
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.exact_number import shortest_single
+from molecule.data.rows import json_nulls
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.types.exact_number import shortest_single
 
 _NULL: Final = rb"\N"
 _ESCAPE: Final = re.compile(r"\\(.)")

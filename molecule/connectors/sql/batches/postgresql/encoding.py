@@ -3,7 +3,7 @@
 from collections.abc import Collection
 from typing import Any, Final
 
-from molecule.model.encoding.columns import Column, Kind
+from molecule.data.rows.columns import Column, Kind
 
 _SEPARATOR: Final = "\x1f"
 _NULL: Final = "\x1e"

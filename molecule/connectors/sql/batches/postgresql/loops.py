@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.component.batches.contract import REFUSED_ROWS_MAX
+from molecule.data.batches.contract import REFUSED_ROWS_MAX
 
 ROW: Final = '"as sent"'
 """The variable that holds the current row."""

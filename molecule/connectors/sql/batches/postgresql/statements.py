@@ -18,7 +18,7 @@ from molecule.connectors.sql.batches.table_rows import TableRows
 from molecule.connectors.sql.dialects.interception import Interception
 from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType
 from molecule.connectors.sql.dialects.postgresql.parameters import quoted_name
-from molecule.model.encoding.columns import Column, Kind
+from molecule.data.rows.columns import Column, Kind
 
 INSERT_ONE: Final = "INSERT INTO {table} ({columns}){overriding} VALUES ({given});"
 UPDATE_ONE: Final = 'UPDATE {table} AS "the kept" SET {changes} WHERE {same};'

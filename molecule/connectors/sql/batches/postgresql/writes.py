@@ -8,7 +8,6 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache, partial
 from typing import Any, Final, NamedTuple
 
-from molecule.component.batches.contract import refuse_rows
 from molecule.connectors.sql.batches import tables
 from molecule.connectors.sql.batches.postgresql import loops, statements
 from molecule.connectors.sql.batches.postgresql.constraints import find_violations
@@ -31,10 +30,11 @@ from molecule.connectors.sql.dialects.postgresql.values import (
 from molecule.connectors.sql.schema import precision
 from molecule.connectors.sql.schema.precision import Precision
 from molecule.connectors.sql.statement import Statement, without_terminator
-from molecule.model.encoding import json_nulls
-from molecule.model.encoding.columns import Column, Kind
-from molecule.model.encoding.exact_number import ExactNumber
-from molecule.model.encoding.row_batches import Rows
+from molecule.data.batches.contract import refuse_rows
+from molecule.data.rows import json_nulls
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.exact_number import ExactNumber
 from molecule.model.errors import StepError
 
 _MERGE_SINCE: Final = (15,)

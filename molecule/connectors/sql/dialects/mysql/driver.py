@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Any, Final
 
-from molecule.model.encoding import json_nulls
-from molecule.model.encoding.exact_number import shortest_single
+from molecule.data.rows import json_nulls
+from molecule.data.types.exact_number import shortest_single
 
 _RESET_CONNECTION: Final = 0x1F
 _IDENTITY: Final = (

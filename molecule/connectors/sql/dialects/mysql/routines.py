@@ -8,9 +8,9 @@ from molecule.connectors.sql.dialects.first_rows import FirstRows
 from molecule.connectors.sql.dialects.mysql import errors as mysql_errors
 from molecule.connectors.sql.dialects.mysql.values import column_value, is_printed_rounded
 from molecule.connectors.sql.dialects.routine_results import RoutineResults, all_result_sets
+from molecule.data.types.exact_number import shortest_single
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.exact_number import shortest_single
 from molecule.model.errors import StepError
 
 if TYPE_CHECKING:

@@ -30,10 +30,10 @@ from molecule.connectors.sql.dialects.server import ServerDialect
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.support import tls
 from molecule.connectors.support.outbound_guard import OutboundGuard
+from molecule.data.rows import json_nulls
+from molecule.data.types.field_types import NOT_NULL, FieldTypes
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import json_nulls
 from molecule.model.errors import StepError
-from molecule.model.field_types import NOT_NULL, FieldTypes
 from molecule.model.settings.outbound_list import Destination
 
 if TYPE_CHECKING:

@@ -14,11 +14,11 @@ from molecule.connectors.sql.dialects.value_conversion import (
     to_integer,
 )
 from molecule.connectors.sql.encoded_bytes import JsonString, restore_bytes
+from molecule.data.rows.columns import Column
+from molecule.data.rows.json_nulls import JSON_NULL
+from molecule.data.types.exact_number import ExactNumber
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.columns import Column
-from molecule.model.encoding.exact_number import ExactNumber
-from molecule.model.encoding.json_nulls import JSON_NULL
 from molecule.model.errors import StepError
 from molecule.model.runtime.failure_causes import FailureCause
 

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from molecule.component.batches.list_builder import BATCH_BYTES, BATCH_ROWS
 from molecule.connectors.sql.cdc import cell_columns
 from molecule.connectors.sql.cdc.pgoutput import OMITTED, Run
 from molecule.connectors.sql.replication import changed_rows
@@ -19,7 +18,8 @@ from molecule.connectors.sql.replication.trigger.whole_rows import (
     RowChange,
     WholeRows,
 )
-from molecule.model.encoding import json_nulls
+from molecule.data.lists.list_builder import BATCH_BYTES, BATCH_ROWS
+from molecule.data.rows import json_nulls
 from molecule.model.runtime.replicated_tables import TableState
 
 _CHUNK_CHANGES: Final = 1_000

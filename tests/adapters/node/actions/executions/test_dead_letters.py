@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
+from molecule.data.codec import payload
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.model.encoding import payload
 from molecule.model.errors import Conflict, InvalidInput, NotFound, Purged, WrongState
 from molecule.model.naming.ids import DocumentId, ExecutionId
 from molecule.model.runtime.disk_usage import DiskPressure

@@ -1,0 +1,149 @@
+"""Evaluate named expressions for a whole batch, as `Expressions.values` does for one document."""
+
+import re
+from collections.abc import Collection, Mapping
+from operator import or_
+from typing import Any, Final
+
+from molecule.data.batches.contract import RowsOutcome
+from molecule.data.batches.result_types import typed_results
+from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import list_type, merged_types
+from molecule.expression.expression import NOTHING, Expression, Expressions
+from molecule.expression.names import Names
+from molecule.model.document import Document
+from molecule.model.errors import StepError
+
+_RANDOM: Final = re.compile(r"\$(?:random|shuffle)\b")
+
+
+def evaluate_column(
+    expression: Expression, rows: Rows, names: Names
+) -> tuple[Column, Mapping[int, StepError]]:
+    """Return an expression's results, which may include `NOTHING`, and its errors by row."""
+    copied = (rows.columns or {}).get(expression.copied_field or "")
+    if copied is not None and (copied.kind is not Kind.ANY or copied.is_arrow):
+        return copied, {}
+    if expression.compiled is not None and (result := expression.compiled.run_in_arrow(rows)):
+        return result, {}
+    evaluated = expression.over(rows, rows.properties, names)
+    return typed_results(expression, rows, evaluated.values, names), evaluated.errors
+
+
+def evaluate_keys(expression: Expression, rows: Rows, names: Names) -> list[str]:
+    """Return what `Expression.text` does for each row, or raise its first error."""
+    keys, errors = keys_and_errors(expression, rows, names)
+    if errors:
+        raise errors[min(errors)]
+    return keys
+
+
+def keys_and_errors(
+    expression: Expression, rows: Rows, names: Names
+) -> tuple[list[str], dict[int, StepError]]:
+    """Return what `Expression.text` does for each row, or "" where it fails, and the errors."""
+    column, failed = evaluate_column(expression, rows, names)
+    if column.kind is not Kind.ANY and None not in column.values and "" not in column.values:
+        return list(map(str, column.values)), {}
+    keys, errors = [], dict(failed)
+    for index, value in enumerate(column.values):
+        try:
+            keys.append(expression.as_text(value))
+        except StepError as error:
+            keys.append("")
+            errors.setdefault(index, error.with_traceback(None))
+    return keys, errors
+
+
+def names_for(document: Document, rows: Rows, shared: Names) -> Names:
+    """Return the variables of one document of a batch, given those of the batch."""
+    return shared if rows.own is None else shared.with_properties(document.properties)
+
+
+def evaluate_columns(
+    expressions: Expressions, rows: Rows, names: Names
+) -> tuple[list[Column], dict[int, StepError]]:
+    """Return a column for each expression, and the first error of each row."""
+    columns: list[Column] = []
+    errors: dict[int, StepError] = {}
+    if sum(bool(_RANDOM.search(one.source)) for one in expressions.items.values()) > 1:
+        return _evaluate_together(expressions, rows, names)
+    for expression in expressions.items.values():
+        column, failed = evaluate_column(expression, rows, names)
+        columns.append(column)
+        errors = {**failed, **errors}
+    return columns, errors
+
+
+def _evaluate_together(
+    expressions: Expressions, rows: Rows, names: Names
+) -> tuple[list[Column], dict[int, StepError]]:
+    """Evaluate row by row, because the fields of a row draw from one random sequence."""
+    results: list[Mapping[str, Any]] = []
+    errors: dict[int, StepError] = {}
+    for index, document in enumerate(rows.documents()):
+        try:
+            results.append(expressions.values(document, names_for(document, rows, names)))
+        except StepError as error:
+            results.append({})
+            errors[index] = error
+    return [
+        typed_results(
+            one, rows, [row.get(key.removesuffix("[]"), NOTHING) for row in results], names
+        )
+        for key, one in expressions.items.items()
+    ], errors
+
+
+def map_rows(expressions: Expressions, rows: Rows, names: Names) -> RowsOutcome:
+    """Return the rows with the objects that the expressions build as their values."""
+    columns: dict[str, Column] = {}
+    evaluated, errors = evaluate_columns(expressions, rows, names)
+    for name, column in zip(expressions.items, evaluated, strict=True):
+        columns[name.removesuffix("[]")] = _as_lists(column) if name.endswith("[]") else column
+    mapped = without_failed(rows.with_columns(columns), errors)
+    gaps = {name: _count_gaps(column) for name, column in mapped.fields().items()}
+    if not any(gaps.values()):
+        return RowsOutcome(mapped, errors)
+    present = {name: one for name, one in mapped.fields().items() if gaps[name] < len(mapped)}
+    mapped = mapped.with_columns(present)
+    if optional := [name for name in present if gaps[name]]:
+        values = mapped.values()
+        for name in optional:
+            for value in values:
+                if value[name] is NOTHING:
+                    del value[name]
+        mapped = mapped.with_typed_values(values, mapped.row_types())
+    return RowsOutcome(mapped, errors)
+
+
+def without_failed(rows: Rows, errors: Collection[int]) -> Rows:
+    """Return the rows whose index is not in `errors`."""
+    return rows.where([index not in errors for index in range(len(rows))]) if errors else rows
+
+
+def merge_rows(rows: Rows, added: Rows) -> Rows | None:
+    """Add each row's fields in `added` to those in `rows`. None means that one is no object."""
+    if rows.columns is not None and added.columns is not None:
+        return rows.with_columns({**rows.columns, **added.columns})
+    old, new = rows.values(), added.values()
+    if set(map(type, old)) - {dict}:
+        return None
+    types = list(map(merged_types, rows.row_types(), new, added.row_types()))
+    return rows.with_typed_values(list(map(or_, old, new)), types)
+
+
+def _as_lists(column: Column) -> Column:
+    types = list(map(list_type, column.value_types()))
+    return Column.of_typed(list(map(_as_list, column.values)), types)
+
+
+def _as_list(value: Any) -> list[Any]:
+    if value is NOTHING:
+        return []
+    return value if isinstance(value, list) else [value]
+
+
+def _count_gaps(column: Column) -> int:
+    return column.values.count(NOTHING) if column.kind is Kind.ANY and not column.is_arrow else 0

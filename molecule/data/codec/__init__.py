@@ -1,0 +1,1 @@
+"""Encode values without losing a digit or a type, for storage and for other processes."""

@@ -1,0 +1,150 @@
+"""Read and write JSON without changing the digits or the type of any number.
+
+`orjson` silently rounds long fractions and integers of more than 64 bits. It also parses deeper
+nesting than it can serialize. All JSON that can contain documents therefore goes through this
+module, which represents such numbers as `ExactNumber`.
+"""
+
+import base64
+import json
+import re
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any, Final
+
+import orjson
+
+from molecule.data.types.exact_number import (
+    SAFE_INTEGER_MAX,
+    ExactNumber,
+    exact_fraction,
+    exact_integer,
+)
+from molecule.model import error_text
+
+_DIGITS_AS_ZEROS: Final = bytes.maketrans(b"123456789.", b"0" * 10)
+_LONG_RUN: Final = b"0" * 17
+"""The shortest run of digits and a point that a float may fail to hold."""
+_NUMBER: Final = re.compile(rb"[0-9.]+(?:[eE][-+]?[0-9]+)?")
+_BEFORE_NUMBER: Final = b":,[- \t\r\n"
+_DEPTH_MAX: Final = 200
+_WRAPPER_DEPTH: Final = 54
+"""Nesting levels reserved for the structures that wrap a value. `orjson` writes 254 in total."""
+
+
+def loads(content: bytes | str) -> Any:
+    """Parse JSON from outside the cluster.
+
+    Raises `orjson.JSONDecodeError`, a `ValueError` with the position, if the JSON is invalid or
+    nested too deeply to be stored.
+    """
+    content = _as_bytes(content)
+    value = orjson.loads(content)
+    if content.count(b"[") + content.count(b"{") > _DEPTH_MAX:
+        _check_depth(value)
+    return _parse_exactly(content) if _may_lose_digits(content) else value
+
+
+def loads_stored(content: bytes | str) -> Any:
+    """Parse JSON that Molecule wrote, which needs no depth check."""
+    content = _as_bytes(content)
+    value = orjson.loads(content)
+    return _parse_exactly(content) if _may_lose_digits(content) else value
+
+
+def dumps(value: Any, *, default: Callable[[Any], Any] | None = None, option: int = 0) -> bytes:
+    """Serialize like `orjson.dumps`, but write each `ExactNumber` as a number."""
+    return orjson.dumps(
+        value,
+        default=serializable if default is None else partial(serializable, default=default),
+        option=option | orjson.OPT_PASSTHROUGH_SUBCLASS,
+    )
+
+
+def dumps_outgoing(value: Any, *, option: int = 0) -> bytes:
+    """Serialize a document's value for another system, with bytes as base64 strings."""
+    return dumps(value, default=as_base64, option=option)
+
+
+def as_base64(value: Any) -> str:
+    """Return the text form of bytes. Raises `TypeError` for any other value."""
+    if isinstance(value, bytes):
+        return base64.b64encode(value).decode()
+    raise TypeError(f"a document cannot contain {error_text.kind_of(value)}")
+
+
+def normalize(value: Any) -> Any:
+    """Return `value` normalized so that equal values serialize equally, such as 2.0 and 2."""
+    if isinstance(value, float) and value.is_integer() and abs(value) <= SAFE_INTEGER_MAX + 1:
+        return int(value)
+    if isinstance(value, Mapping):
+        return {str(name): normalize(item) for name, item in value.items()}
+    return [normalize(item) for item in value] if isinstance(value, list | tuple) else value
+
+
+def canonical_json(value: Any) -> str:
+    """Return the canonical JSON string for `value`, as stored in key table rows.
+
+    Raises `orjson.JSONEncodeError`.
+    """
+    text = dumps(value, option=orjson.OPT_SORT_KEYS)
+    if b".0" in text:  # Rare, and normalizing a large value is slow.
+        text = dumps(normalize(value), option=orjson.OPT_SORT_KEYS)
+    return text.decode()
+
+
+def _as_bytes(content: bytes | str) -> bytes:
+    return content.encode(errors="surrogatepass") if isinstance(content, str) else bytes(content)
+
+
+def _may_lose_digits(content: bytes) -> bool:
+    """Return False if `orjson` certainly parses every number exactly.
+
+    The exact parser is several times slower, and a regular expression over the whole text would be
+    too. Only the long runs of digits are therefore examined.
+    """
+    zeros = content.translate(_DIGITS_AS_ZEROS)
+    start = zeros.find(_LONG_RUN)
+    while start >= 0 and (number := _NUMBER.match(content, start)):
+        if start == 0 or content[start - 1] in _BEFORE_NUMBER:
+            sign = "-" if content[start - 1 : start] == b"-" else ""
+            digits = sign + number[0].decode()
+            parse = exact_integer if number[0].isdigit() else exact_fraction
+            try:
+                if isinstance(parse(digits), ExactNumber):
+                    return True
+            except ValueError:
+                pass  # The run is part of a string, such as a version or a padded code.
+        start = zeros.find(_LONG_RUN, number.end())
+    return False
+
+
+def _parse_exactly(content: bytes) -> Any:
+    return json.loads(content, parse_int=exact_integer, parse_float=exact_fraction)
+
+
+def serializable(value: Any, default: Callable[[Any], Any] | None = None) -> Any:
+    """Convert an `ExactNumber`, and the other subclasses that `orjson` passes along with it."""
+    if isinstance(value, ExactNumber):
+        return orjson.Fragment(value.encode())
+    if isinstance(value, str):
+        return str.__str__(value)
+    if isinstance(value, int):
+        return int(value)
+    if isinstance(value, dict):
+        return dict(value)
+    if isinstance(value, list):
+        return list(value)
+    if default is None:
+        raise TypeError(f"a document cannot contain {error_text.kind_of(value)}")
+    return default(value)
+
+
+def _check_depth(value: Any) -> None:
+    for _ in range(_WRAPPER_DEPTH):
+        value = [value]
+    try:
+        orjson.dumps(value)
+    except TypeError:
+        message = f"nested more than {_DEPTH_MAX} levels deep"
+        raise orjson.JSONDecodeError(message, "", 0) from None

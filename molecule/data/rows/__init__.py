@@ -1,0 +1,1 @@
+"""Hold documents by column, with one type per column, and encode them as batches."""

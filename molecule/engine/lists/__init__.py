@@ -1,1 +1,0 @@
-"""Index, merge and pack the documents of lists of any length, in bounded memory."""
