@@ -103,3 +103,7 @@ class Compiler(Protocol):
         source.
         """
         ...
+
+    def with_limits_times(self, factor: int) -> "Compiler":
+        """Return a compiler whose programs may use so many times the resources."""
+        ...

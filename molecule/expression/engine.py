@@ -43,6 +43,8 @@ ARGUMENTS_MAX: Final[Mapping[str, int]] = {
     name: most for most, names in _BY_ARGUMENTS.items() for name in names.split()
 }
 """The maximum number of arguments of each standard JSONata function."""
+_TWIN_COST_MAX: Final = 20
+"""A twin calls Python for each typed value that it reads, and so needs larger limits."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +66,12 @@ class Engine:
     python: PythonCompiler | None = None
     called: set[str] = field(default_factory=set)
     read: set[str] = field(default_factory=set)
-    _facts: dict[str, _FunctionFacts] = field(default_factory=dict, init=False)
+    _facts: dict[str, _FunctionFacts] = field(default_factory=dict)
+    language_version: int = 1
+
+    def for_language(self, version: int) -> "Engine":
+        """Return an engine for a process of this language version, which shares all usage."""
+        return self if version == self.language_version else replace(self, language_version=version)
 
     def is_defined(self, name: str) -> bool:
         """Return True if `$name` is already a function or a built-in variable."""
@@ -118,6 +125,18 @@ class Engine:
             return program
         twin = partial(_link_ordering, self.compiler, source, used, is_checked=is_checked)
         return numeric_order.OrderingProgram(program, twin)
+
+    def functions_of(self, source: str) -> dict[str, Function]:
+        """Return the added functions that a valid expression may call, directly or not."""
+        names = (token.text for token in tokenizer.tokenize(source) if token.kind == "name")
+        return self._resolve_functions(name[1:] for name in names if name[0] == "$")
+
+    def compile_twin(self, source: str, functions: Iterable[Function]) -> Program:
+        """Compile a rewritten form of a valid expression, with exactly these functions."""
+        compiler = self.compiler.with_limits_times(_TWIN_COST_MAX)
+        used = {function.name: function for function in functions}
+        ordering = partial(_link_ordering, compiler, f"({source}\n)", used, is_checked=False)
+        return numeric_order.OrderingProgram(_link(compiler, f"({source}\n)", used), ordering)
 
     def _is_free(self, name: str) -> bool:
         """Return True if the name is neither reserved nor that of a custom function."""

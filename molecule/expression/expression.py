@@ -13,22 +13,27 @@ from typing import Any, Final, NoReturn
 import orjson
 
 from molecule.data.codec import lossless_json
+from molecule.data.types.field_types import NO_TYPES, FieldTypes, list_type, nest
+from molecule.data.types.typed_values import may_hold_types
+from molecule.expression import evaluation
 from molecule.expression.backend import ExpressionError, Program
 from molecule.expression.columns import Columns, Evaluated, rows_at
 from molecule.expression.compiled.program import CompiledProgram
 from molecule.expression.compiled.values import DECLINED
 from molecule.expression.engine import Engine
-from molecule.expression.field_usage import TYPED_VARIABLE, FieldUsage, field_usage
-from molecule.expression.json_text import to_text
+from molecule.expression.field_usage import FieldUsage, field_usage
 from molecule.expression.names import PER_DOCUMENT, Names
 from molecule.expression.nothing import NOTHING as NOTHING  # noqa: PLC0414 - part of this API
-from molecule.expression.precision import long_numbers
-from molecule.expression.state import cache_function, shared_state
+from molecule.expression.state import cache_function
+from molecule.expression.types.tracer import Tracer
 from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
 _PREVIEW_LENGTH: Final = 120
+_TYPED_VARIABLES: Final = frozenset(
+    {"parent", "properties", "variables", "trigger", "result", cache_function.CACHES}
+)
 
 
 TIMEOUT: Final = "expression_timeout"
@@ -42,15 +47,24 @@ class Expression:
     program: Program
     field: str
     compiled: CompiledProgram | None = dataclasses.field(default=None, kw_only=True, compare=False)
+    engine: Engine | None = dataclasses.field(default=None, kw_only=True, compare=False, repr=False)
+    _tracer: Tracer | None = dataclasses.field(default=None, init=False, compare=False)
     _usage: FieldUsage | None = dataclasses.field(default=None, init=False, compare=False)
 
     @property
     def usage(self) -> FieldUsage:
-        """The fields that the expression reads, and those that it may return unchanged."""
+        """The fields that the expression reads, and the one that it only copies."""
         # The shared cache of `field_usage` cannot hold the expressions of thousands of processes.
         if (usage := self._usage) is None:
             object.__setattr__(self, "_usage", usage := field_usage(self.source))
         return usage
+
+    @property
+    def tracer(self) -> Tracer | None:
+        """The analysis that gives results their types, or None without an `engine`."""
+        if self._tracer is None and self.engine is not None:
+            object.__setattr__(self, "_tracer", Tracer(self.source, self.engine))
+        return self._tracer
 
     @property
     def source(self) -> str:
@@ -60,6 +74,15 @@ class Expression:
     def value(self, document: Document, names: Names) -> Any:
         """Evaluate against a document and return a JSON value or `NOTHING`. Raises `StepError`."""
         return self.of(document.value, document.properties, names)
+
+    def typed(self, document: Document, names: Names) -> tuple[Any, str]:
+        """Return the result of `value` with its type: that of its source, if it is a copy."""
+        return self.with_type(self.value(document, names), document, names)
+
+    def with_type(self, result: Any, document: Document, names: Names) -> tuple[Any, str]:
+        """Like `typed`, for a result that is already known."""
+        tracer = self._tracer or self.tracer
+        return tracer.typed(result, document, names) if tracer else (result, "")
 
     def of(self, value: Any, properties: Mapping[str, Any], names: Names) -> Any:
         """Evaluate against a plain value, such as a table row. Raises `StepError`."""
@@ -73,7 +96,7 @@ class Expression:
         if isinstance(value, Stored) and self.is_constant:
             value = None  # Stored content cannot be passed to the engine.
         try:
-            return _run(self.program, value, properties, names)
+            return evaluation.run(self.program, value, properties, names)
         except ExpressionError as fault:
             refuse(fault, field=self.field, source=self.source)
 
@@ -194,7 +217,9 @@ class Expressions:
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "has_lists", any(name.endswith("[]") for name in self.items))
-        is_read = any(TYPED_VARIABLE.search(item.source) for item in self.items.values())
+        is_read = any(
+            not _TYPED_VARIABLES.isdisjoint(one.program.names) for one in self.items.values()
+        )
         object.__setattr__(self, "reads_typed_variables", is_read)
 
     @property
@@ -206,6 +231,30 @@ class Expressions:
     def values(self, document: Document, names: Names) -> dict[str, Any]:
         """Return the results by name, in source order, omitting those that are `NOTHING`."""
         return self.of(document.value, document.properties, names)
+
+    def typed(self, document: Document, names: Names) -> tuple[dict[str, Any], FieldTypes]:
+        """Return the results of `values`, and the type of each."""
+        return self.with_types(self.values(document, names), document, names)
+
+    def with_types(
+        self, results: dict[str, Any], document: Document, names: Names
+    ) -> tuple[dict[str, Any], FieldTypes]:
+        """Like `typed`, for results that are already known."""
+        if not (document.types or self.reads_typed_variables or may_hold_types(document.value)):
+            return results, NO_TYPES
+        types = {}
+        for key, item in self.items.items():
+            name = key.removesuffix("[]")
+            result = results.get(name, NOTHING)
+            if name == key or len(result) > 1:
+                value, declared = item.with_type(result, document, names)
+            else:  # The list does not show whether the expression returned one.
+                value, declared = result, item.typed(document, names)[1]
+            if value is not result:
+                results = {**results, name: value}
+            if declared := declared if name == key else list_type(declared):
+                types[name] = declared
+        return results, types
 
     def of(self, value: Any, properties: Mapping[str, Any], names: Names) -> dict[str, Any]:
         """Evaluate against a plain value, such as a table row, and return the results by name.
@@ -231,7 +280,7 @@ class Expressions:
             if compiled is not DECLINED:
                 return compiled
         try:
-            results = _run(self.together, value, properties, names)
+            results = evaluation.run(self.together, value, properties, names)
         except ExpressionError:
             return None
         return results if isinstance(results, dict) else None
@@ -253,6 +302,13 @@ class Nested(Expression):
     def _interpret(self, value: Any, properties: Mapping[str, Any], names: Names) -> Any:
         return self.inside.of(value, properties, names)
 
+    def with_type(self, result: Any, document: Document, names: Names) -> tuple[Any, str]:
+        """Return the object with the types of its fields."""
+        if result is NOTHING:
+            return result, ""
+        fields, types = self.inside.with_types(result, document, names)
+        return fields, nest(types)
+
 
 def compile_one(source: str, engine: Engine, *, field: str = "") -> Expression:
     """Compile one expression.
@@ -261,7 +317,7 @@ def compile_one(source: str, engine: Engine, *, field: str = "") -> Expression:
     variable.
     """
     program = engine.compile(source)
-    return Expression(program, field, compiled=engine.to_python(program))
+    return Expression(program, field, compiled=engine.to_python(program), engine=engine)
 
 
 def together(items: Mapping[str, Expression], engine: Engine) -> Expressions:
@@ -283,14 +339,20 @@ def nested(items: Mapping[str, Expression], engine: Engine, *, field: str) -> Ne
     """
     inside = together(items, engine)
     if inside.together is not None and not inside.has_lists:
-        return Nested(inside.together, field, inside, compiled=engine.to_python(inside.together))
+        return Nested(
+            inside.together,
+            field,
+            inside,
+            compiled=engine.to_python(inside.together),
+            engine=engine,
+        )
     parts = []
     for name, item in items.items():
         call = "$list" if name.endswith("[]") else ""
         key = orjson.dumps(name.removesuffix("[]")).decode()
         parts.append(f"{key}: {call}(({item.source}\n))")
     program = engine.compile("{" + ", ".join(parts) + "}")
-    return Nested(program, field, inside, compiled=engine.to_python(program))
+    return Nested(program, field, inside, compiled=engine.to_python(program), engine=engine)
 
 
 def data_error(message: str, *, field: str = "", **details: object) -> StepError:
@@ -326,43 +388,6 @@ def format_value(value: Any) -> str:
 
 told = format_value
 """The name of `format_value` in release 0.2.0, kept for compatibility."""
-
-
-def _run(program: Program, value: Any, properties: Mapping[str, Any], names: Names) -> Any:
-    bindings: dict[str, Any] = {}
-    if program.names:
-        bindings = names.bound(program.names, properties)
-        for name, fields in program.fields.items():
-            # Pass only the fields that are read, so that `$parent.number` does not serialize the
-            # whole parent for each of its parts.
-            variable = bindings.get(name)
-            if isinstance(variable, dict):
-                bindings[name] = {field: variable[field] for field in fields if field in variable}
-        if "variables" in bindings:
-            shared_state.require_known(bindings["variables"])
-        if cache_function.CACHES in bindings:
-            with cache_function.reading(bindings.pop(cache_function.CACHES)):
-                return _run_bound(program, value, bindings, names)
-    return _run_bound(program, value, bindings, names)
-
-
-def _run_bound(program: Program, value: Any, bindings: dict[str, Any], names: Names) -> Any:
-    try:
-        return _evaluate(program, value, bindings, names)
-    except ExpressionError as error:
-        if error.code != long_numbers.FOUND:
-            raise
-    return long_numbers.evaluate(
-        lambda inputs: _evaluate(program, inputs[0], inputs[1], names), [value, bindings]
-    )
-
-
-def _evaluate(program: Program, value: Any, bindings: dict[str, Any], names: Names) -> Any:
-    if bindings:
-        # A round trip through JSON gives variables the same checks as the document.
-        bindings = orjson.loads(to_text(bindings))
-    text = program.run(to_text(value), bindings, now_ms=names.now_ms, seed=names.seed)
-    return NOTHING if text is None else orjson.loads(text)
 
 
 def _with_lists(items: Mapping[str, Expression], results: dict[str, Any]) -> dict[str, Any]:

@@ -5,6 +5,7 @@ Only `evaluate_json` is used, because it takes and returns text and releases the
 
 import re
 from collections.abc import Callable, Mapping
+from dataclasses import astuple, replace
 from functools import cached_property, partial
 from typing import Any, Final
 
@@ -29,6 +30,11 @@ class JlensEngine:
     def __init__(self, bounds: EvaluationLimits, worked_s: CpuClock | None = None) -> None:
         self._bounds = bounds
         self._worked_s = worked_s
+
+    def with_limits_times(self, factor: int) -> "JlensEngine":
+        """Return a compiler with larger limits. The depth grows less, to protect the stack."""
+        scaled = EvaluationLimits(*(limit * factor for limit in astuple(self._bounds)))
+        return JlensEngine(replace(scaled, depth=self._bounds.depth * 2), self._worked_s)
 
     def compile(self, source: str, functions: Mapping[str, Callable[..., Any]]) -> Program:
         """Compile `source`. Raises `ExpressionError` if it is invalid or exceeds a limit."""

@@ -37,16 +37,16 @@ def overrides() -> tuple[Function, ...]:
 def _unique_values(values: list[Any]) -> list[Any]:
     first: dict[Hashable, Any] = {}
     for value in values:
-        first.setdefault(_identity(value), value)
+        first.setdefault(identity(value), value)
     return list(first.values())
 
 
-def _identity(value: Any) -> Hashable:
+def identity(value: Any) -> Hashable:
     """Return a key that is equal for values that JSONata considers equal."""
     if isinstance(value, dict):
-        return frozenset((name, _identity(item)) for name, item in value.items())
+        return frozenset((name, identity(item)) for name, item in value.items())
     if isinstance(value, list):
-        return tuple(map(_identity, value))
+        return tuple(map(identity, value))
     if isinstance(value, bool):  # Python would take true for 1.
         return b"true" if value else b"false"
     key: Hashable = value

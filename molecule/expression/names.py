@@ -4,8 +4,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
+from molecule.data.types.field_types import nest
+from molecule.data.types.typed_values import tagged
 from molecule.expression.state.shared_state import SharedState
-from molecule.model.binary_properties import visible_properties
+from molecule.model.binary_properties import property_types, visible_properties
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
@@ -63,9 +65,8 @@ class Names:
     seed: int = 0
     shared: SharedState | None = None
     parent_types: Mapping[str, str] | None = None
-    """The field types of `parent`, which expressions do not see."""
     type_sources: dict[Any, Any] | None = field(default=None, compare=False, repr=False)
-    """A cache that the documents of a step share, so that a large parent is indexed only once."""
+    """These two are accepted for plug-ins of release 0.5.0. A variable's value carries its type."""
 
     @property
     def state(self) -> SharedState:
@@ -84,6 +85,14 @@ class Names:
         """Return the variables of one document, given those that its batch shares."""
         error = self.error or error_in(properties)
         return replace(self, trigger=properties.get("trigger"), error=error)
+
+    def typed(self, name: str, properties: Mapping[str, Any]) -> Any:
+        """Return a variable with its tags, or None if it is not available."""
+        if name == "properties":
+            return tagged(visible_properties(properties), nest(property_types(properties)))
+        if name == "parent" and self.parent_types:
+            return tagged(self.parent, nest(self.parent_types))
+        return None if name == "variables" and self.shared is None else getattr(self, name)
 
     def bound(self, wanted: tuple[str, ...], properties: Mapping[str, Any]) -> dict[str, Any]:
         """Return the values of the `wanted` variables that are bound.

@@ -13,7 +13,7 @@ from molecule.expression.compiled.values import Unsupported
 from molecule.expression.tokenizer import Token
 
 _PRECEDENCE: Final = syntax.PRECEDENCE | {
-    ":=": 10, "..": 20, "^": 40, "{": 70, ".": 75, "[": 80, "(": 80, "#": 80,
+    ":=": 10, "..": 20, "^": 40, "{": 70, ".": 75, "[": 80, "(": 80, "#": 80, "@": 80,
 }  # fmt: skip
 _NEGATION_PRECEDENCE: Final = 70
 _DEPTH_MAX: Final = 64
@@ -43,12 +43,16 @@ class Form(Enum):
 
 
 class Term(NamedTuple):
-    """A node of the tree. `position` is the offset of its first character."""
+    """A node of the tree. `position` is the offset of its first character.
+
+    `end` is the offset after its last character.
+    """
 
     form: Form
     text: str
     position: int
     operands: tuple["Term", ...] = ()
+    end: int = 0
 
 
 @lru_cache(maxsize=4096)
@@ -67,6 +71,18 @@ def parse(source: str) -> Term:
     return tree
 
 
+def parse_completely(source: str) -> Term:
+    """Return the tree of any expression that is not very long or deep. Raises `Unsupported`.
+
+    It has three more operators than that of `parse`: `@`, `|` for a transform, and `~>` where no
+    named function follows. A computed function is the first operand of its call.
+    """
+    parser = _Parser(syntax.operator_tokens(source), is_complete=True)
+    tree = parser.expression(0)
+    parser.expect(_END.text)
+    return tree
+
+
 def orderings(source: str) -> list[tuple[int, Token | None, int]]:
     """Return the start, operator and end of each `<`, `<=`, `>` or `>=`, and of each sort key.
 
@@ -82,7 +98,8 @@ def orderings(source: str) -> list[tuple[int, Token | None, int]]:
 
 
 class _Parser:
-    def __init__(self, tokens: list[Token]) -> None:
+    def __init__(self, tokens: list[Token], *, is_complete: bool = False) -> None:
+        self._is_complete, self._end = is_complete, 0
         self._rest, self._depth = [_END], 0
         self.orderings: list[tuple[int, Token | None, int]] = []
         for token in reversed(tokens):
@@ -94,11 +111,11 @@ class _Parser:
     def expression(self, precedence: int) -> Term:
         outer = self._depth
         self._descend()
-        left = self._operand(self._take())
+        left = self._operand(self._take())._replace(end=self._end)
         while _PRECEDENCE.get(self._rest[-1].text, 0) > precedence:
             self._descend()
             operator = self._take()
-            left = self._operation(operator.text, left)
+            left = self._operation(operator.text, left)._replace(end=self._end)
             if operator.text in ("<", "<=", ">", ">="):
                 self.orderings.append((left.position, operator, self._rest[-1].position))
         self._depth = outer
@@ -114,7 +131,9 @@ class _Parser:
             raise Unsupported
 
     def _take(self) -> Token:
-        return self._rest.pop() if len(self._rest) > 1 else _END
+        token = self._rest.pop() if len(self._rest) > 1 else _END
+        self._end = token.position + len(token.text)
+        return token
 
     def _accept(self, text: str) -> bool:
         is_next = self._rest[-1].text == text
@@ -137,11 +156,22 @@ class _Parser:
             return Term(Form.OPERATOR, "-", at, (operand,))
         if text in ("*", "**", "%"):
             return Term(Form.OPAQUE, text, at)
+        return self._rare_operand(token)
+
+    def _rare_operand(self, token: Token) -> Term:
+        if self._is_complete and token.text == "?":
+            return Term(Form.CONSTANT, "?", token.position)  # An argument that is supplied later.
+        if self._is_complete and token.text == "|":
+            operands = (*self._terms("|", ""), *self._terms("|", ","))
+            return Term(Form.OPERATOR, "|", token.position, operands)
         raise Unsupported
 
     def _operation(self, operator: str, left: Term) -> Term:
-        if (left.form, left.text) == (Form.OPERATOR, "{") and operator in (".", "[", "^", "#"):
-            raise Unsupported  # JSONata groups only after the last step of the path.
+        # JSONata groups only after the last step of the path.
+        is_group = (left.form, left.text) == (Form.OPERATOR, "{")
+        is_rare = operator == "@" or (is_group and operator in (".", "[", "^", "#"))
+        if is_rare and not self._is_complete:
+            raise Unsupported
         rest: tuple[Term, ...]
         match operator:
             case "(":
@@ -161,6 +191,8 @@ class _Parser:
                 rest = (self.expression(0),)
             case "~>":
                 call = self.expression(_PRECEDENCE[operator])
+                if self._is_complete and not call.text.startswith("$"):
+                    return Term(Form.OPERATOR, operator, left.position, (left, call))
                 if call.form not in (Form.CALL, Form.VARIABLE):
                     raise Unsupported
                 return Term(Form.CALL, call.text, left.position, (left, *call.operands))
@@ -171,9 +203,13 @@ class _Parser:
     def _call(self, function: Term) -> Term:
         arguments = self._terms(")", ",")
         if function.form is Form.NAME and function.text in ("function", "\u03bb"):
+            while self._is_complete and self._rest[-1].text not in ("{", _END.text):
+                self._take()  # A signature.
             self.expect("{")
             return Term(Form.LAMBDA, "", function.position, (*arguments, *self._terms("}", "")))
         name = function.text if function.form is Form.VARIABLE else ""
+        if self._is_complete and not name:
+            arguments = (function, *arguments)
         return Term(Form.CALL, name, function.position, arguments)
 
     def _terms(self, closing: str, separators: str, prefixes: str = "") -> tuple[Term, ...]:

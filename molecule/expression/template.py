@@ -11,6 +11,7 @@ from decimal import Decimal
 from typing import Any
 
 from molecule.data.types.exact_number import ExactNumber
+from molecule.data.types.typed_values import list_of, object_of
 from molecule.expression.backend import ExpressionError
 from molecule.expression.engine import Engine
 from molecule.expression.expression import (
@@ -84,6 +85,11 @@ class Template:
         """Return the literal with all its expressions interpolated."""
         return self.shape if self.fixed else _render(self.shape, document, names)
 
+    def typed(self, document: Document, names: Names) -> tuple[Any, str]:
+        """Return the result of `value` with its type."""
+        value = self.value(document, names)
+        return (value, "") if self.fixed else _with_type(self.shape, value, document, names)
+
     def text(self, document: Document, names: Names, escape: Escape = str) -> str:
         """Render as a string, escaping each value.
 
@@ -106,6 +112,25 @@ class Template:
         if isinstance(value, str | int | float):
             return format_scalar(value)
         raise data_error(f"{self.field}.{name}: must be a string or a number", field=self.field)
+
+
+def typed_content(template: Template | None, document: Document, names: Names) -> tuple[Any, str]:
+    """Return a template's value with its type, or else the document's."""
+    return template.typed(document, names) if template else (document.value, document.declared)
+
+
+def _with_type(shape: Any, value: Any, document: Document, names: Names) -> tuple[Any, str]:
+    match shape:
+        case StringTemplate(parts=(Expression() as expression,)):
+            return expression.with_type(value, document, names)
+        case dict():
+            return object_of(
+                {at: _with_type(shape[at], value[at], document, names) for at in shape}
+            )
+        case list():
+            pairs = zip(shape, value, strict=True)
+            return list_of([_with_type(part, item, document, names) for part, item in pairs])
+    return value, ""
 
 
 def format_scalar(value: str | float) -> str:

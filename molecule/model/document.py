@@ -12,10 +12,13 @@ from typing import Any
 from molecule.data.types.field_types import (
     NO_TYPES,
     FieldTypes,
+    document_types,
     merged_types,
     nest,
     shared_type,
+    value_type,
 )
+from molecule.data.types.typed_values import untagged
 from molecule.data.types.value_matching import inherited_types
 from molecule.model.naming.ids import Digest, DocumentId
 
@@ -142,6 +145,17 @@ class Document:
         if types is None:
             types = inherited_types(self.value, self.types, value)
         return Document(self.id, value, self.media_type, self.properties, types)
+
+    @property
+    def declared(self) -> str:
+        """The type of the whole value, as a field or a tag that holds it would have it."""
+        return value_type(self.value, self.types) if self.types else ""
+
+    def with_typed(self, value: Any, declared: str = "") -> "Document":
+        """Return a copy with a value of this type. Tags in the value become field types."""
+        value, declared = untagged(value, declared)
+        types = document_types(declared) if type(value) is not bytes else NO_TYPES
+        return Document(self.id, value, self.media_type, self.properties, types or {})
 
     def with_fields(self, fields: dict[str, Any], types: FieldTypes) -> "Document":
         """Return a copy in which these fields, with these types, are added or replaced."""

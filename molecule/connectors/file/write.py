@@ -30,8 +30,7 @@ from molecule.connectors.file.directories import (
 )
 from molecule.connectors.file.outgoing import Outgoing
 from molecule.connectors.file.path_style import PathStyle
-from molecule.data.batches.binary_fields import content_of
-from molecule.data.batches.result_types import template_types
+from molecule.data.batches.binary_fields import content_with_types
 from molecule.formats import writing
 from molecule.formats.layouts import CsvLayout, read_layout
 from molecule.formats.records import CHARSETS, FORMATS
@@ -105,13 +104,14 @@ class BaseWrite:
         name = self.paths.normalize(self._path.text(document, context.names))
         check_name(name)
         takes_bytes = self._format in ("auto", "bytes")
-        value = content_of(self._content, document, context.names, takes_bytes=takes_bytes)
+        value, types = content_with_types(
+            self._content, document, context.names, takes_bytes=takes_bytes
+        )
         if value is None and self._format == "auto":
             value = b""
         content: bytes | Stored = value
         format_ = _format_of(value) if self._format == "auto" else self._format
         if not isinstance(value, Stored) or format_ != "bytes":
-            types = template_types(self._content, document, value, context.names)
             content = writing.write(
                 value,
                 format_,

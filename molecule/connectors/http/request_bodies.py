@@ -15,11 +15,15 @@ import orjson
 from molecule.component.spec import Field, FieldKind
 from molecule.connectors.http.content_types import ContentType, xml_charset
 from molecule.connectors.http.parameters import flatten
-from molecule.data.batches.binary_fields import content_of, is_binary_media, with_all_bytes
+from molecule.data.batches.binary_fields import (
+    content_of,
+    is_binary_media,
+    with_bytes,
+)
 from molecule.data.codec import lossless_json
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
-from molecule.expression.template import Template, format_scalar
+from molecule.expression.template import Template, format_scalar, typed_content
 from molecule.formats import writing
 from molecule.formats.layouts import read_layout
 from molecule.formats.schemas.json_schema import Schema
@@ -135,7 +139,7 @@ def body_value(
     value = content_of(template, document, names, takes_bytes=is_binary_media(header))
     if not (isinstance(value, dict) and header.lower().startswith(_MULTIPART)):
         return value
-    restored = with_all_bytes(template, value, document, names)
+    restored = with_bytes(*typed_content(template, document, names))
     return {name: _with_file_bytes(field, restored[name]) for name, field in value.items()}
 
 

@@ -11,13 +11,13 @@ from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import check_identifier
 from molecule.connectors.sql.dialects.first_rows import Result
 from molecule.connectors.sql.dialects.routine_results import RoutineResults
-from molecule.connectors.sql.encoded_bytes import mark_bytes, marked_types
+from molecule.connectors.sql.encoded_bytes import marked_row
 from molecule.connectors.sql.rows import EXACTLY_ONCE, ROWS, shape_output
 from molecule.connectors.sql.statement import typed_parameters
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
-from molecule.data.batches.result_types import value_types
-from molecule.data.types.field_types import merged_types, nest, shared_fields
+from molecule.data.types.field_types import item_type, merged_types, nest, shared_fields, unnest
+from molecule.data.types.typed_values import untagged
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
@@ -118,13 +118,14 @@ class SqlCall:
         """Build the request from the routine's parameter values."""
         values, types = typed_parameters(self._parameters, document, context)
         if self._arguments:
-            listed = mark_bytes(self._arguments.value(document, context.names), document.value)
+            listed, declared = self._arguments.typed(document, context.names)
             if not isinstance(listed, list) or not listed:
                 message = "arguments: must return a list of values, such as `[id, name]`"
                 raise data_error(message, field="arguments")
             values = {str(position): value for position, value in enumerate(listed, 1)}
-            types = value_types(self._arguments, document, values, context.names)
-            types = {**types, **marked_types(values)}
+            values, declared = untagged(values, nest(dict.fromkeys(values, item_type(declared))))
+            types = {name: own for name, own in unnest(declared).items() if own}
+            values = dict(marked_row(values, types))
         return Request(f"call {self._routine}", values, types=types)
 
     @with_time_rules

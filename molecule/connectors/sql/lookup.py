@@ -13,13 +13,10 @@ from molecule.connectors.sql.batches.tables import converted_values
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
-from molecule.data.batches.binary_fields import with_bytes
 from molecule.data.batches.contract import refuse_rows
-from molecule.data.batches.result_types import result_type
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import NO_TYPES, FieldTypes, binary_part, nest
-from molecule.data.types.value_matching import TypeSource
+from molecule.data.types.field_types import NO_TYPES, FieldTypes, item_type, nest
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.model.document import Document
 from molecule.model.effect import Effect
@@ -101,13 +98,10 @@ class SqlLookup:
         """Build the request from the parameter values of the document or of its items."""
         items = [document]
         if self._each:
-            value = self._each.value(document, context.names)
+            value, declared = self._each.typed(document, context.names)
             listed = [] if value is NOTHING or value is None else value
-            declared = binary_part(result_type(self._each, document, listed, context.names))
-            listed = with_bytes(listed, declared)  # An item that is a scalar cannot have a type.
-            source = TypeSource(document.value, document.types)
             items = [
-                document.with_value(item, source.types_of(item))
+                document.with_typed(item, item_type(declared))
                 for item in (listed if isinstance(listed, list) else [listed])
             ]
         keys = [self._statement.values(item, context) for item in items]

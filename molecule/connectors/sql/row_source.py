@@ -7,10 +7,8 @@ from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.connectors.sql.batches import tables
 from molecule.connectors.sql.dialects.base import check_column_name, is_column_name
-from molecule.connectors.sql.encoded_bytes import mark_bytes, marked_types, may_have_bytes
 from molecule.connectors.sql.schema import column_names
 from molecule.data.batches.mapping import evaluate_column, map_rows
-from molecule.data.batches.result_types import mapped_types, value_types
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import FieldTypes, unnest
@@ -71,21 +69,13 @@ class RowSource:
     def _evaluate(self, document: Document, context: StepContext) -> tuple[Any, FieldTypes]:
         value, types = document.value, document.types
         if self._expression is not None:
-            value = self._expression.value(document, context.names)
-            types = value_types(self._expression, document, value, context.names)
+            value, declared = self._expression.typed(document, context.names)
+            types = unnest(declared)
         elif self._values is not None:
-            value = self._values.values(document, context.names)
-            types = mapped_types(self._values, document, value, context.names)
-        if (
-            value is not document.value
-            and (marked := mark_bytes(value, document.value)) is not value
-        ):
-            value, types = marked, {**types, **marked_types(marked)}
+            value, types = self._values.typed(document, context.names)
         return value, self._as_in_match(dict(types)) if types else types
 
     def _evaluate_batch(self, rows: Rows, context: StepContext) -> Rows | None:
-        if (self._expression or self._values) and may_have_bytes(rows):
-            return None
         if self._expression is not None:
             column, errors = evaluate_column(self._expression, rows, context.names)
             if errors:

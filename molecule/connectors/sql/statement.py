@@ -9,14 +9,12 @@ from typing import Any, Final
 from molecule.component.config import Config
 from molecule.component.contract import Request, StepContext
 from molecule.connectors.sql.encoded_bytes import (
-    mark_bytes,
     marked_column,
     marked_row,
     marked_types,
     may_have_bytes,
 )
 from molecule.data.batches.mapping import map_rows
-from molecule.data.batches.result_types import mapped_types
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import FieldTypes
 from molecule.expression.expression import Expressions, data_error
@@ -170,13 +168,12 @@ def typed_parameters(
     parameters: Expressions, document: Document, context: StepContext
 ) -> tuple[dict[str, Any], FieldTypes]:
     """Like `parameter_values`, but also return the types from which a checkpoint restores marks."""
-    evaluated = parameters.values(document, context.names)
+    evaluated, types = parameters.typed(document, context.names)
     for name in parameters.items:
         if name not in evaluated:
             field = f"parameters.{name}"
             raise data_error(f"{field}: the expression returned no value", field=field)
-    types = mapped_types(parameters, document, evaluated, context.names)
-    values = dict(marked_row(mark_bytes(evaluated, document.value), types))
+    values = dict(marked_row(evaluated, types))
     return values, {**types, **marked_types(values)}
 
 

@@ -15,8 +15,7 @@ from molecule.component.config import Config
 from molecule.component.spec import Field
 from molecule.connectors.support import tls
 from molecule.connectors.support.body_writer import BodyWriter
-from molecule.data.batches.binary_fields import content_of
-from molecule.data.batches.result_types import template_types
+from molecule.data.batches.binary_fields import content_with_types
 from molecule.data.types.field_types import FieldTypes
 from molecule.expression.names import Names
 from molecule.formats.binary.layout import BINARY_FORMATS
@@ -177,10 +176,9 @@ class Content:
 
     def value(self, document: Document, names: Names) -> tuple[Any, FieldTypes]:
         """Return the value that `write` serializes, and the types of its fields."""
-        value = content_of(
+        return content_with_types(
             self._content, document, names, takes_bytes=self.writer.format == "bytes"
         )
-        return value, template_types(self._content, document, value, names)
 
 
 def short_id(key: str, *, bytes_max: int) -> str:

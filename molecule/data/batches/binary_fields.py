@@ -3,21 +3,31 @@
 import base64
 from typing import Any
 
-from molecule.data.batches.result_types import result_type
-from molecule.data.types.field_types import is_binary, nest, unnest
-from molecule.expression.expression import Expression, data_error
+from molecule.data.types.field_types import (
+    FieldTypes,
+    document_types,
+    is_binary,
+    item_type,
+    unnest,
+)
+from molecule.data.types.typed_values import may_hold_types, unwrapped
+from molecule.expression.expression import data_error
 from molecule.expression.names import Names
-from molecule.expression.template import StringTemplate, Template
+from molecule.expression.template import Template
 from molecule.model.document import Document
 
 
 def with_bytes(value: Any, declared: str) -> Any:
     """Return a value of this type with bytes in its binary fields, at any depth."""
+    value, declared = unwrapped(value, declared)
     if isinstance(value, str):
         return _decoded(value) if is_binary(declared) else value
-    if declared and isinstance(value, list):
-        return [with_bytes(item, declared.removesuffix("[]")) for item in value]
-    if isinstance(value, dict) and (types := unnest(declared)):
+    if not declared and not may_hold_types(value):
+        return value
+    if isinstance(value, list):
+        return [with_bytes(item, item_type(declared)) for item in value]
+    if isinstance(value, dict):
+        types = unnest(declared)
         return {name: with_bytes(cell, types.get(name, "")) for name, cell in value.items()}
     return value
 
@@ -37,29 +47,21 @@ def content_of(
 
     With `takes_bytes`, a template that is just a binary field gives that field's bytes.
     """
+    if not takes_bytes:
+        return template.value(document, names) if template else document.value
+    return content_with_types(template, document, names, takes_bytes=True)[0]
+
+
+def content_with_types(
+    template: Template | None, document: Document, names: Names, *, takes_bytes: bool = False
+) -> tuple[Any, FieldTypes]:
+    """Return the result of `content_of`, and the types of its fields."""
     if template is None:
-        return document.value
-    value = template.value(document, names)
-    is_candidate = takes_bytes and isinstance(value, str)
-    return _restored(template.shape, value, document, names) if is_candidate else value
-
-
-def with_all_bytes(template: Template | None, value: Any, document: Document, names: Names) -> Any:
-    """Return a result of `content_of` with bytes in all of its binary fields."""
-    if template is None:
-        return with_bytes(value, nest(document.types))
-    return _restored(template.shape, value, document, names)
-
-
-def _restored(shape: Any, value: Any, document: Document, names: Names) -> Any:
-    match shape:
-        case StringTemplate(parts=(Expression() as expression,)):
-            return with_bytes(value, result_type(expression, document, value, names))
-        case dict():
-            return {key: _restored(one, value[key], document, names) for key, one in shape.items()}
-        case list():
-            return [_restored(one, value[at], document, names) for at, one in enumerate(shape)]
-    return value
+        return document.value, document.types
+    value, declared = template.typed(document, names)
+    if takes_bytes and isinstance(value, str):
+        value = with_bytes(value, declared)
+    return value, document_types(declared)
 
 
 def is_binary_media(content_type: str) -> bool:

@@ -131,6 +131,8 @@ def serializable(value: Any, default: Callable[[Any], Any] | None = None) -> Any
         return str.__str__(value)
     if isinstance(value, int):
         return int(value)
+    if isinstance(value, float):
+        return float(value)
     if isinstance(value, dict):
         return dict(value)
     if isinstance(value, list):

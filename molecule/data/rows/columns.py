@@ -19,7 +19,7 @@ from molecule.data.types.field_types import (
     shared_type,
     unnest,
 )
-from molecule.data.types.value_matching import may_hold_bytes
+from molecule.data.types.typed_values import may_hold_types
 
 _TEXT_TYPES: Final = frozenset({str, type(None)})
 _INTEGER_TYPES: Final = frozenset({int, type(None)})
@@ -201,8 +201,8 @@ class Column:
 
     @property
     def has_bytes(self) -> bool:
-        """Whether the class `bytes` may occur in the values, at any depth."""
-        return self.kind is Kind.ANY and may_hold_bytes(self.values)
+        """Whether bytes or tagged values may occur in the values, at any depth."""
+        return self.kind is Kind.ANY and may_hold_types(self.values)
 
     def value_types(self) -> list[str]:
         """Return the declared type of each value."""

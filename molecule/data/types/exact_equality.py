@@ -3,6 +3,8 @@
 from dataclasses import fields, is_dataclass
 from typing import Any
 
+from molecule.data.types.typed_values import Typed, unwrapped
+
 
 def is_identical(left: Any, right: Any) -> bool:
     """Return whether two values are equal and have the same types at every depth."""
@@ -15,6 +17,8 @@ def _has_same_types(left: Any, right: Any) -> bool:
         return False
     if left is right or kind is str or kind is int:
         return True
+    if isinstance(left, Typed):
+        return is_identical(unwrapped(left), unwrapped(right))
     if kind is dict:
         return not left or all(map(_has_same_types, left.values(), map(right.get, left)))
     if kind is list or kind is tuple:

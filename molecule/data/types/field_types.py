@@ -1,7 +1,8 @@
 """Interpret the types that fields have at their source, which their JSON values do not show.
 
 A declared type is an SQL type name as PostgreSQL or DuckDB spells it, or "" if it is unknown. An
-object, or a list of objects, declares the types of its own fields as JSON text; see `nest`.
+object, or a list of objects, declares the types of its own fields as JSON text; see `nest`. A list
+of scalars that is not an SQL array declares their type in the same way, as that of the field `[]`.
 
 Invariant: a type never changes a value. A string whose type is binary is the base64 form of bytes.
 """
@@ -49,6 +50,7 @@ class FieldType(NamedTuple):
 
 
 BINARY: Final = Family.BINARY.value
+_SCALARS: Final = "[]"
 NOT_NULL: Final = frozenset({"json not null", "jsonb not null"})
 """The types whose null is the JSON value `null`, and not SQL's NULL."""
 _NAMED: Final = {
@@ -137,14 +139,47 @@ def unnest(declared: str) -> FieldTypes:
     return orjson.loads(declared) if declared.startswith("{") else NO_TYPES
 
 
+@lru_cache(maxsize=256)
 def list_type(declared: str) -> str:
     """Return the type of a list that a step builds from values of this type.
 
-    A list of other scalars than bytes has none, so that a writer stores it as JSON.
+    Only a list of bytes is an SQL array. A writer stores any other as JSON.
     """
     if is_binary(declared.rstrip("[]")):
         return f"{BINARY}[]"
-    return declared if unnest(declared) else ""
+    return nest(document_types(declared))
+
+
+def item_type(declared: str) -> str:
+    """Return the type of the items of a list, which also applies to lists inside it."""
+    if types := unnest(declared):
+        return types.get(_SCALARS, declared) if len(types) == 1 else declared
+    is_json = parse(declared).family is Family.JSON
+    return "" if is_json else declared.rstrip("[]")
+
+
+def document_types(declared: str) -> FieldTypes:
+    """Return the `Document.types` of a whole value of this type."""
+    scalar = declared.rstrip("[]")
+    if declared.startswith("{") or parse(scalar).family in (Family.UNKNOWN, Family.JSON):
+        return unnest(declared)
+    return {_SCALARS: scalar}
+
+
+def value_type(value: Any, types: FieldTypes) -> str:
+    """Reverse `document_types`."""
+    if isinstance(value, dict) or _SCALARS not in types:
+        return nest(types) if isinstance(value, dict | list | None) else ""
+    return list_type(types[_SCALARS]) if isinstance(value, list) else types[_SCALARS]
+
+
+def admits(declared: str, defaults: Iterable[Any]) -> bool:
+    """Return whether a value keeps its type in a conditional that may choose these instead.
+
+    With `paid ?? "never"`, a later row would not fit a column that was created as a date.
+    """
+    family = parse(declared).family
+    return family in (Family.BINARY, Family.UNKNOWN) or have_form(family, defaults)
 
 
 @lru_cache(maxsize=256)
@@ -242,10 +277,10 @@ def _has_form(family: Family, value: Any) -> bool:
 
 def _shared_fields(types: Sequence[str], values: Sequence[Any]) -> FieldTypes:
     objects = [
-        (unnest(declared), item)
+        (unnest(declared), item if type(item) is dict else {_SCALARS: item})
         for declared, value in zip(types, values, strict=True)
         for item in (value if type(value) is list else (value,))
-        if type(item) is dict
+        if type(item) is not list
     ]
     shared = {}
     for name in dict.fromkeys(name for each in dict.fromkeys(types) for name in unnest(each)):

@@ -6,6 +6,7 @@ in their base64 form, which is how expressions and scripts return them.
 """
 
 import base64
+from collections.abc import Callable, Iterable
 from typing import Any, Final
 
 import orjson
@@ -15,6 +16,7 @@ from molecule.data.types.field_types import (
     NO_TYPES,
     Family,
     FieldTypes,
+    document_types,
     is_binary,
     nest,
     parse,
@@ -22,6 +24,7 @@ from molecule.data.types.field_types import (
     unnest,
     widest,
 )
+from molecule.data.types.typed_values import untagged
 
 _ABSENT: Final = object()
 _DISTINCTIVE_LENGTH: Final = 4
@@ -162,3 +165,18 @@ def _add(index: dict[Any, str], key: Any, declared: str) -> None:
 def inherited_types(value: Any, types: FieldTypes, output: Any) -> FieldTypes:
     """Return the types of an output that was made from a value with `types`."""
     return TypeSource(value, types).types_of(output) if has_types(value, types) else NO_TYPES
+
+
+def matcher(inputs: Iterable[tuple[Any, str]]) -> Callable[[str, Any], str]:
+    """Return a function that finds the type of a named value among these values with types."""
+    source, pending = TypeSource(None, NO_TYPES), list(inputs)
+
+    def type_of(name: str, cell: Any) -> str:
+        while pending:
+            value, declared = untagged(*pending.pop())
+            source.add(value, document_types(declared))
+            if not name and type(value) is dict and len(value) == 1:
+                (name,) = value
+        return source.type_of(name, cell)
+
+    return type_of

@@ -96,8 +96,9 @@ def parse_process(
     definition = None
     root = load(content, findings, limits)
     if root is not None:
-        reader = ValueReader(findings, registry.expressions, limits, tables, files)
         defaults = FileDefaults(file, declared_version(root) or LATEST, is_pinned)
+        engine = registry.expressions.for_language(defaults.version)
+        reader = ValueReader(findings, engine, limits, tables, files)
         processes = processes or ProcessIndex({}, limits)
         steps = StepParser(reader, registry, file, connections, defaults, processes)
         definition = _ProcessParser(root, reader, steps).read()

@@ -467,11 +467,13 @@ class StepParser:
         file, root = self.processes.by_name()[name]
         # A called process has its own step IDs and findings.
         findings = Findings(file, limit=1)
+        defaults = self.defaults.for_called(file, root)
+        engine = self.reader.engine.for_language(defaults.version)
         inner = replace(
             self,
-            reader=replace(self.reader, findings=findings),
+            reader=replace(self.reader, findings=findings, engine=engine),
             file=file,
-            defaults=self.defaults.for_called(file, root),
+            defaults=defaults,
             ids={},
         )
         paths = parse_called(root, inner.reader, inner.steps, scope.for_called_process())

@@ -7,6 +7,7 @@ from functools import cached_property
 from typing import Any, Final
 
 from molecule.data.rows.columns import Column, Kind
+from molecule.data.types.typed_values import plain
 from molecule.expression.backend import EvaluationLimits, Program
 from molecule.expression.columns import Columns
 from molecule.expression.compiled import functions, syntax
@@ -309,7 +310,9 @@ class CompiledProgram:
                 raise Unsupported  # The name then refers to JSONata's function `$error`.
             value = bound.get(root, NOTHING)
             if steps:
-                value = step(value, steps[0])
+                is_object = isinstance(value, dict)
+                value = value.get(steps[0], NOTHING) if is_object else step(value, steps[0])
+            value = plain(value)
             if value is not NOTHING:
                 require_readable(
                     value

@@ -19,6 +19,7 @@ from decimal import Decimal
 from typing import Any, Final
 
 from molecule.data.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
+from molecule.data.types.typed_values import plain
 from molecule.expression.backend import ExpressionError
 from molecule.model.errors import StepError
 
@@ -153,7 +154,7 @@ def evaluate(run: Run, inputs: Any, *, has_integers: bool = False) -> Any:
 
     Set `has_integers` if `run` handles integers of any size itself, as a script does.
     """
-    stand_ins = _StandIns(has_integers=has_integers)
+    stand_ins, inputs = _StandIns(has_integers=has_integers), plain(inputs)
     token = _CURRENT.set(stand_ins)
     try:
         result, marked = run(stand_ins.substitute(inputs)), None

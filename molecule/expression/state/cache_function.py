@@ -12,6 +12,7 @@ from molecule.expression.json_text import to_text
 from molecule.expression.precision import long_numbers
 from molecule.expression.state.indexed_cache import to_key
 from molecule.expression.state.shared_state import SharedState
+from molecule.model.document import Document
 
 CACHES: Final = "state"
 """The attribute of `Names` that `Program.names` lists if the expression calls the function."""
@@ -28,7 +29,13 @@ def reading(state: SharedState) -> Iterator[None]:
         _CURRENT.reset(token)
 
 
-def _cached(cache: Any, *selection: Any) -> Any:
+def _cached(*arguments: Any) -> Any:
+    values = [document.value for document in cached_documents(*arguments)]
+    return orjson.loads(to_text(long_numbers.for_engine(values)))
+
+
+def cached_documents(cache: Any, *selection: Any) -> list[Document]:
+    """Return the documents that a call with these arguments finds."""
     index, key = (*selection, None, None)[:2]
     state = _CURRENT.get()
     if state is None:
@@ -41,8 +48,7 @@ def _cached(cache: Any, *selection: Any) -> Any:
         parts = to_key(long_numbers.original(key))
     except TypeError as error:
         raise function_error(f"$cached: {error}") from None
-    values = [document.value for document in state.find(cache, index, parts)]
-    return orjson.loads(to_text(long_numbers.for_engine(values)))
+    return state.find(cache, index, parts)
 
 
 def _check_count(literals: tuple[str | None, ...]) -> str:

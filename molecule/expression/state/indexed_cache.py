@@ -9,8 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from molecule.data.codec import payload
-from molecule.data.types.field_types import NO_TYPES, binary_part, nest, unnest
-from molecule.data.types.value_matching import TypeSource, has_types
+from molecule.data.types.typed_values import may_hold_types
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
 
@@ -44,20 +43,9 @@ class CacheLog:
         """The position of the entry that removed each addition. A removal also lists itself."""
         self.cleared: dict[tuple[str, Key | None], tuple[int, int]] = {}
         """For a key's latest removal: its position, and how many additions lookups can skip."""
-        self._binary_values, self._has_binary = TypeSource(None, NO_TYPES), False
-        self._examined = 0
+        self.has_types = False
         for entry in entries:
             self.append(entry)
-
-    def binary_values(self) -> TypeSource | None:
-        """Return the bytes in the entries, by which those in a result of `$cached` are known."""
-        count = len(self.entries)
-        for entry in self.entries[self._examined : count]:  # A race only adds an entry twice.
-            if has_types(entry.value, types := unnest(binary_part(nest(entry.types)))):
-                self._binary_values.add(entry.value, types)
-                self._has_binary = True
-        self._examined = count
-        return self._binary_values if self._has_binary else None
 
     def append(self, entry: Document) -> None:
         """Append an addition, or a removal, whose value lists the positions that it removes."""
@@ -66,6 +54,7 @@ class CacheLog:
         if not entry.properties:
             self.removed_at.update(dict.fromkeys((*entry.value, position), position))
             return
+        self.has_types = self.has_types or bool(entry.types) or may_hold_types(entry.value)
         for name, key in entry.properties["keys"].items():
             index = self.indexes.setdefault(name, {})
             if key is not None:

@@ -6,7 +6,7 @@ from molecule.component.contract import CallContext, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import SENDS
-from molecule.data.batches.result_types import template_types
+from molecule.data.batches.binary_fields import content_with_types
 from molecule.data.codec import payload
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
@@ -75,8 +75,7 @@ class Dispatch:
         process = self._process.text(document, context.names)
         if not process:
             raise data_error("process: the template produced an empty name", field="process")
-        value = self._input.value(document, context.names) if self._input else document.value
-        types = template_types(self._input, document, value, context.names)
+        value, types = content_with_types(self._input, document, context.names)
         return Request(f"start {process}", {"process": process, "value": value}, types=types)
 
     async def perform(

@@ -12,7 +12,6 @@ from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.data.batches.contract import LongList
 from molecule.data.batches.list_step import BatchListStep, reject_rows
 from molecule.data.batches.mapping import evaluate_column, names_for
-from molecule.data.batches.result_types import mapped_types
 from molecule.data.lists import external_sort
 from molecule.data.lists.external_sort import ExternalSort
 from molecule.data.rows.row_batches import Rows
@@ -275,8 +274,7 @@ class Join(BatchListStep):
                 "set: cannot write fields, because the document is not an object", field="set"
             )
         matched = document.with_value(match[1], unnest(match[0]))
-        fields = self._set.values(matched, names)
-        return document.with_fields(fields, mapped_types(self._set, matched, fields, names))
+        return document.with_fields(*self._set.typed(matched, names))
 
 
 def _index_by_key(on: Expression, table: Table, names: Names) -> dict[str, list[_Match]]:

@@ -11,8 +11,8 @@ from molecule.component.contract import Emit, FailedRecord, StepContext
 from molecule.component.failed_records import BAD_RECORD
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.batches.result_types import result_type
-from molecule.data.types.field_types import NO_TYPES, FieldTypes, unnest
+from molecule.data.types.field_types import FieldTypes, document_types, item_type
+from molecule.data.types.typed_values import may_hold_types, untagged
 from molecule.expression.expression import NOTHING, data_error
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import failed_record, read_all, record_facts
@@ -195,10 +195,8 @@ class Split:
             return iter(())
         items = value if isinstance(value, list) else [value]
         if self._schema is None:
-            types = NO_TYPES  # Parts of the document itself inherit their types.
-            if self._path.usage.variables:
-                types = unnest(result_type(self._path, document, value, context.names))
-            return ((item, types) for item in items)
+            value, declared = self._path.with_type(value, document, context.names)
+            return _typed_items(value if isinstance(value, list) else [value], item_type(declared))
         return _conformed(items, self.record_schema, context)
 
     def _records(self, document: Document, context: StepContext) -> Iterator[_Part | FailedRecord]:
@@ -240,6 +238,14 @@ class Split:
             message = "split: the first line is too long to repeat in every part; raise `size`"
             raise StepError(message, error_class=ErrorClass.LIMIT, field="first_line")
         return ("\n".join(header + lines[start : start + self._size]) for start in starts)
+
+
+def _typed_items(items: list[Any], declared: str) -> Iterator[_Part]:
+    if may_hold_types(items):
+        typed = (untagged(item, declared) for item in items)
+        return ((item, document_types(own) or {}) for item, own in typed)
+    types = document_types(declared) or {}
+    return ((item, types) for item in items)
 
 
 def _conformed(

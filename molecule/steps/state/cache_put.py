@@ -6,7 +6,7 @@ from molecule.component.config import Config
 from molecule.component.contract import Cache, CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.batches.result_types import template_types
+from molecule.data.batches.binary_fields import content_with_types
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 
@@ -64,11 +64,11 @@ class CachePut:
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request with the cache name, the key and the value."""
         key = self._key.text(document, context.names)
-        value = self._value.value(document, context.names) if self._value else document.value
+        value, types = content_with_types(self._value, document, context.names)
         return Request(
             f"put {key} of {self._cache}",
             {"name": self._cache, "key": key, "value": value, "for_ms": self._for_ms},
-            types=template_types(self._value, document, value, context.names),
+            types=types,
         )
 
     async def perform(self, client: Cache, request: Request, call: CallContext) -> Reply:

@@ -6,7 +6,7 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import SENDS
-from molecule.data.batches.result_types import template_types
+from molecule.data.batches.binary_fields import content_with_types
 from molecule.data.codec.lossless_json import as_base64
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
@@ -79,7 +79,7 @@ class QueuePut:
         """Build a request that holds the complete item."""
         names = context.names
         queue = self._queue.text(document, names)
-        value = self._value.value(document, names) if self._value else document.value
+        value, types = content_with_types(self._value, document, names)
         if type(value) is dict and bytes in map(type, value.values()):  # They keep a binary type.
             value = {at: as_base64(one) if type(one) is bytes else one for at, one in value.items()}
         return Request(
@@ -90,7 +90,7 @@ class QueuePut:
                 "key": self._key.text(document, names) if self._key else "",
                 "delay_ms": self._delay_ms,
             },
-            types=template_types(self._value, document, value, names),
+            types=types,
         )
 
     async def perform(self, client: Queues, request: Request, call: CallContext) -> Reply:

@@ -7,7 +7,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from molecule.data.batches.result_types import result_type
 from molecule.data.codec import lossless_json
 from molecule.data.types.field_types import FieldTypes, list_type, nest, shared_type, unnest
 from molecule.expression import tokenizer
@@ -118,7 +117,7 @@ def _single(field: _Field, rows: list[Document], names: Names) -> tuple[Any, str
                 f"and {format_value(other)}; move the field into a list, or {field.advice}",
                 field=expression.field,
             )
-    return first, result_type(expression, rows[0], first, names)
+    return expression.with_type(first, rows[0], names)
 
 
 def _list(field: _Field, rows: list[Document], names: Names) -> tuple[Any, str]:

@@ -11,9 +11,8 @@ from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import RowsOutcome
 from molecule.data.batches.mapping import map_rows, merge_rows, without_failed
-from molecule.data.batches.result_types import mapped_types, value_types
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import FieldTypes
+from molecule.data.types.field_types import FieldTypes, document_types
 from molecule.expression.expression import NOTHING, data_error
 from molecule.formats.streaming_split import part_of
 from molecule.model.document import Document
@@ -150,13 +149,14 @@ class Map:
 
     def _map(self, document: Document, context: StepContext) -> Document:
         if self._fields is None:
-            value = self._whole.value(document, context.names) if self._whole else NOTHING
-            if self._whole is None or value is NOTHING:
+            value, declared = (
+                self._whole.typed(document, context.names) if self._whole else (NOTHING, "")
+            )
+            if value is NOTHING:
                 raise data_error("to: the expression returned no value", field="to")
-            types = value_types(self._whole, document, value, context.names)
+            types = document_types(declared) or {}
         else:
-            value = self._fields.values(document, context.names)
-            types = mapped_types(self._fields, document, value, context.names)
+            value, types = self._fields.typed(document, context.names)
         if not self._merge:
             return document.with_value(value, types)
         if document.fields is None or not isinstance(value, dict):

@@ -6,7 +6,7 @@ from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.batches.result_types import template_types
+from molecule.data.types.field_types import document_types
 from molecule.model.document import Document
 
 
@@ -47,8 +47,8 @@ class Message:
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with its new value."""
-        value = self._value.value(document, context.names)
+        value, declared = self._value.typed(document, context.names)
         default_type = "text/plain" if isinstance(value, str) else "application/json"
         media_type = self._media_type or default_type
-        types = template_types(self._value, document, value, context.names)
+        types = document_types(declared) or {}
         return Emit(None, replace(document, value=value, media_type=media_type, types=types))

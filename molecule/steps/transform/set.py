@@ -12,7 +12,6 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.batches.contract import RowsOutcome
 from molecule.data.batches.mapping import map_rows
-from molecule.data.batches.result_types import mapped_types
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import FieldTypes
@@ -60,8 +59,7 @@ class Set:
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with its new properties."""
-        written = self._set.values(document, context.names)
-        types = mapped_types(self._set, document, written, context.names)
+        written, types = self._set.typed(document, context.names)
         properties = self._merged(document.properties, written, types)
         return Emit(None, replace(document, properties=properties))
 

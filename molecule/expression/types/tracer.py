@@ -1,0 +1,201 @@
+"""Trace the typed inputs of an expression to its result.
+
+A path is followed through the types. Any other expression that can return a typed input runs a
+second time, as its twin on marked inputs.
+
+Invariant: the twin supplies only types. The value is always that of the expression itself.
+"""
+
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import replace
+from functools import cached_property
+from typing import Any, Final
+
+from molecule.data.types.field_types import (
+    Family,
+    item_type,
+    list_type,
+    nest,
+    parse,
+    unnest,
+)
+from molecule.data.types.typed_values import Typed, may_hold_types, untagged
+from molecule.data.types.value_matching import matcher
+from molecule.expression import tokenizer
+from molecule.expression.backend import ExpressionError, Program
+from molecule.expression.compiled.syntax import DOCUMENT, Path
+from molecule.expression.compiled.values import SCALAR, Unsupported
+from molecule.expression.engine import Engine
+from molecule.expression.evaluation import bindings_for, run_bound
+from molecule.expression.field_usage import field_usage
+from molecule.expression.names import BOUND, Names
+from molecule.expression.nothing import NOTHING
+from molecule.expression.source_tree import Term, parse_completely
+from molecule.expression.types.data_flow import CACHES, SANDBOX, DataFlow, without_local_names
+from molecule.expression.types.markers import CURRENT, Markers
+from molecule.expression.types.twin import TwinWriter
+from molecule.model.document import Document
+
+_ROUND_TRIPS: Final = ({"$parse", "$serialize"}, {"$parse", "$string"})
+
+Inputs = dict[str, tuple[Any, str]]
+"""The returnable parts of the document and of each variable, with their types."""
+
+
+class Tracer:
+    """Finds the types of one expression's results. Threads may share it."""
+
+    def __init__(self, source: str, engine: Engine) -> None:
+        self.source, self.engine = source, engine
+        self.path = field_usage(source).copied
+        self.field: str | None = None
+        """The top-level field that is the whole expression."""
+        self.origins: dict[str, frozenset[str] | None] = {}
+        """The fields that a result may contain, by `DOCUMENT` or variable. None means any."""
+        if self.path is not None:
+            first = self.path.steps[:1]
+            if self.path.root == DOCUMENT and len(self.path.steps) == 1:
+                self.field = str(first[0])
+            is_input = self.path.root in (DOCUMENT, *BOUND)
+            self.origins = {self.path.root: frozenset(map(str, first)) or None} if is_input else {}
+            return
+        try:
+            flow, trees = self.analysis()
+        except Unsupported:
+            self.origins = dict.fromkeys((DOCUMENT, SANDBOX, *BOUND))
+            return
+        for root, name in (origin for tree in trees.values() for origin in flow.origins(tree)):
+            known = self.origins.get(root, frozenset())
+            self.origins[root] = None if known is None or name is None else known | {name}
+        called = {token.text for text in trees for token in tokenizer.tokenize(text)}
+        if engine.language_version == 1 and any(pair <= called for pair in _ROUND_TRIPS):
+            self.origins = dict.fromkeys((*self.origins, DOCUMENT, SANDBOX))
+
+    def analysis(self) -> tuple[DataFlow, dict[str, Term]]:
+        """Parse the source and its custom functions. Raises `Unsupported`."""
+        used = self.engine.functions_of(self.source)
+        sources = (self.source, *(one.source for one in used.values() if one.file and one.source))
+        trees = {one: without_local_names(parse_completely(one), set()) for one in sources}
+        return DataFlow(used), trees
+
+    def typed(self, result: Any, document: Document, names: Names) -> tuple[Any, str]:
+        """Return the expression's result for a document, and its type."""
+        if not self.origins:
+            return result, ""
+        if self.field is not None and type(document.value) is dict:
+            cell = document.value.get(self.field)
+            if type(cell) in SCALAR:
+                return result, document.types.get(self.field, "")
+        declared = self._follow(self.path, result, document, names) if self.path else None
+        if declared is not None:
+            return result, declared
+        inputs = self.inputs(document, names)
+        if result is NOTHING or not (inputs or self.reads_typed_caches(names)):
+            return result, ""
+        by_value = matcher(inputs.values())
+        if SANDBOX in self.origins or self._twin is None:
+            return result, by_value("", result)
+        gaps: list[str] = []
+
+        def untraced(name: str, part: Any) -> str:
+            gaps.append(name)
+            return by_value(name, part)
+
+        markers = Markers(marks_empty=True)
+        marked = _run(self._twin, markers, inputs, document, names)
+        typed = markers.typed(result, marked, untraced)
+        if not (gaps and markers.has_empty):
+            return typed
+        # The expression iterates over an empty list or object, which its marker does not allow.
+        markers.marks_empty = False
+        again = _run(self._twin, markers, inputs, document, names)
+        return markers.typed(result, markers.combined(result, marked, again), by_value)
+
+    def reads_typed_caches(self, names: Names) -> bool:
+        """Return whether the result may come from a cache that holds any typed value."""
+        caches = names.shared.caches.values() if CACHES in self.origins and names.shared else ()
+        return any(cache and cache.log.has_types for cache in caches)
+
+    def inputs(self, document: Document, names: Names) -> Inputs:
+        """Return the inputs that have any type and may reach the result."""
+        inputs = {}
+        for root, fields in self.origins.items():
+            if root in (CACHES, SANDBOX):
+                continue
+            value, declared = _input(root, document, names)
+            if fields is not None and isinstance(value, dict):
+                types = unnest(declared)
+                value = {name: value[name] for name in fields if name in value}
+                declared = nest({name: types[name] for name in value if name in types})
+            if declared or may_hold_types(value):
+                inputs[root] = (value, declared)
+        return inputs
+
+    def _follow(self, path: Path, result: Any, document: Document, names: Names) -> str | None:
+        """Return the type of a path's result, or None if only the twin can find it."""
+        value, declared = _input(path.root, document, names)
+        is_collected = False
+        for step in path.steps:
+            if isinstance(step, str):
+                is_collected |= isinstance(value, list)
+                declared = unnest(declared).get(step, "")
+                if not is_collected:
+                    value = value.get(step) if isinstance(value, dict) else None
+            elif is_collected:
+                return None
+            elif isinstance(value, list):
+                # In language version 1, an indexed item of a JSON array is a JSON value.
+                is_json = parse(declared).family is Family.JSON
+                if not (is_json and self.engine.language_version == 1):
+                    declared = item_type(declared)
+                value = value[step] if -len(value) <= step < len(value) else None
+            if isinstance(value, Typed) and not is_collected:
+                declared = value.declared
+        if type(value) is bytes:
+            declared = untagged(value, declared)[1]
+        elif isinstance(value, dict | list) and may_hold_types(value.copy()):
+            return None
+        if is_collected and declared and not unnest(declared):
+            is_scalar = parse(declared).family not in (Family.UNKNOWN, Family.JSON)
+            if not is_scalar:
+                return None
+            return list_type(declared) if type(result) is list else declared
+        return declared
+
+    @cached_property
+    def _twin(self) -> Program | None:
+        with suppress(Unsupported, ExpressionError):
+            flow, trees = self.analysis()
+            writer = TwinWriter(flow, keeps_cleaned=self.engine.language_version == 1)
+            twins = {source: writer.rewrite(source, tree) for source, tree in trees.items()}
+            used = [
+                replace(one, source=twins.get(one.source, "")) if one.file else one
+                for one in self.engine.functions_of(self.source).values()
+            ]
+            return self.engine.compile_twin(twins[self.source], [*used, *writer.functions()])
+        return None
+
+
+def _input(root: str, document: Document, names: Names) -> tuple[Any, str]:
+    if root == DOCUMENT:
+        return document.value, document.declared
+    value = names.typed(root, document.properties)
+    return value, value.declared if isinstance(value, Typed) else ""
+
+
+def _run(twin: Program, markers: Markers, inputs: Inputs, document: Document, names: Names) -> Any:
+    """Return the twin's result, or `NOTHING` if it fails."""
+    values = {DOCUMENT: document.value, **bindings_for(twin, document.properties, names)}
+    if not isinstance(document.value, Mapping | list | str | int | float | bytes):
+        values[DOCUMENT] = None  # Stored content, which the expression does not read.
+    for root in values.keys() & inputs.keys():
+        marked = markers.mark(*inputs[root])
+        values[root] = {**values[root], **marked} if type(marked) is dict else marked
+    token = CURRENT.set(markers)
+    try:
+        return run_bound(twin, values.pop(DOCUMENT), values, names)
+    except ExpressionError:
+        return NOTHING
+    finally:
+        CURRENT.reset(token)

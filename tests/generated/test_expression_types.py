@@ -1,0 +1,174 @@
+"""A copy keeps its type and a computed value has none, however the expression is spelled.
+
+The expected type comes from the generator, which knows whether it wrote a copy. Each row also has
+decoys: untyped and differently typed fields with the same value.
+"""
+
+import base64
+import random
+from dataclasses import replace
+
+import pytest
+
+from molecule.config import Limits
+from molecule.data.batches.mapping import evaluate_column
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.exact_number import ExactNumber
+from molecule.data.types.field_types import item_type, nest, unnest
+from molecule.data.types.typed_values import tagged, untagged
+from molecule.expression.custom_function import Function
+from molecule.expression.engine_factory import create_engine
+from molecule.expression.expression import compile_one
+from molecule.expression.names import Names
+from molecule.expression.state.shared_state import SharedState
+from molecule.expression.types import tracer
+from molecule.model.document import Document
+
+ENGINE = create_engine("jlens", Limits(expression_ms_max=10_000)).with_functions(
+    [
+        Function("pick", 2, 2, source="function($a, $b) { $a = 1 ? $b }", file="pick.jsonata"),
+        Function("tidy", 1, 1, source="function($v) { $trim($v) }", file="tidy.jsonata"),
+    ]
+)
+SCALARS = {
+    "numeric(12,2)": ["0", "9.5", "19.5", 9.5, 7, ExactNumber("0.12345678901234567890123"), None],
+    "date": ["2026-01-31", None],
+    "timestamptz": ["2026-01-31T10:00:00Z"],
+    "uuid": ["0b0e8f3c-5f0a-4a53-9a6c-0d3f1b7c2e11"],
+    "bytea": [b"", b"\x00", b"\xff" * 40, "AAE=", None],
+    "bigint": [0, 1, 2**63 - 1],
+    "boolean": [True, False],
+    "varchar(8)": ["", "a", "\ufdd0"],
+    "jsonb": ["123", 5],
+    "jsonb not null": [None],
+    "": ["19.5", "2026-01-31", "AAE=", 1],
+}
+CONTAINERS = {
+    "jsonb": [{}, [], {"a": []}, {"b": 1, "a": {"c": "x"}}, [1, {"a": 2}]],
+    "date[]": [[], ["2026-01-31"], ["2026-01-31", None]],
+    nest({"day": "date"}): [{"day": "2026-01-31", "note": "2026-01-31"}],
+}
+READS = [
+    "x", "`x`", "$.x", "$$.x", "inner.x", '$lookup($, "x")', "$lookup($, name)", "$merge([$]).x",
+    '$sift(function($v, $k) { $k = "x" }).x', "$parent.x", "$variables.row.x", "$trigger.x",
+    "$properties.row.x", '($ ~> |$|{"n": one + 1}, ["decoy"]|).x', "$clone($).x",
+    "$merge($each($, function($v, $k) { {$uppercase($k): $v} })).X",
+]  # fmt: skip
+SCALAR_READS = [
+    "lines[0].x", "lines[n = $$.one].x", "(lines^(>n))[0].x", "lines@$l.$l[n = 1].x", "inner.*",
+    "lines#$i[$i = 1].x", "(lines{$string(n): x}).`1`", "$filter(lines, function($l) { $l.n }).x",
+    '$cached("rows")[0].x', "lines[n.$string() = '1'].x", "inner.%.x",
+    "$sort(lines, function($a, $b) { $a.n < $b.n })[0].x",
+]  # fmt: skip
+COPIES = [
+    "(@)", "(one = 1 ? @ : decoy)", "(zero ? decoy : @)", "(absent ?? @)", "(zero ?: @)",
+    "($v := @; $v)", '({"k": @}).k', "$pick(one, @)", "function($v)<x:x> { $v }(@)",
+    '$merge([$, {"k": @, "id": 1 * one}]).k', "(@ ~> function($v) { $v })",
+    '($type := $type(one); $type = "number" ? @ : null)', '(name in ["x"] ? @ /* kept */)',
+]  # fmt: skip
+SCALAR_COPIES = [
+    "([decoy, @])[$$.one]", "$reverse([decoy, @])[0]", "$map([@], function($v) { $v })",
+    "$append([], [@])[0]", "$distinct([@, decoy])[0]", "$list(@)[0]",
+    "$reduce([decoy, @], function($a, $b) { $b })",
+]  # fmt: skip
+COMPUTATIONS = ["$string(@)", '(@ & "")', "(@ ~> $string)", "$map([@], $string)", "$exists(@)"]
+
+
+@pytest.fixture
+def without_matching(monkeypatch):
+    monkeypatch.setattr(tracer, "matcher", lambda _inputs: lambda _name, _value: "not traced")
+
+
+def given(value, declared, decoy_type):
+    seen = base64.b64encode(value).decode() if isinstance(value, bytes) else value
+    own = {"x": declared} if declared and not isinstance(value, bytes) else {}
+    row = tagged({"x": value}, nest(own))
+    fields = {"x": value, "decoy": seen, "one": 1, "zero": 0, "name": "x", "inner": {"x": value}}
+    fields["lines"] = [{"n": n, "x": value} for n in range(2)]
+    types = own | {"one": "integer", "zero": "integer", "name": "text", "decoy": decoy_type}
+    types |= {"inner": nest(own), "lines": nest(own | {"n": "integer"})}
+    types = {name: declared for name, declared in types.items() if declared}
+    state = SharedState({"row": row})
+    state.add("rows", Document("c", {"x": value}, types=own), {}, Limits())
+    document = Document("0", fields, properties={"row": row, "trigger": row}, types=types)
+    return document, Names(parent=row, trigger=row, shared=state)
+
+
+@pytest.mark.usefixtures("without_matching")
+@pytest.mark.parametrize("seed", range(20))
+def test_only_the_source_of_a_copy_decides_its_type(seed):
+    draw = random.Random(seed)
+    for _ in range(40):
+        is_scalar = draw.random() < 0.8
+        declared, values = draw.choice(list((SCALARS if is_scalar else CONTAINERS).items()))
+        value = draw.choice(values)
+        document, names = given(value, declared, draw.choice(["", "text", "bytea", "date"]))
+        source = f"({draw.choice(READS + SCALAR_READS * is_scalar)})"
+        spellings = draw.choices(COPIES + SCALAR_COPIES * is_scalar, k=draw.randrange(3))
+        if is_scalar and draw.random() < 0.2:
+            spellings.insert(draw.randint(0, len(spellings)), draw.choice(COMPUTATIONS))
+            declared = ""
+        for spelling in spellings:
+            source = spelling.replace("@", source)
+        expression = compile_one(source, ENGINE.for_language(seed % 2 + 1))
+        result, actual = expression.typed(document, names)
+        assert (result, actual) == (expression.value(document, names), declared), source
+        rows = Rows.of_documents([document, replace(document, id="1")])
+        column, errors = evaluate_column(expression, rows, names)
+        assert (column.values, column.value_types(), errors) == (
+            [result] * 2,
+            [declared] * 2,
+            {},
+        ), source
+
+
+ROW = Document(
+    "0",
+    {"id": 1, "amt": "9.5", "day": "2026-01-31", "note": "2026-01-31", "photo": b"\x00", "no": []},
+    types={"amt": "numeric", "day": "date", "note": "text", "no": "date[]"},
+)
+
+
+def typed(source, version=2):
+    return compile_one(source, ENGINE.for_language(version)).typed(ROW, Names())
+
+
+@pytest.mark.usefixtures("without_matching")
+@pytest.mark.parametrize("version", [1, 2])
+@pytest.mark.parametrize(
+    ("source", "declared"),
+    [
+        ('{"id": id, "b": $string(photo)}', None),
+        ('{"id": 1 * id, "b": $string(photo)}', None),
+        ('$merge([$, {"b": amt}])', "numeric"),
+        ('$merge([$, {"b": day}])', "date"),
+        ('$merge([$, {"b": note}])', "text"),
+        ('{"b": amt ?? 0}', "numeric"),
+        ('{"b": day ?? "never"}', None),
+        ('{"b": photo ?? "none"}', "bytea"),
+        ('{"b": $sort([day, "2027-01-01"])[0]}', "date"),
+        ('{"b": no, "c": $append(no, [day])}', "date[]"),
+    ],
+)
+def test_the_type_of_a_field(source, declared, version):
+    assert unnest(typed(source, version)[1]).get("b") == declared
+
+
+@pytest.mark.usefixtures("without_matching")
+def test_the_items_of_a_list_keep_types_that_no_column_holds_together():
+    items, declared = typed('[{"v": day}, {"v": note}, {"v": photo}]')
+    types = [unnest(untagged(item, item_type(declared))[1]).get("v") for item in items]
+    assert types == ["date", None, "bytea"]
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        '$merge($each(function($v, $k) { {$k: $type($v) = "string" ? $trim($v) : $v} }))',
+        '{"photo": $tidy(photo), "day": $tidy(day)}',
+        "$parse($serialize($))",
+    ],
+)
+def test_version_1_keeps_the_types_that_its_generic_expressions_rely_on(source):
+    assert unnest(typed(source, 1)[1]).items() >= {"photo": "bytea", "day": "date"}.items()
+    assert unnest(typed(source, 2)[1]).keys().isdisjoint({"photo", "day"})
