@@ -16,9 +16,8 @@ from molecule.connectors.sql.rows import EXACTLY_ONCE, ROWS, shape_output
 from molecule.connectors.sql.statement import typed_parameters
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
-from molecule.data.types.field_types import item_type, merged_types, nest, shared_fields, unnest
-from molecule.data.types.typed_values import untagged
-from molecule.expression.expression import data_error
+from molecule.data.types.field_types import merged_types, nest, shared_fields, unnest
+from molecule.expression.expression import Expression, compile_one, data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
@@ -100,6 +99,7 @@ class SqlCall:
         self._routine = config.text("routine")
         self._parameters = config.expressions("parameters")
         self._arguments = config.optional_expression("arguments")
+        self._by_position = self._arguments and _by_position(self._arguments)
         if self._arguments and self._parameters.items:
             raise InvalidConfig("arguments: cannot be combined with `parameters`")
         self._rows = config.text("rows")
@@ -117,14 +117,14 @@ class SqlCall:
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the routine's parameter values."""
         values, types = typed_parameters(self._parameters, document, context)
-        if self._arguments:
-            listed, declared = self._arguments.typed(document, context.names)
+        if self._arguments and self._by_position:
+            listed = self._arguments.value(document, context.names)
             if not isinstance(listed, list) or not listed:
                 message = "arguments: must return a list of values, such as `[id, name]`"
                 raise data_error(message, field="arguments")
             values = {str(position): value for position, value in enumerate(listed, 1)}
-            values, declared = untagged(values, nest(dict.fromkeys(values, item_type(declared))))
-            types = {name: own for name, own in unnest(declared).items() if own}
+            values, declared = self._by_position.with_type(values, document, context.names)
+            types = unnest(declared)
             values = dict(marked_row(values, types))
         return Request(f"call {self._routine}", values, types=types)
 
@@ -170,6 +170,12 @@ class SqlCall:
             rows.types = merged_types(parameters.types, rows[0], rows.types)
             rows[:] = [parameters[0] | row for row in rows]
         return rows, len(later)
+
+
+def _by_position(arguments: Expression) -> Expression:
+    """Return an expression for the arguments as an object, in which each has its own type."""
+    source = f"$merge($map(({arguments.source}\n), function($v, $i) {{{{$string($i + 1): $v}}}}))"
+    return compile_one(source, arguments.engine) if arguments.engine else arguments
 
 
 async def _rows(client: Sql, connection: "AsyncConnection", result: Result) -> TypedRows:

@@ -8,12 +8,7 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import Request, StepContext
-from molecule.connectors.sql.encoded_bytes import (
-    marked_column,
-    marked_row,
-    marked_types,
-    may_have_bytes,
-)
+from molecule.connectors.sql.encoded_bytes import marked_column, marked_row
 from molecule.data.batches.mapping import map_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import FieldTypes
@@ -148,8 +143,6 @@ class Statement:
 
     def values_of_batch(self, rows: Rows, context: StepContext) -> Rows | None:
         """Return the values for each row, or None if `values` must check each document."""
-        if may_have_bytes(rows):
-            return None
         outcome = map_rows(self._parameters, rows, context.names)
         if outcome.errors or outcome.rows.names != tuple(self._parameters.items):
             return None
@@ -173,8 +166,7 @@ def typed_parameters(
         if name not in evaluated:
             field = f"parameters.{name}"
             raise data_error(f"{field}: the expression returned no value", field=field)
-    values = dict(marked_row(evaluated, types))
-    return values, {**types, **marked_types(values)}
+    return dict(marked_row(evaluated, types)), types
 
 
 def without_terminator(sql: str) -> str:

@@ -19,7 +19,7 @@ from molecule.data.types.field_types import (
     shared_type,
     unnest,
 )
-from molecule.data.types.typed_values import may_hold_types
+from molecule.data.types.typed_values import TypedString, may_hold_types
 
 _TEXT_TYPES: Final = frozenset({str, type(None)})
 _INTEGER_TYPES: Final = frozenset({int, type(None)})
@@ -203,6 +203,11 @@ class Column:
     def has_bytes(self) -> bool:
         """Whether bytes or tagged values may occur in the values, at any depth."""
         return self.kind is Kind.ANY and may_hold_types(self.values)
+
+    @property
+    def has_tags(self) -> bool:
+        """Whether any value is a tagged string, whose own type overrides that of the column."""
+        return self.kind is Kind.ANY and TypedString in map(type, self.values)
 
     def value_types(self) -> list[str]:
         """Return the declared type of each value."""

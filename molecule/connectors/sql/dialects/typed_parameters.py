@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.dialects.base import Dialect
-from molecule.connectors.sql.encoded_bytes import EncodedBytes, restore_bytes
+from molecule.connectors.sql.encoded_bytes import is_encoded_bytes, restore_bytes
 from molecule.connectors.sql.statement import Statement
 from molecule.model.effect import ErrorClass
 
@@ -52,7 +52,7 @@ async def fit_parameters(
     Raises a data error for a date that the step's `ambiguous_dates` refuses.
     """
     await _check_dates(dialect, connection, statement, rows)
-    if not any(EncodedBytes in map(type, row.values()) for row in rows):
+    if not any(is_encoded_bytes(value) for row in rows for value in row.values()):
         return rows
     binary = await _placeholders_of(dialect, connection, statement, dialect.is_binary_type)
     return [{**row, **{name: restore_bytes(row[name]) for name in binary}} for row in rows]

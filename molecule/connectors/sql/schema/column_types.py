@@ -10,7 +10,7 @@ from functools import lru_cache, reduce
 from typing import Final, NamedTuple
 
 from molecule.connectors.sql.dialects.value_conversion import INT64
-from molecule.connectors.sql.encoded_bytes import EncodedBytes
+from molecule.connectors.sql.encoded_bytes import restore_bytes
 from molecule.data.rows.columns import Column
 from molecule.data.types import field_types
 from molecule.data.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
@@ -114,7 +114,6 @@ _BY_CLASS: Final[Mapping[type, Guess]] = {
     bool: Guess.BOOLEAN,
     float: Guess.FRACTION,
     bytes: Guess.BYTES,
-    EncodedBytes: Guess.BYTES,
     dict: Guess.JSON,
     list: Guess.JSON,
 }
@@ -122,7 +121,9 @@ _BY_CLASS: Final[Mapping[type, Guess]] = {
 
 def guess(column: Column) -> Guess:
     """Return the type that holds all values of a column."""
-    classes = set(map(type, column.values))
+    classes = set(
+        map(type, map(restore_bytes, column.values) if column.has_tags else column.values)
+    )
     guesses = {_BY_CLASS.get(one, Guess.TEXT) for one in classes - {int, ExactNumber}}
     if int in classes:
         integers = [value for value in column.values if type(value) is int]

@@ -13,7 +13,7 @@ from molecule.connectors.sql.dialects.value_conversion import (
     to_decimal,
     to_integer,
 )
-from molecule.connectors.sql.encoded_bytes import JsonString, restore_bytes
+from molecule.connectors.sql.encoded_bytes import is_json_string, restore_bytes
 from molecule.data.rows.columns import Column
 from molecule.data.rows.json_nulls import JSON_NULL
 from molecule.data.types.exact_number import ExactNumber
@@ -43,7 +43,7 @@ def as_text(name: str, value: Any, type_: PostgresqlType) -> str | None:
         return "null" if type_.is_json else None
     if type_.is_json:
         return _json_text(name, value, type_)
-    if type_.name == "bytea" and isinstance(value, JsonString):
+    if type_.name == "bytea" and is_json_string(value):
         fix = "if it is base64, read it with a schema that declares it `binary`"
         raise data_error(f"{name}: a JSON string is not binary data; {fix}", field=name)
     if type_.name in ("bytea", "char"):
