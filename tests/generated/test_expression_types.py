@@ -11,7 +11,7 @@ from dataclasses import replace
 import pytest
 
 from molecule.config import Limits
-from molecule.data.batches.mapping import evaluate_column
+from molecule.data.batches.mapping import evaluate_column, map_whole_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_number import ExactNumber
 from molecule.data.types.field_types import item_type, nest, unnest
@@ -23,6 +23,7 @@ from molecule.expression.names import Names
 from molecule.expression.state.shared_state import SharedState
 from molecule.expression.types import tracer
 from molecule.model.document import Document
+from molecule.model.errors import StepError
 
 ENGINE = create_engine("jlens", Limits(expression_ms_max=10_000)).with_functions(
     [
@@ -86,6 +87,8 @@ def given(value, declared, decoy_type):
     fields = {"x": value, "decoy": seen, "one": 1, "zero": 0, "name": "x", "inner": {"x": value}}
     fields["lines"] = [{"n": n, "x": value} for n in range(2)]
     types = own | {"one": "integer", "zero": "integer", "name": "text", "decoy": decoy_type}
+    if isinstance(value, dict | list):
+        del types["decoy"]
     types |= {"inner": nest(own), "lines": nest(own | {"n": "integer"})}
     types = {name: declared for name, declared in types.items() if declared}
     state = SharedState({"row": row})
@@ -120,6 +123,47 @@ def test_only_the_source_of_a_copy_decides_its_type(seed):
             [declared] * 2,
             {},
         ), source
+
+
+FIELDS = [
+    "x", "absent", "x ?? 0", 'x ?: "none"', "one ? x : decoy", "zero ? 1 : (absent ?? x)", "inner",
+    'one ? (x ?? decoy) : "2026-01-01"', "zero ? x", "$string(x)", "x + 1", "$parent.x",
+    "[x, decoy]", "inner.x",
+]  # fmt: skip
+OBJECTS = [
+    '{"a": @, "7": @}', '$merge([$, {"a": @, "x": @}])', '$merge([{"x": @, "a": @}, $])',
+    '[{"a": @}, {"a": @}] ~> $merge', '$sift({"a": @, "b": @}, function($v, $k) { $k != "b" })',
+]  # fmt: skip
+
+
+@pytest.mark.usefixtures("without_matching")
+@pytest.mark.parametrize("seed", range(10))
+def test_a_batch_gets_the_values_and_types_of_its_single_rows(seed):
+    draw = random.Random(seed)
+    for _ in range(30):
+        declared, values = draw.choice([*SCALARS.items(), *CONTAINERS.items()])
+        inputs = [given(value, declared, "text") for value in draw.choices(values, k=3)]
+        documents = [replace(one, id=str(at), properties={}) for at, (one, _) in enumerate(inputs)]
+        fields = FIELDS if isinstance(values[0], dict | list) else [*FIELDS, "lines.x"]
+        source = draw.choice(OBJECTS).replace("@", f"({draw.choice(fields)})", 1)
+        source = source.replace("@", f"({draw.choice(fields)})")
+        expression, names = compile_one(source, ENGINE), inputs[0][1]
+        outcome = map_whole_rows(expression, Rows.of_documents(documents), names)
+        mapped = {one.id: one for one in outcome.rows.documents()}
+        for at, document in enumerate(documents):
+            if at in outcome.errors:
+                with pytest.raises(StepError) as failure:
+                    expression.value(document, names)
+                assert failure.value.message == outcome.errors[at].message
+                continue
+            (value, types), row = expression.typed(document, names), mapped[document.id]
+            assert repr(row.value) == repr(value), source
+            present = {name: row.types[name] for name in value or () if name in row.types}
+            assert expanded(nest(present)) == expanded(types), (source, document.value["x"])
+
+
+def expanded(declared):
+    return {name: expanded(inner) for name, inner in unnest(declared).items()} or declared
 
 
 ROW = Document(
@@ -172,3 +216,17 @@ def test_the_items_of_a_list_keep_types_that_no_column_holds_together():
 def test_version_1_keeps_the_types_that_its_generic_expressions_rely_on(source):
     assert unnest(typed(source, 1)[1]).items() >= {"photo": "bytea", "day": "date"}.items()
     assert unnest(typed(source, 2)[1]).keys().isdisjoint({"photo", "day"})
+
+
+@pytest.mark.parametrize(
+    ("source", "types"),
+    [
+        ('$sift(function($v, $k) { $k = "day" })', [{"day": "date"}] * 2),
+        ("$sift(function($v, $k) { $k = pick })", [{"day": "date"}, {"amt": "numeric"}]),
+        ('$clone({"v": $lookup($, pick)})', [{"v": "date"}, {"v": "numeric"}]),
+    ],
+)
+def test_the_rows_of_a_flat_batch_can_copy_different_fields(source, types):
+    values = [{"day": "2026-01-31", "amt": "1", "pick": pick} for pick in ("day", "amt")]
+    rows = Rows.of_values(values, {"day": "date", "amt": "numeric"})
+    assert map_whole_rows(compile_one(source, ENGINE), rows, Names()).rows.row_types() == types

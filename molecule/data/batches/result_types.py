@@ -3,8 +3,10 @@
 from collections.abc import Mapping
 from typing import Any
 
-from molecule.data.rows.columns import Column
+from molecule.data.batches.column_plans import plan_for
+from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import admits
 from molecule.data.types.typed_values import may_hold_types
 from molecule.expression.compiled.syntax import DOCUMENT
 from molecule.expression.expression import NOTHING, Expression
@@ -29,6 +31,9 @@ def typed_results(expression: Expression, rows: Rows, results: list[Any], names:
     if expression.is_constant and not has_own:
         result, declared = expression.with_type(results[0], _blank(rows), names)
         return Column([one if one is NOTHING else result for one in results], declared=declared)
+    is_regular = rows.columns and not any(one.mixed or one.has_bytes for one in sources.values())
+    if is_regular and (column := _by_column(expression, tracer, rows, results, names)):
+        return column
     if tracer.path is not None and rows.columns:
         rows = rows.with_columns(sources)
     typed = [
@@ -38,6 +43,32 @@ def typed_results(expression: Expression, rows: Rows, results: list[Any], names:
         for row, result in zip(rows.documents(), results, strict=True)
     ]
     return _column([value for value, _ in typed], [declared for _, declared in typed])
+
+
+def _by_column(
+    expression: Expression, tracer: Tracer, rows: Rows, results: list[Any], names: Names
+) -> Column | None:
+    """Return the results, if the types of the input's columns decide theirs."""
+    if (choice := plan_for(expression).choice) and not _has_containers(results):
+        types = {
+            at: declared
+            for at, (name, defaults) in enumerate(choice.branches)
+            if name is not None and admits(declared := rows.types.get(name, ""), defaults)
+        }
+        chosen = choice.selector.over(rows, rows.properties, names).values
+        return _column(results, [types.get(at, "") for at in chosen])
+    if type(results[0]) is not dict or expression.reads_properties:
+        return None
+    if any(one.kind is Kind.ANY and _has_containers(one.values) for one in rows.fields().values()):
+        return None
+    (first,) = rows.slice(0, 1).documents()
+    if not tracer.is_uniform(results[0], first, names):
+        return None
+    return Column(results, declared=expression.with_type(results[0], first, names)[1])
+
+
+def _has_containers(values: list[Any]) -> bool:
+    return not {dict, list}.isdisjoint(map(type, values))
 
 
 def _column(results: list[Any], types: list[str]) -> Column:

@@ -25,6 +25,9 @@ from molecule.model import error_text
 _DIGITS_AS_ZEROS: Final = bytes.maketrans(b"123456789.", b"0" * 10)
 _LONG_RUN: Final = b"0" * 17
 """The shortest run of digits and a point that a float may fail to hold."""
+_ONLY_DIGITS_AS_ZEROS: Final = bytes.maketrans(b"123456789E", b"0" * 9 + b"e")
+_BEYOND_64_BITS: Final = (b"0" * 20, b"-" + b"0" * 19, b".00000000", b"00000000.", _LONG_RUN + b"e")
+"""A long run has one of these, unless it is an integer of at most 64 bits."""
 _NUMBER: Final = re.compile(rb"[0-9.]+(?:[eE][-+]?[0-9]+)?")
 _BEFORE_NUMBER: Final = b":,[- \t\r\n"
 _DEPTH_MAX: Final = 200
@@ -105,6 +108,10 @@ def _may_lose_digits(content: bytes) -> bool:
     """
     zeros = content.translate(_DIGITS_AS_ZEROS)
     start = zeros.find(_LONG_RUN)
+    if start >= 0:
+        digits_only = content.translate(_ONLY_DIGITS_AS_ZEROS)
+        if not any(pattern in digits_only for pattern in _BEYOND_64_BITS):
+            return False  # Lists of 64-bit IDs have very many long runs.
     while start >= 0 and (number := _NUMBER.match(content, start)):
         if start == 0 or content[start - 1] in _BEFORE_NUMBER:
             sign = "-" if content[start - 1 : start] == b"-" else ""

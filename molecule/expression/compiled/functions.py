@@ -121,6 +121,7 @@ def signatures(builtins: Mapping[str, Function]) -> dict[str, Signature]:
         "$not": Signature(lambda value: not is_truthy(value), (_PRESENT,), BOOLEAN),
         "$type": Signature(lambda value: _TYPE_NAMES[type(value)], (_PRESENT,), STRING),
         "$lookup": Signature(_lookup, (OBJECT, STRING), ANY - LIST),
+        "$merge": Signature(_merge, (LIST,), OBJECT),
         "$count": Signature(_count, (ANY,), INTEGER),
         "$list": Signature(_list, (ANY,), LIST),
         "$require": Signature(_require, (ANY, ANY), _PRESENT),
@@ -234,6 +235,15 @@ def _round(value: float, places: int = 0) -> float:
     if abs(shifted) >= 1e15:
         raise Unsupported
     return number(float(f"{round(shifted)}e-{places}"))
+
+
+def _merge(objects: list[Any]) -> dict[str, Any]:
+    merged: dict[str, Any] = {}
+    for fields in objects:
+        if type(fields) is not dict:
+            raise Unsupported
+        merged |= fields
+    return merged
 
 
 def _count(value: Any) -> int:

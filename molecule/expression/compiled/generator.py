@@ -30,6 +30,7 @@ from molecule.expression.compiled.values import (
     Reader,
     Types,
     Unsupported,
+    Use,
     number,
     step,
 )
@@ -46,7 +47,8 @@ DECIMAL_ARGUMENTS: Final = {
     "$div": 3,
     "$round_half_up": 2,
 }
-_SHALLOW_OPERATIONS: Final = frozenset({"$count", "$exists", "$type", "=", "!="})
+_SHALLOW_OPERATIONS: Final = frozenset({"$count", "$exists", "$type", "=", "!=", "&", "$string"})
+_COPYING_OPERATIONS: Final = frozenset({"?", "??", "[]", "$list", "$merge"})
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,20 +56,26 @@ class Input:
     """A path that an expression reads."""
 
     path: Path
-    is_shallow: bool
-    """True if an object or a list need not be normalized, because it is not part of the result."""
+    use: Use
 
 
-def find_inputs(node: Node, *, is_shallow: bool = False) -> dict[Input, None]:
+def find_inputs(node: Node, use: Use = Use.COPY) -> dict[Input, None]:
     """Return the distinct inputs of a tree as the keys of a dictionary, in source order."""
     if isinstance(node, Literal):
         return {}
     if isinstance(node, Path):
-        return {Input(node, is_shallow): None}
-    is_shallow = isinstance(node, Operation) and node.name in _SHALLOW_OPERATIONS
-    return {
-        item: None for child in node.operands for item in find_inputs(child, is_shallow=is_shallow)
-    }
+        return {Input(node, use): None}
+    return {item: None for pair in _operands(node, use) for item in find_inputs(*pair)}
+
+
+def _operands(node: Operation | Object, use: Use) -> list[tuple[Node, Use]]:
+    """Return each operand of a node with its use, given the use of the node's own value."""
+    name = node.name if isinstance(node, Operation) else "[]"
+    if name in _SHALLOW_OPERATIONS:
+        use = Use.SHALLOW
+    elif name not in _COPYING_OPERATIONS or use is not Use.COPY:
+        use = Use.OPERAND
+    return [(operand, use) for operand in node.operands]
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +95,9 @@ class Generator:
         decimals: Decimals,
         reader: Reader,
         inputs: Mapping[Input, Types],
+        use: Use,
     ) -> None:
+        self._use = use
         self._functions, self._decimals, self._reader = functions, decimals, reader
         self._inputs = {
             item: _Code(f"input_{at}", types) for at, (item, types) in enumerate(inputs.items())
@@ -110,7 +120,7 @@ class Generator:
             if item.path.root != DOCUMENT:
                 parameters.append(name)
                 continue
-            if item.is_shallow and Input(item.path, is_shallow=False) in self._inputs:
+            if item.use is not Use.OPERAND and Input(item.path, Use.OPERAND) in self._inputs:
                 continue
             lines.append(f"{name} = document")
             for key in item.path.steps:
@@ -118,11 +128,11 @@ class Generator:
                 general = f"step({name}, {constant})"
                 direct = f"{name}.get({constant}, NOTHING) if type({name}) is dict else "
                 lines.append(f"{name} = {direct if type(key) is str else ''}{general}")
-            read = self._reader.shallow if item.is_shallow else self._reader.normalized
+            read = self._reader.for_use(item.use)
             length_max = self._constant(self._reader.length_max)
             lines.append(f"if type({name}) is not str or len({name}) > {length_max}:")
             lines.append(f"    {name} = {self._call(read, name)}")
-        return self._define(parameters, [*lines, f"return {self._value(tree).text}"])
+        return self._define(parameters, [*lines, f"return {self._value(tree, self._use).text}"])
 
     def for_columns(self, tree: Node) -> Callable[..., tuple[list[Any], list[int]]]:
         """Return `f(*input_columns)`, which returns the results and the declined rows' indexes."""
@@ -132,7 +142,7 @@ class Generator:
             "results, declined = [], []",
             f"for {names} in {source}:",
             "    try:",
-            f"        results.append({self._value(tree).text})",
+            f"        results.append({self._value(tree, self._use).text})",
             "    except DECLINING_ERRORS:",
             "        declined.append(len(results))",
             "        results.append(NOTHING)",
@@ -176,24 +186,23 @@ class Generator:
         """Return code whose truth in Python is the value's truth in JSONata."""
         return self._call(operators.is_truthy, code.text) if list in code.types else code.text
 
-    def _value(self, node: Node, *, is_shallow: bool = False) -> _Code:
+    def _value(self, node: Node, use: Use = Use.OPERAND) -> _Code:
         if isinstance(node, Literal):
             if type(node.value) is str and len(node.value) > self._reader.length_max:
                 raise Unsupported
             return _Code(self._constant(node.value), frozenset({type(node.value)}))
         if isinstance(node, Path):
-            normalized = self._inputs.get(Input(node, is_shallow=False))
-            return normalized or self._inputs[Input(node, is_shallow)]
+            normalized = self._inputs.get(Input(node, Use.OPERAND))
+            return normalized or self._inputs[Input(node, use)]
         if isinstance(node, Object):
-            return self._object(node)
+            return self._object(node, use)
         if node.name in DECIMAL_ARGUMENTS:
             return _Code(self._call(self._decimals.format, self._decimal(node)), STRING)
         if node.name == "local":
             if node.operands[0] not in self._locals:  # The tree is a part of a block.
                 raise Unsupported
             return self._locals[node.operands[0]]
-        is_shallow = node.name in _SHALLOW_OPERATIONS
-        operands = [self._value(operand, is_shallow=is_shallow) for operand in node.operands]
+        operands = [self._value(*pair) for pair in _operands(node, use)]
         texts = [operand.text for operand in operands]
         if node.name == "decline":
             return _Code("decline()", frozenset())
@@ -225,10 +234,10 @@ class Generator:
             return self._membership(operands[0], operands[1], node.operands[1])
         return self._binary(node.name, *operands)
 
-    def _object(self, node: Object) -> _Code:
+    def _object(self, node: Object, use: Use) -> _Code:
         if any(len(key) > self._reader.length_max for key in node.keys):
             raise Unsupported
-        values = [self._value(operand) for operand in node.operands]
+        values = [self._value(*pair) for pair in _operands(node, use)]
         fields = zip(map(self._constant, node.keys), values, strict=True)
         text = "{" + ", ".join(f"{key}: {value.text}" for key, value in fields) + "}"
         if any(Nothing in value.types for value in values):

@@ -27,6 +27,7 @@ from molecule.expression.compiled.values import (
     Reader,
     Types,
     Unsupported,
+    Use,
     number,
     require_readable,
     step,
@@ -35,6 +36,7 @@ from molecule.expression.compiled.values import (
 from molecule.expression.custom_function import Function
 from molecule.expression.names import Names
 from molecule.expression.nothing import NOTHING
+from molecule.expression.precision.numeric_order import ORDERS
 from molecule.expression.script_function import ScriptCall
 from molecule.model.errors import StepError
 
@@ -99,6 +101,8 @@ class _Analysis:
     variables: tuple[Input, ...]
     is_constant: bool
     evaluate: Callable[..., Any]
+    has_64_bits: bool
+    """Whether inputs may have such integers, by whose value the interpreter orders equal digits."""
 
 
 class CompiledProgram:
@@ -166,7 +170,7 @@ class CompiledProgram:
         if analysis is None or type(document) not in _DOCUMENT_TYPES:
             return DECLINED
         try:
-            require_readable(document)
+            require_readable(document, has_64_bits=analysis.has_64_bits)
             if analysis.variables or self._program.names:
                 return analysis.evaluate(document, *self._variables(analysis, properties, names))
             return analysis.evaluate(document)
@@ -243,7 +247,7 @@ class CompiledProgram:
             else:
                 path = item.path
                 raw = computed[path] if path in computed else _path_column(path, rows, documents)
-                column, types[item], unread = reader.column(raw, is_shallow=item.is_shallow)
+                column, types[item], unread = reader.column(raw, item.use)
                 declined.update(unread)
             columns.append(column)
         if isinstance(tree, Path):
@@ -263,8 +267,10 @@ class CompiledProgram:
             function = self._variants[key] = self._generator(reader, types).for_columns(tree)
         return function
 
-    def _generator(self, reader: Reader, types: Mapping[Input, Types]) -> Generator:
-        return Generator(self._compiler.functions, self._compiler.decimals, reader, types)
+    def _generator(
+        self, reader: Reader, types: Mapping[Input, Types], use: Use = Use.COPY
+    ) -> Generator:
+        return Generator(self._compiler.functions, self._compiler.decimals, reader, types, use)
 
     @cached_property
     def _analysis(self) -> _Analysis | None:
@@ -280,17 +286,22 @@ class CompiledProgram:
         if self._analysis is not None:
             for call, arguments in dict.fromkeys(syntax.certain_script_calls(self._analysis.tree)):
                 with suppress(Unsupported):
-                    calls.append((call, self._analyze(arguments, self._analysis.reader)))
+                    calls.append(
+                        (call, self._analyze(arguments, self._analysis.reader, Use.OPERAND))
+                    )
         return calls
 
-    def _analyze(self, tree: Node, reader: Reader) -> _Analysis:
-        nodes, inputs = syntax.walk(tree), find_inputs(tree)
-        evaluate = self._generator(reader, dict.fromkeys(inputs, ANY)).for_document(tree)
+    def _analyze(self, tree: Node, reader: Reader, use: Use = Use.COPY) -> _Analysis:
+        nodes, inputs = syntax.walk(tree), find_inputs(tree, use)
+        evaluate = self._generator(reader, dict.fromkeys(inputs, ANY), use).for_document(tree)
         variables = tuple(item for item in inputs if item.path.root != DOCUMENT)
         is_constant = len(variables) == len(inputs) and not any(
             isinstance(node, Operation) and node.name in _CONTEXT_FUNCTIONS for node in nodes
         )
-        return _Analysis(tree, reader, variables, is_constant, evaluate)
+        orders = any(
+            isinstance(one, Operation) and ORDERS.match(one.name) for one in syntax.walk(tree)
+        )
+        return _Analysis(tree, reader, variables, is_constant, evaluate, not orders)
 
     def _variables(
         self, analysis: _Analysis, properties: Mapping[str, Any], names: Names
@@ -314,13 +325,11 @@ class CompiledProgram:
                 value = value.get(steps[0], NOTHING) if is_object else step(value, steps[0])
             value = plain(value)
             if value is not NOTHING:
-                require_readable(
-                    value
-                )  # The interpreter would serialize this much of the variable.
+                # The interpreter would serialize this much of the variable.
+                require_readable(value, has_64_bits=analysis.has_64_bits)
             for key in steps[1:]:
                 value = step(value, key)
-            read = analysis.reader.shallow if item.is_shallow else analysis.reader.normalized
-            values.append(read(value))
+            values.append(analysis.reader.for_use(item.use)(value))
         return values
 
 

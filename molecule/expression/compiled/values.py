@@ -5,8 +5,11 @@ unchanged: it has only built-in types, its keys are sorted, its numbers are with
 whole numbers are integers.
 """
 
+import base64
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
+from enum import Enum, auto
 from operator import itemgetter
 from types import NoneType
 from typing import Any, Final
@@ -36,6 +39,17 @@ _READABLE_DEPTH: Final = 120
 _ORJSON_DEPTH_MAX: Final = 255
 
 
+class Use(Enum):
+    """The way in which an expression uses a value, which decides how the value is read."""
+
+    OPERAND = auto()
+    """It is normalized."""
+    COPY = auto()
+    """It goes into the result unexamined, so a 64-bit integer can stay as it is."""
+    SHALLOW = auto()
+    """It is only tested or converted to text. A 64-bit integer becomes its digits."""
+
+
 class Unsupported(Exception):
     """Raised for an expression or a value that only the interpreter can evaluate."""
 
@@ -44,24 +58,25 @@ DECLINED: Final = object()
 """Takes the place of a value for which `Unsupported` was raised."""
 
 
-def require_json(value: Any) -> bytes:
+def require_json(value: Any, *, has_64_bits: bool = False) -> bytes:
     """Return a value as JSON. Raises `Unsupported` for bytes, long numbers and invalid Unicode."""
     try:
-        return orjson.dumps(value, option=_STRICT)
+        option = orjson.OPT_PASSTHROUGH_SUBCLASS if has_64_bits else _STRICT
+        return orjson.dumps(value, option=option)
     except orjson.JSONEncodeError:
         raise Unsupported from None
 
 
-def require_readable(value: Any) -> None:
+def require_readable(value: Any, *, has_64_bits: bool = False) -> None:
     """Raise `Unsupported` unless the interpreter would read all of a value as it is."""
-    text = require_json(value)
+    text = require_json(value, has_64_bits=has_64_bits)
     if len(text) <= 2 * _READABLE_DEPTH or (text.find(b"[") < 0 and text.find(b"{", 1) < 0):
         return
     if text.count(b"[") + text.count(b"{") > _READABLE_DEPTH:
         # Use up the rest of the serializer's depth limit, which is faster than walking the value.
         for _ in range(_ORJSON_DEPTH_MAX - _READABLE_DEPTH):
             value = [value]
-        require_json(value)
+        require_json(value, has_64_bits=has_64_bits)
 
 
 def number(value: float) -> float:
@@ -111,6 +126,25 @@ class Reader:
     length_max: int
     """The longest string, in characters, and the longest object or list, in bytes of JSON."""
 
+    def for_use(self, use: Use) -> Callable[[Any], Any]:
+        """Return the method that reads a value for this use."""
+        if use is Use.OPERAND:
+            return self.normalized
+        return self._copied if use is Use.COPY else self._shallow
+
+    def _copied(self, value: Any) -> Any:
+        kind = type(value)
+        if kind is dict or kind is list:
+            if len(require_json(value, has_64_bits=True)) > self.length_max:
+                raise Unsupported
+            return _normalized(value, 0)
+        return value if kind is int else self._scalar(value)
+
+    def _shallow(self, value: Any) -> Any:
+        if type(value) is int:
+            return value if -SAFE_INTEGER_MAX <= value <= SAFE_INTEGER_MAX else str(value)
+        return self._scalar(value)
+
     def normalized(self, value: Any) -> Any:
         """Return a normalized copy of a value."""
         kind = type(value)
@@ -118,9 +152,9 @@ class Reader:
             if len(require_json(value)) > self.length_max:
                 raise Unsupported
             return _normalized(value, 0)
-        return self.shallow(value)
+        return self._scalar(value)
 
-    def shallow(self, value: Any) -> Any:
+    def _scalar(self, value: Any) -> Any:
         """Normalize a scalar, and return an object or a list as it is."""
         kind = type(value)
         if kind is int or kind is float:
@@ -130,16 +164,18 @@ class Reader:
                 raise Unsupported
             if kind is str and not value.isascii():
                 require_json(value)
+        elif kind is bytes and len(value) <= self.length_max:
+            return self._scalar(base64.b64encode(value).decode())
         elif kind not in ANY:
             raise Unsupported
         return value
 
-    def column(self, column: list[Any], *, is_shallow: bool) -> tuple[list[Any], Types, list[int]]:
+    def column(self, column: list[Any], use: Use) -> tuple[list[Any], Types, list[int]]:
         """Return a normalized column, the types in it, and the indexes of the declined rows."""
         types = frozenset(map(type, column))
-        if self._is_normalized(column, types, is_shallow=is_shallow):
+        if self._is_normalized(column, types, use):
             return column, types, []
-        read = self.shallow if is_shallow else self.normalized
+        read = self.for_use(use)
         result: list[Any] = []
         declined = []
         for value in column:
@@ -150,15 +186,17 @@ class Reader:
                 result.append(None)
         return result, frozenset(map(type, result)), declined
 
-    def _is_normalized(self, column: list[Any], types: Types, *, is_shallow: bool) -> bool:
-        present = types - EMPTY
+    def _is_normalized(self, column: list[Any], types: Types, use: Use) -> bool:
+        present, is_shallow = types - EMPTY, use is Use.SHALLOW
         if present <= BOOLEAN or (is_shallow and present == OBJECT):
             return True
         values = column if present == types else list(filter(None, column))
         if not values:
             return present <= STRING | INTEGER
         if present == INTEGER:
-            return bool(min(values) >= -SAFE_INTEGER_MAX and max(values) <= SAFE_INTEGER_MAX)
+            return use is Use.COPY or bool(
+                min(values) >= -SAFE_INTEGER_MAX and max(values) <= SAFE_INTEGER_MAX
+            )
         if present == STRING:
             text = "".join(values)
             if not text.isascii():
@@ -172,9 +210,9 @@ class Reader:
 
 def _normalized(value: Any, depth: int) -> Any:
     kind = type(value)
-    if kind is str or kind is bool or value is None:
+    if kind is str or kind is int or kind is bool or value is None:
         return value
-    if kind is int or kind is float:
+    if kind is float:
         return number(value)
     if depth < _DEPTH_MAX:
         if kind is dict:

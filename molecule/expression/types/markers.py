@@ -7,17 +7,20 @@ whatever other values it equals.
 import base64
 from collections.abc import Callable
 from contextvars import ContextVar
+from math import isclose
 from typing import Any, Final
 
 import orjson
 
-from molecule.data.types.field_types import BINARY, Family, item_type, parse, unnest
-from molecule.data.types.typed_values import list_of, may_hold_types, object_of, unwrapped
+from molecule.data.types.exact_number import ExactNumber
+from molecule.data.types.field_types import BINARY, Family, item_type, nest, parse, unnest
+from molecule.data.types.typed_values import list_of, may_hold_types, unwrapped
+from molecule.expression.compiled.values import SCALAR
 from molecule.expression.json_text import to_text
 from molecule.expression.nothing import NOTHING
 from molecule.expression.precision import long_numbers
 
-_PREFIX: Final = "\ufdd0"
+PREFIX: Final = "\ufdd0"
 """Unicode reserves this noncharacter for a program's internal use."""
 
 Untraced = Callable[[str, Any], str]
@@ -31,12 +34,16 @@ class Markers:
         self.marks_empty = marks_empty
         """Whether an empty list or object, which has no scalar to mark, is marked as a whole."""
         self.has_empty = False
+        self.was_read = False
+        """Whether the evaluation has asked for any marked value."""
         self._cells: dict[str, tuple[Any, str]] = {}
         self._wholes: dict[str, tuple[Any, str]] = {}
         """Each marked array or JSON value with its type, by the marker of its first scalar."""
 
     def mark(self, value: Any, declared: str) -> Any:
         """Return a copy of a value in which each typed scalar is a marker."""
+        if type(value) in SCALAR:
+            return self._marker(value, declared) if declared else value
         if not declared and not may_hold_types(value):
             return value
         value, declared = unwrapped(value, declared)
@@ -61,7 +68,7 @@ class Markers:
         return marked
 
     def _marker(self, value: Any, declared: str) -> str:
-        self._cells[marker := f"{_PREFIX}{len(self._cells)}"] = (value, declared)
+        self._cells[marker := f"{PREFIX}{len(self._cells)}"] = (value, declared)
         return marker
 
     def _with_first_marked(self, value: Any) -> Any:
@@ -75,8 +82,9 @@ class Markers:
         return value if type(value) is str and value in self._cells else self._marker(value, "")
 
     def type_of(self, marker: str) -> str:
-        """Return the type of the value that a string marks, or "" for any other string."""
-        return self._cells.get(marker, (None, ""))[1]
+        """Return the type of the scalar that a string marks, or "" for any other string."""
+        value, declared = self._cells.get(marker, (None, ""))
+        return "" if type(value) in (dict, list) else declared
 
     def plain(self, marked: Any) -> Any:
         """Return a value as the engine would have it without markers."""
@@ -86,8 +94,9 @@ class Markers:
             return list(map(self.plain, marked))
         if type(marked) is not str or marked not in self._cells:
             return marked
-        value = self._cells[marked][0]
-        return value if type(value) is str else long_numbers.for_engine(value)
+        value, self.was_read = self._cells[marked][0], True
+        is_short = type(value) in SCALAR and (type(value) is not int or value.bit_length() <= 53)
+        return value if is_short else long_numbers.for_engine(value)
 
     def for_engine(self, value: Any, declared: str) -> Any:
         """Mark a value that a function returns to the engine."""
@@ -116,7 +125,7 @@ class Markers:
         kind: Any = type(result)
         if type(marked) is str and marked in self._cells:
             value, declared = self._cells[marked]
-            return result, declared if value == result else untraced(name, result)
+            return result, declared if _is_copy(result, value) else untraced(name, result)
         if kind is not dict and kind is not list:
             return result, "" if marked == result else untraced(name, result)
         if type(marked) is not kind or (kind is list and len(marked) != len(result)):
@@ -130,9 +139,16 @@ class Markers:
         if isinstance(marked, list):
             pairs = zip(result, marked, strict=True)
             return list_of([self.typed(item, twin, untraced) for item, twin in pairs])
-        return object_of(
-            {at: self.typed(result[at], marked.get(at, NOTHING), untraced, at) for at in result}
-        )
+        fields, types, cells = dict(result), {}, self._cells
+        for at, value in result.items():
+            twin = marked.get(at, NOTHING)
+            if type(twin) is str and (cell := cells.get(twin)) and cell[0] == value:
+                declared = cell[1]
+            else:
+                fields[at], declared = self.typed(value, twin, untraced, at)
+            if declared:
+                types[at] = declared
+        return fields, nest(types)
 
 
 CURRENT: Final[ContextVar[Markers]] = ContextVar("markers")
@@ -143,3 +159,9 @@ def _first_scalar(value: Any) -> Any:
     while type(value) in (dict, list) and value:
         value = value[min(value) if type(value) is dict else 0]
     return value
+
+
+def _is_copy(result: Any, value: Any) -> bool:
+    if type(result) is float and isinstance(value, float | ExactNumber):
+        return isclose(result, float(value))  # JSONata's `$clone` keeps only 15 digits.
+    return bool(result == value)

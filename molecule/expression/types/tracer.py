@@ -6,7 +6,6 @@ second time, as its twin on marked inputs.
 Invariant: the twin supplies only types. The value is always that of the expression itself.
 """
 
-from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
@@ -35,7 +34,7 @@ from molecule.expression.source_tree import Term, parse_completely
 from molecule.expression.types.data_flow import CACHES, SANDBOX, DataFlow, without_local_names
 from molecule.expression.types.markers import CURRENT, Markers
 from molecule.expression.types.twin import TwinWriter
-from molecule.model.document import Document
+from molecule.model.document import Document, Stored
 
 _ROUND_TRIPS: Final = ({"$parse", "$serialize"}, {"$parse", "$string"})
 
@@ -48,6 +47,9 @@ class Tracer:
 
     def __init__(self, source: str, engine: Engine) -> None:
         self.source, self.engine = source, engine
+        self.column_plan: object = None
+        """Kept here for `data.batches`, which derives it from `analysis`."""
+        self.is_random = False
         self.path = field_usage(source).copied
         self.field: str | None = None
         """The top-level field that is the whole expression."""
@@ -69,6 +71,7 @@ class Tracer:
             known = self.origins.get(root, frozenset())
             self.origins[root] = None if known is None or name is None else known | {name}
         called = {token.text for text in trees for token in tokenizer.tokenize(text)}
+        self.is_random = not called.isdisjoint(("$random", "$shuffle"))
         if engine.language_version == 1 and any(pair <= called for pair in _ROUND_TRIPS):
             self.origins = dict.fromkeys((*self.origins, DOCUMENT, SANDBOX))
 
@@ -111,6 +114,19 @@ class Tracer:
         markers.marks_empty = False
         again = _run(self._twin, markers, inputs, document, names)
         return markers.typed(result, markers.combined(result, marked, again), by_value)
+
+    def is_uniform(self, result: dict[str, Any], document: Document, names: Names) -> bool:
+        """Return whether all flat rows with this one's fields and types get the same result type.
+
+        This holds if the expression builds a flat object without reading any value.
+        """
+        if self.origins.keys() != {DOCUMENT} or self._twin is None or self.is_random:
+            return False
+        markers, everything = Markers(marks_empty=True), dict.fromkeys(document.value, Family.TEXT)
+        inputs = {DOCUMENT: (document.value, nest({**everything, **document.types}))}
+        marked = _run(self._twin, markers, inputs, document, names)
+        is_flat = type(marked) is dict and set(map(type, marked.values())) <= SCALAR
+        return is_flat and not markers.was_read and list(marked) == list(result)
 
     def reads_typed_caches(self, names: Names) -> bool:
         """Return whether the result may come from a cache that holds any typed value."""
@@ -173,7 +189,9 @@ class Tracer:
                 replace(one, source=twins.get(one.source, "")) if one.file else one
                 for one in self.engine.functions_of(self.source).values()
             ]
-            return self.engine.compile_twin(twins[self.source], [*used, *writer.functions()])
+            return self.engine.compile_twin(
+                twins[self.source], [*used, *writer.functions("".join(twins.values()))]
+            )
         return None
 
 
@@ -187,8 +205,8 @@ def _input(root: str, document: Document, names: Names) -> tuple[Any, str]:
 def _run(twin: Program, markers: Markers, inputs: Inputs, document: Document, names: Names) -> Any:
     """Return the twin's result, or `NOTHING` if it fails."""
     values = {DOCUMENT: document.value, **bindings_for(twin, document.properties, names)}
-    if not isinstance(document.value, Mapping | list | str | int | float | bytes):
-        values[DOCUMENT] = None  # Stored content, which the expression does not read.
+    if isinstance(document.value, Stored):
+        values[DOCUMENT] = None  # The expression does not read it.
     for root in values.keys() & inputs.keys():
         marked = markers.mark(*inputs[root])
         values[root] = {**values[root], **marked} if type(marked) is dict else marked

@@ -18,16 +18,18 @@ from molecule.expression.types.data_flow import (
     DataFlow,
     is_operator,
 )
-from molecule.expression.types.markers import CURRENT
+from molecule.expression.types.markers import CURRENT, PREFIX
 
 # A Python function cannot tell null from no value, so JSONata functions wrap the calls.
 _WRAPPERS: Final = {
-    "_plain": """function($v) { $type($v) in ["string", "array", "object"]
-        ? ($r := $_resolve($v); $exists($r) ? $r : null) : $v }""",
-    "_scalar": 'function($v) { $type($v) = "string" ? $_plain($v) : $v }',
+    "_plain": f"""function($v) {{(
+        $t := $type($v);
+        ($t = "string" ? $contains($v, "{PREFIX}") : $t = "array" or $t = "object")
+            ? ($r := $_resolve($v); $exists($r) ? $r : null) : $v )}}""",
+    "_scalar": """function($v) {
+        $type($v) = "string" ? ($r := $_resolve($v); $exists($r) ? $r : null) : $v }""",
     "_chosen": 'function($v, $n) { $type($v) = "string" and $not($_admits($v, $n)) '
     "? $_plain($v) : $v }",
-    "_cleaned": "function($new, $old) { $new = $_plain($old) ? $old : $new }",
     "_marked_distinct": "function($v) { $distinct($count($v) > 1 ? $_unify($v) : $v) }",
     "_marked_sort": """function($v, $f) { $exists($f) ? $sort($v, $f)
         : $sort($v, function($l, $r) { $_plain($l) > $_plain($r) }) }""",
@@ -59,14 +61,18 @@ class TwinWriter:
         self._flow, self._keeps_cleaned = flow, keeps_cleaned
         self._defaults: list[list[Any]] = []
 
-    def functions(self) -> list[Function]:
-        """Return the functions that the rewritten sources call."""
+    def functions(self, twins: str) -> list[Function]:
+        """Return the functions that the rewritten sources may call."""
+        called = [
+            name for name in _WRAPPERS if name in twins or (name == "_plain" and "$_" in twins)
+        ]
         return [
             Function("_resolve", 1, 1, lambda marked: CURRENT.get().plain(marked)),
             Function("_admits", 2, 2, self._admits),
+            Function("_cleaned", 2, 2, _cleaned),
             Function("_unify", 1, 1, _unify),
             Function("_marked_cached", 1, 3, _marked_cached),
-            *(Function(name, 0, 2, source=source) for name, source in _WRAPPERS.items()),
+            *(Function(name, 0, 2, source=_WRAPPERS[name]) for name in called),
         ]
 
     def _admits(self, marker: str, conditional: float) -> bool:
@@ -116,7 +122,12 @@ class TwinWriter:
     def _call(self, term: Term, texts: list[str]) -> str:
         name, operands = term.text, term.operands
         if self._flow.computes(name):
-            self._resolve(term, texts, slice(None), "$_scalar" if name in _SHALLOW else "$_plain")
+            self._resolve(
+                term,
+                texts,
+                slice(None),
+                "$_scalar" if name in (*_SHALLOW, *_CLEANING) else "$_plain",
+            )
             if len(texts) < _ARGUMENTS_MIN.get(name, 1) or (
                 name in ("$substring", "$pad") and operands[0].form is Form.NUMBER
             ):
@@ -135,6 +146,10 @@ def _with_operands(source: str, term: Term, texts: list[str]) -> str:
         parts += [source[at : operand.position], text]
         at = operand.end
     return "".join([*parts, source[at : term.end]])
+
+
+def _cleaned(result: Any, argument: Any) -> Any:
+    return argument if result == CURRENT.get().plain(argument) else result
 
 
 def _unify(items: list[Any]) -> list[Any]:

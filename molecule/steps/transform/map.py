@@ -10,7 +10,7 @@ from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import RowsOutcome
-from molecule.data.batches.mapping import map_rows, merge_rows, without_failed
+from molecule.data.batches.mapping import map_rows, map_whole_rows, merge_rows, without_failed
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import FieldTypes, document_types
 from molecule.expression.expression import NOTHING, data_error
@@ -178,10 +178,16 @@ class Map:
             compiled.run_scripts_ahead([(one.value, one.properties, at.names) for one, at in pairs])
 
     def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome | None:
-        """Map a batch by column, if `to` names the fields."""
-        if self._fields is None or self._reshapes:
+        """Map a batch by column, unless the step reshapes it."""
+        if self._reshapes:
             return None
-        outcome = map_rows(self._fields, rows, context.names)
+        if self._fields is not None:
+            outcome = map_rows(self._fields, rows, context.names)
+        elif self._whole is not None:
+            outcome = map_whole_rows(self._whole, rows, context.names)
+            classes = set(map(type, outcome.rows.whole.values if outcome.rows.whole else ()))
+            if type(NOTHING) in classes or (self._merge and classes - {dict}):
+                return None  # `process` reports these rows.
         if self._merge:
             merged = merge_rows(without_failed(rows, outcome.errors), outcome.rows)
             if merged is None:

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from molecule.config import Limits
-from molecule.expression import expression as expression_module
+from molecule.expression import evaluation
 from molecule.expression.compiled import syntax
 from molecule.expression.compiled.program import RUNS_BEFORE_COMPILING
 from molecule.expression.custom_function import Function
@@ -30,13 +30,13 @@ ORDERS = [
 def interpreted(monkeypatch: pytest.MonkeyPatch) -> list[Any]:
     """The documents that the interpreter has evaluated."""
     documents: list[Any] = []
-    run = expression_module._run
+    run = evaluation.run
 
     def record(program: Any, value: Any, *rest: Any) -> Any:
         documents.append(value)
         return run(program, value, *rest)
 
-    monkeypatch.setattr(expression_module, "_run", record)
+    monkeypatch.setattr(evaluation, "run", record)
     return documents
 
 

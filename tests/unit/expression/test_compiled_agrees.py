@@ -56,6 +56,7 @@ VALUES: dict[str, list[Any]] = {
 UNUSUAL = [
     2**53, -(2**63), 1e16, 1e21, 1e300, float("nan"), float("inf"), b"ab", (1, 2), {"a": b"ab"},
     ExactNumber("123456789012345678901"), ExactNumber("0.12345678901234567891"), [2**60],
+    2**63 - 1, 2**64 - 1, {"a": 2**62}, b"",
 ]  # fmt: skip
 FORMS = {
     "text": [
@@ -89,7 +90,10 @@ FORMS = {
         "$contains(<text>, <text>)",
     ],
     "items": ["[<any>, <any>]", "[<any>]", "$list(<any>)", "$split(<text>, <text>)"],
-    "object": ['{"b": <any>, "a": <any>}', '{"a": <any>}', "$"],
+    "object": [
+        '{"b": <any>, "a": <any>}', '{"a": <any>}', "$", "$merge([<object>, <object>])",
+        '$merge([$, {"text": <any>, "7": <any>}])', "$merge(<items>)",
+    ],
 }  # fmt: skip
 GENERAL_FORMS = [
     "<any> ? <same> : <same>", "<flag> ? <same>", "<same> ?? <same>", "<same> ?: <same>",
