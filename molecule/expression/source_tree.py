@@ -196,6 +196,8 @@ class _Parser:
                 if call.form not in (Form.CALL, Form.VARIABLE):
                     raise Unsupported
                 return Term(Form.CALL, call.text, left.position, (left, *call.operands))
+            case "." if self._is_complete:
+                left, rest = _as_step(left), (_as_step(self.expression(_PRECEDENCE["."])),)
             case _:
                 rest = (self.expression(_PRECEDENCE[operator]),)
         return Term(Form.OPERATOR, operator, left.position, (left, *rest))
@@ -224,6 +226,13 @@ class _Parser:
                 self.expect(closing)
                 break
         return tuple(terms)
+
+
+def _as_step(term: Term) -> Term:
+    """Return a step of a path, in which a string is a field's name."""
+    if term.form is Form.OPERATOR and term.text in ("[", "[]", "#", "@"):
+        return term._replace(operands=(_as_step(term.operands[0]), *term.operands[1:]))
+    return term._replace(form=Form.NAME) if term.form is Form.STRING else term
 
 
 def _leaf(token: Token) -> Term:

@@ -57,6 +57,8 @@ class DataFlow:
             return self.computes(term.text)
         if term.form is Form.BLOCK or is_operator(term, "."):
             return all(map(self.is_computed, term.operands[-1:]))
+        if is_operator(term, "~>"):
+            return term.operands[1].form is Form.OPAQUE  # A regular expression.
         if term.form is Form.OPERATOR:
             return term.text not in _PASSING_OPERATORS
         return term.form in _LITERALS

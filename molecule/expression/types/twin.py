@@ -4,6 +4,7 @@ The twin resolves a marker wherever the expression reads a value: in an operator
 or a function that computes. Everywhere else, the engine copies markers like any other string.
 """
 
+import re
 from collections.abc import Hashable
 from typing import Any, Final
 
@@ -82,8 +83,9 @@ class TwinWriter:
         """Return the twin of one term of `source`."""
         is_cleaning |= self._keeps_cleaned and term.form is Form.LAMBDA
         texts = [self.rewrite(source, one, is_cleaning=is_cleaning) for one in term.operands]
-        if term.form is Form.LAMBDA:  # Without its signature, which would refuse a marked number.
-            return f"function({', '.join(texts[:-1])}) {{{texts[-1]}}}"
+        if term.form is Form.LAMBDA:
+            head = source[term.position : term.operands[-1].position]
+            return f"function({', '.join(texts[:-1])}){_signature(head)} {{{texts[-1]}}}"
         if term.form is Form.VARIABLE and term.text != "$error" and self._flow.computes(term.text):
             call = f"{term.text}($_plain($v))"
             is_kept = self._keeps_cleaned and term.text in _CLEANING
@@ -138,6 +140,15 @@ class TwinWriter:
             head, _, body = texts[-1].partition("{")
             texts[-1] = f"{head}{{$_plain({body[:-1]})}}"
         return f" {f'$_marked_{name[1:]}' if name in _REPLACED else name}({', '.join(texts)})"
+
+
+def _signature(head: str) -> str:
+    """Return a function's signature, if any, changed to accept a marker for each scalar."""
+    found = re.search(r"\)\s*<(.*)>\s*\{\s*$", head)
+    if found is None:
+        return ""
+    parameters = re.sub(r"<[^<>]*>", "", found[1]).partition(":")[0]
+    return f"<{re.sub(r'[(][a-z]+[)]|[nbl]', 'x', parameters)}>"
 
 
 def _with_operands(source: str, term: Term, texts: list[str]) -> str:
