@@ -9,6 +9,7 @@ can read it.
 
 from typing import Any, Final, Protocol
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.contract import CallContext, Request, StepContext
 from molecule.component.spec import Spec
@@ -40,7 +41,7 @@ class PartStarter(Protocol):
         ...
 
 
-class PartOperation:
+class PartOperation(CoreCapabilities):
     """The operation that starts a child execution and waits for it."""
 
     effect = Effect.IDEMPOTENT

@@ -96,7 +96,7 @@ class StepContext:
     tables: Mapping[str, Table] = field(default_factory=dict)
     lines: list[str] = field(default_factory=list)
     parts: PartStore | None = field(default=None, kw_only=True)
-    """Set for a step with the attribute `uses_parts`, which must be `slow` to store anything."""
+    """Set for a step with the capability `uses_parts`, which must be `slow` to store anything."""
     each: tuple[Names, ...] = ()
     answers: list[Answer] = field(default_factory=list)
     """HTTP responses added by the `respond` step. The engine sends them with its next command."""
@@ -224,7 +224,7 @@ class Reply:
     """
     next_delay_ms: int = field(default=0, kw_only=True)
     """The time to wait before `next_request`, for polling a job. A `once` step waits within one
-    call, unless its operation has the attribute `polls_outcome`. Such polls must send nothing, and
+    call, unless its operation has the capability `polls_outcome`. Such polls must send nothing, and
     their errors leave the step in doubt unless they are in the operation's `refusal_codes`.
     """
     cluster_effects: tuple[EffectKey, ...] = field(default=(), kw_only=True)
@@ -233,7 +233,7 @@ class Reply:
     """
     upcoming: tuple[tuple[Any, ...] | None, ...] = field(default=(), kw_only=True)
     """The `values` for the first of `CallContext.upcoming`. None leaves a request to be sent.
-    An operation with the attribute `looks_up_batches` returns those of each row of `perform_rows`.
+    An operation with the capability `looks_up_batches` returns those of each row of `perform_rows`.
     """
     types: FieldTypes = field(default_factory=dict, kw_only=True, compare=False)
     """The SQL types that the fields of `values` and `upcoming` have at their source."""
@@ -292,7 +292,7 @@ class JointPart:
 class JointRows(Protocol):
     """The documents of a joint write that reads by column and may refuse rows. Its methods block.
 
-    An operation asks for it with the attribute `joins_rows`. It also has `runs_when_empty`, and
+    An operation asks for it with the capability `joins_rows`. It also has `runs_when_empty`, and
     `appends`, which is true if writing the same rows under another effect key would double them.
     """
 
@@ -388,19 +388,19 @@ class CallContext:
     rejects_records: bool = field(default=False, kw_only=True)
     """True if `on_error` lets a reader return invalid records as `failed_records` and go on."""
     day_first_fields: tuple[str, ...] = field(default=(), kw_only=True)
-    """The values whose dates the step's list shows to be day first; see `ListTraits`."""
+    """The values whose dates the step's list shows to be day first; see `Capabilities`."""
     takes_long_lists: bool = field(default=False, kw_only=True)
     """True if the result may have any number of values, because they are held in batches."""
     list_builder: ListBuilder | None = field(default=None, kw_only=True)
     """Collects a result that may not fit in memory. It is set if `takes_long_lists` is, and the
-    operation has the attribute `reads_batches`.
+    operation has the capability `reads_batches`.
     """
     rolling_timeouts: Timeouts | None = field(default=None, kw_only=True)
     """Set if `timeout_s` is a default, which then applies to each batch of `list_builder`."""
     upcoming_keys: tuple[EffectKey, ...] = field(default=(), kw_only=True)
     """The effect keys of `upcoming`, for the steps that write to key tables."""
     upcoming: tuple[Request, ...] = field(default=(), kw_only=True)
-    """The requests of the next documents, for a pure operation with the attribute `reads_ahead`."""
+    """The requests of the next documents, for a pure operation that declares `reads_ahead`."""
     joint: JointRequests | None = field(default=None, kw_only=True)
     """For a `JointOperation`, all requests of the step. If None, write only the given one."""
     row_keys: RowKeys | None = field(default=None, kw_only=True)
@@ -551,6 +551,13 @@ class Connector(Protocol):
         `molecule.connectors.support.unreachable`). The message must never contain a secret.
         """
         ...
+
+
+@runtime_checkable
+class HasDefaultOutput(Protocol):
+    """A component, or its class, that declares `Operation.default_output`."""
+
+    default_output: str
 
 
 @runtime_checkable

@@ -17,6 +17,7 @@ from importlib.metadata import EntryPoint, entry_points
 from types import ModuleType
 from typing import Any, Final, Literal, TypeVar
 
+from molecule.component.contract import HasDefaultOutput
 from molecule.component.imported_api import ApiProtocol
 from molecule.component.spec import ConnectorSpec, Spec
 from molecule.config import Limits
@@ -64,7 +65,9 @@ class Component:
     @property
     def keeps_input(self) -> bool:
         """Whether the operation declares that it discards its response unless `output` is set."""
-        return self.is_imported_write or getattr(self.build, "default_output", None) == "keep"
+        declared: object = self.build
+        keeps = isinstance(declared, HasDefaultOutput) and declared.default_output == "keep"
+        return self.is_imported_write or keeps
 
     @property
     def connector(self) -> str:

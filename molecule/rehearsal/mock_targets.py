@@ -380,7 +380,7 @@ def _values(step: StepNode, answer: Any) -> tuple[Any, ...]:
 def returns_one_list(step: StepNode) -> bool:
     """Return whether a read outputs all of its rows as one document."""
     is_all = "rows" in step.spec.fields and step.config.text("rows") == "all"
-    return is_all or getattr(step.component, "outputs_one_list", False)
+    return is_all or step.capabilities.outputs_one_list
 
 
 def missing_answer_message(item: PerformRequest, problem: str) -> str:

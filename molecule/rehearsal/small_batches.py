@@ -13,7 +13,7 @@ _LIST_ROWS_MAX: Final = 200
 
 def is_sequential(process: ProcessDefinition) -> bool:
     """Return False if batches could change the order in which requests take their responses."""
-    return all(getattr(step.component, "at_once", 1) == 1 for step in process.all_steps())
+    return all(step.capabilities.at_once == 1 for step in process.all_steps())
 
 
 class ListTooLong(BaseException):

@@ -4,6 +4,7 @@ Import only from this package and its submodules, because the modules behind the
 The guide is `docs/connectors.md`.
 """
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.clients.queue_clients import QueuedItem
 from molecule.component.config import Config
 from molecule.component.contract import (
@@ -23,7 +24,6 @@ from molecule.component.contract import (
     StepContext,
     Table,
 )
-from molecule.component.list_traits import ListTraits
 from molecule.component.registry import connector, operation, step, trigger
 from molecule.component.sort_key import SortKey
 from molecule.component.spec import ConnectorSpec, Example, Field, FieldKind, Spec
@@ -117,6 +117,7 @@ __all__ = [
     "Address",
     "BadRecord",
     "CallContext",
+    "Capabilities",
     "Config",
     "Connector",
     "ConnectorSpec",
@@ -141,7 +142,6 @@ __all__ = [
     "Intake",
     "InvalidConfig",
     "ListStep",
-    "ListTraits",
     "Message",
     "MoleculeError",
     "Names",

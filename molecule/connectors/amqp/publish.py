@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any, Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -99,7 +100,7 @@ _STRING_PROPERTIES: Final = {
         ),
     ),
 )
-class AmqpPublish:
+class AmqpPublish(Capabilities):
     """Publishes a message. Its effect is `once`, because the broker does not deduplicate."""
 
     writes = SENDS

@@ -6,6 +6,7 @@ from typing import Any, Final
 from molecule.connectors.as2.connector import As2
 from molecule.sdk import (
     CallContext,
+    Capabilities,
     Config,
     Document,
     Effect,
@@ -80,7 +81,7 @@ _HEADER_LENGTH_MAX: Final = 255
         ),
     ),
 )
-class As2Send:
+class As2Send(Capabilities):
     """Sends at most once, because some AS2 servers process a repeated Message-ID again."""
 
     writes = Writes(WriteKind.SEND)

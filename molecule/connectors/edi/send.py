@@ -12,6 +12,7 @@ from molecule.connectors.edi.partner import X12_VERSION, Partner
 from molecule.connectors.edi.schemas import MessageSchemas
 from molecule.sdk import (
     CallContext,
+    Capabilities,
     Config,
     Document,
     Effect,
@@ -95,7 +96,7 @@ _EXAMPLE: Final = {"message": {"e1": "810"}, "segments": [{"tag": "BIG", "e2": "
         ),
     ),
 )
-class EdiSend:
+class EdiSend(Capabilities):
     """Records an interchange, and starts its transport once the bytes are checkpointed."""
 
     writes = Writes(WriteKind.SEND)

@@ -9,6 +9,7 @@ from molecule.connectors.fhir.interactions import MEDIA_TYPE, entry_request, to_
 from molecule.connectors.fhir.outcomes import issues_of, summarize, warnings_note
 from molecule.sdk import (
     CallContext,
+    Capabilities,
     Config,
     Document,
     Effect,
@@ -129,7 +130,7 @@ class FhirRead(_ResourceOperation):
         ),
     ),
 )
-class FhirCreate(_ResourceOperation):
+class FhirCreate(_ResourceOperation, Capabilities):
     """Returns the new or existing resource."""
 
     writes = Writes(WriteKind.APPEND)

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.file_path_conflicts import (
@@ -75,7 +76,7 @@ FIELDS: Final[Mapping[str, Field]] = {
 }
 
 
-class BaseMove:
+class BaseMove(Capabilities):
     """Base class of the local and remote move operations."""
 
     writes = Writes(WriteKind.OVERWRITE, consumes=True)

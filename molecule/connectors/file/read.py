@@ -17,10 +17,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.failed_records import FailedRecordList
-from molecule.component.list_traits import ListTraits
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.file.connector import (
@@ -93,7 +93,7 @@ FIELDS: Final[Mapping[str, Field]] = {
 }
 
 
-class BaseRead(ListTraits):
+class BaseRead(Capabilities):
     """Base class of the local and remote read operations.
 
     The JSON, text and bytes formats output one document. The others output one per record.

@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.file_path_conflicts import (
@@ -65,7 +66,7 @@ FIELDS: Final[Mapping[str, Field]] = {
 }
 
 
-class BaseWrite:
+class BaseWrite(Capabilities):
     """Base class of the local and remote write operations."""
 
     effect = Effect.IDEMPOTENT

@@ -46,7 +46,7 @@ class ApiStep(ABC):
 
     effect = Effect.PURE
     default_output = "replace"
-    extras: ClassVar[tuple[str, ...]] = ("http",)
+    extras: tuple[str, ...] = ("http",)
     """The extras that a node needs to run the step."""
     _base_spec: ClassVar[Spec] = READ_SPEC
 

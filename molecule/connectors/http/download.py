@@ -8,6 +8,7 @@ import asyncio
 import re
 from typing import TYPE_CHECKING, Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.file_path_conflicts import (
@@ -108,7 +109,7 @@ _OK, _PARTIAL_CONTENT, _RANGE_NOT_SATISFIABLE = 200, 206, 416
         ),
     ),
 )
-class HttpDownload:
+class HttpDownload(Capabilities):
     """Downloads to a file and outputs `{path, size_bytes, sha256}`. `timeout` is per attempt."""
 
     effect = Effect.IDEMPOTENT

@@ -17,6 +17,7 @@ from urllib.parse import unquote, urldefrag, urljoin, urlsplit
 
 import orjson
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, FailedRecord, Reply, Request, StepContext
 from molecule.component.failed_records import BAD_RECORD
@@ -175,7 +176,7 @@ _COUNTED: Final = {"page": "pages", "offset": "items"}
         ),
     ),
 )
-class HttpPaginate:
+class HttpPaginate(CoreCapabilities):
     """Fetches a list, one page per call. `timeout` and `retry` apply to each page."""
 
     effect = Effect.PURE
@@ -193,7 +194,9 @@ class HttpPaginate:
         self._items = body_errors.body_expression(config, "items", "page")
         self._errors = body_errors.BodyCheck.read(config)
         is_incremental = saved_cursors.is_incremental(config, "cursor_parameter")
-        self.cursor = incremental.ApiCursor(config) if is_incremental else None
+        self.cursor: incremental.ApiCursor | None = (
+            incremental.ApiCursor(config) if is_incremental else None
+        )
         schema = schema_of(config)
         self.record_schema = None if schema is None else record_schema(schema, None)
         self.fails_alone = schema is not None

@@ -7,6 +7,7 @@ import asyncio
 from collections.abc import Mapping
 from typing import Any, Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -132,7 +133,7 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
         ),
     ),
 )
-class HttpRequest:
+class HttpRequest(Capabilities):
     """Sends one HTTP request.
 
     Inside `verify`, the output is `{status, headers, body}` and no status is an error.

@@ -3,6 +3,7 @@
 import asyncio
 from typing import Any
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -103,7 +104,7 @@ from molecule.model.errors import InvalidConfig
         ),
     ),
 )
-class KafkaPublish:
+class KafkaPublish(Capabilities):
     """Publishes a message and outputs its topic, partition and offset."""
 
     writes = SENDS

@@ -10,6 +10,7 @@ Invariant: an offset is committed only when all earlier messages are executions 
 import asyncio
 from typing import TYPE_CHECKING, Any, Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
@@ -90,7 +91,7 @@ days after the last commit, and a predecessor's delayed commit could move them b
         ),
     ),
 )
-class KafkaTopics:
+class KafkaTopics(Capabilities):
     """Consumes all partitions of the topics on one node."""
 
     def __init__(self, config: Config) -> None:

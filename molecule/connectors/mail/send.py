@@ -7,6 +7,7 @@ can recognize a duplicate.
 import hashlib
 from typing import Any, Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -112,9 +113,10 @@ _ADDRESS_FIELDS: Final = ("to", "cc", "bcc", "reply_to")
         ),
     ),
 )
-class MailSend:
+class MailSend(CoreCapabilities):
     """Sends an email. Its result is `{id}`, the message ID, if `output` requests it."""
 
+    notifies_people = True
     writes = APPENDS
     effect = Effect.ONCE
     default_output = "keep"

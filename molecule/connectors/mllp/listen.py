@@ -10,6 +10,7 @@ from functools import partial
 from itertools import islice
 from typing import Final, cast
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
@@ -92,7 +93,7 @@ _INLINE_BYTES_MAX: Final = 16 * 1024
         example=Example(config="{type: mllp.listen, connection: admissions, types: [ADT]}"),
     ),
 )
-class MllpListen:
+class MllpListen(Capabilities):
     """Listens on one node.
 
     All messages share one concurrency key, unless the process defines its own. A key per TCP

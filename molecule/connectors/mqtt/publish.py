@@ -3,6 +3,7 @@
 import math
 from typing import Any, Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -73,7 +74,7 @@ _TOPIC_BYTES_MAX: Final = 65_535
         ),
     ),
 )
-class MqttPublish:
+class MqttPublish(Capabilities):
     """Publishes a message. Its effect is `once`, because the broker does not deduplicate."""
 
     writes = SENDS

@@ -6,6 +6,7 @@ The effect key is sent as `Nats-Msg-Id`, so the stream drops repeats within its 
 import re
 from typing import Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -68,7 +69,7 @@ _ID: Final = "Nats-Msg-Id"
         ),
     ),
 )
-class NatsPublish:
+class NatsPublish(Capabilities):
     """Publishes a message and outputs its stream and sequence number."""
 
     writes = SENDS

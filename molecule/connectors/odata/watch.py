@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from http import HTTPStatus
 from typing import Any, Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
@@ -79,8 +80,10 @@ _DATAVERSE_LINK_EXPIRED: Final = "0x80044352"
         example=Example("{type: odata.watch, connection: erp, entity_set: A_SalesOrder}"),
     ),
 )
-class ODataWatch:
+class ODataWatch(Capabilities):
     """Polls an entity set on one node."""
+
+    delivers_rows_once = True
 
     def __init__(self, config: Config) -> None:
         self._entity_set = urls.read_name(config, "entity_set")

@@ -6,6 +6,7 @@ the key and adds nothing.
 
 from typing import Any, Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -102,7 +103,7 @@ _ADD_ONCE: Final = """
         ),
     ),
 )
-class RedisPublish:
+class RedisPublish(Capabilities):
     """Publishes a message and outputs the stream and entry ID, or the subscriber count."""
 
     writes = SENDS

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 import orjson
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
@@ -76,7 +77,7 @@ _Entry = tuple[bytes, Sequence[bytes] | None]
         example=Example(config="type: redis\nconnection: orders\nstream: late-flights"),
     ),
 )
-class RedisStream:
+class RedisStream(Capabilities):
     """Consumes a Redis stream on one node."""
 
     def __init__(self, config: Config) -> None:

@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from email.utils import parsedate_to_datetime
 from typing import Any, Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
@@ -95,8 +96,10 @@ Record = Mapping[str, Any]
         ),
     ),
 )
-class SalesforceWatch:
+class SalesforceWatch(Capabilities):
     """Polls one object on one node."""
+
+    delivers_rows_once = True
 
     def __init__(self, config: Config) -> None:
         self._object = soql.check_name(config.text("object"), "object")

@@ -54,8 +54,10 @@ _BACKOFF_S: Final = (0, 15, 60, 300, 900)
         example=sdk.Example("{type: singer.tap, connection: shop, streams: [public-orders]}"),
     ),
 )
-class Tap:
+class Tap(sdk.Capabilities):
     """Submits each record as a document, and the batches of a stream in order."""
+
+    delivers_rows_once = True
 
     def __init__(self, config: sdk.Config) -> None:
         self._selection = _read_selection(config)

@@ -44,7 +44,7 @@ _SUMMARY_LENGTH: Final = 120
         ),
     ),
 )
-class SnowflakeQuery(sdk.ListTraits):
+class SnowflakeQuery(sdk.Capabilities):
     """Sends the parameters apart from the statement, and reads the result in chunks."""
 
     effect = sdk.Effect.PURE

@@ -1,5 +1,6 @@
 """The `sql.delete` operation."""
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -53,7 +54,7 @@ from molecule.model.effect import Effect, WriteKind
         ),
     ),
 )
-class SqlDelete:
+class SqlDelete(Capabilities):
     """Deletes matching rows. It never runs without a condition or with a missing value."""
 
     effect = Effect.IDEMPOTENT

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -74,7 +75,7 @@ from molecule.model.errors import InvalidConfig, StepError
         ),
     ),
 )
-class SqlLookup:
+class SqlLookup(Capabilities):
     """Answers a document's request together with those of the documents after it."""
 
     session_state = "reads"

@@ -5,9 +5,9 @@ import time
 from collections.abc import Mapping
 from typing import Any, Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
-from molecule.component.list_traits import ListTraits
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import time_rules
@@ -70,7 +70,7 @@ _LOOKUP_S_MAX: Final = 1.0
         ),
     ),
 )
-class SqlQuery(ListTraits):
+class SqlQuery(CoreCapabilities):
     """Runs a query on a connection on which the database rejects writes."""
 
     session_state = "reads"
@@ -81,7 +81,7 @@ class SqlQuery(ListTraits):
         self.time_rules = TimeRules.of(config)
         self._statement = Statement(config)
         self._rows = config.text("rows")
-        self.cursor = Cursor.of(config, self._statement)
+        self.cursor: Cursor | None = Cursor.of(config, self._statement)
         self.reads_batches = self._rows == "each"
         self._is_lookup = False
         """Whether the last result was short and quick. The next one is then fetched with fewer

@@ -11,9 +11,9 @@ from dataclasses import dataclass, replace
 from functools import partial, wraps
 from typing import Any, Concatenate, Final, ParamSpec, Protocol, Self, TypeVar
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply
-from molecule.component.list_traits import ListTraits
 from molecule.component.spec import Field
 from molecule.data.rows.columns import Column
 from molecule.expression.expression import data_error
@@ -56,7 +56,7 @@ class TimeRules:
         return cls(config.text("ambiguous_dates"), config.text("time_offsets"))
 
 
-class DateOrderTraits(ListTraits):
+class DateOrderTraits(Capabilities):
     """Base class of the writes that refuse a date which their list shows would be swapped."""
 
     def declare_dates(self, config: Config, setting: str) -> None:

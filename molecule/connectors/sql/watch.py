@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any, Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
@@ -109,8 +110,10 @@ _ROWS_MAX: Final = 1_000
         ),
     ),
 )
-class SqlWatch:
+class SqlWatch(Capabilities):
     """Polls a database table on one node."""
+
+    delivers_rows_once = True
 
     def __init__(self, config: Config) -> None:
         self._table = check_table_name(config.text("table"))

@@ -4,6 +4,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.contract import Emit, StepContext
 from molecule.data.batches.contract import LongList
 from molecule.data.lists.list_builder import InMemory
@@ -13,7 +14,7 @@ from molecule.model.document import Document
 from molecule.model.errors import StepError
 
 
-class BatchListStep(ABC):
+class BatchListStep(Capabilities, ABC):
     """A list step to which documents in memory are given as batches."""
 
     takes_long_lists = takes_own_properties = True

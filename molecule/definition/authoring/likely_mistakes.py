@@ -96,7 +96,7 @@ class MistakeChecker:
             where, node = nodes[position]
             self._check_step(step, node, where, fields)
             path_outputs: list[KnownFields] = [fields]
-            feeds_back = getattr(step.component, "feeds_back", False)
+            feeds_back = step.capabilities.feeds_back
             for name, path in step.paths.items():
                 path_input = None if name.startswith("catch") or feeds_back else fields
                 path_outputs.append(self._check_steps(path, nodes, path_input))

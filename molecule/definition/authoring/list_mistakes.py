@@ -34,7 +34,7 @@ def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> N
         if step.place.file != definition.file:
             continue
         is_unset = (step.place.line, step.place.column) not in with_each
-        if step.config.catches and is_unset and not getattr(step.component, "each", False):
+        if step.config.catches and is_unset and not step.capabilities.each:
             _check_try(step, findings, many=receives_many)
         _check_sorts(step, findings)
 

@@ -60,7 +60,7 @@ class _Chart:
         self.sequence(step.undo, [_Exit(name, "undo", is_dotted=True)])
         if step.on_error is OnError.DEAD_LETTER:
             self.node("[({})]", ["dead letter"], [_Exit(name, "on error", is_dotted=True)])
-        if step.type in _FINAL_TYPES and not getattr(step.component, "copies", False):
+        if step.type in _FINAL_TYPES and not step.capabilities.copies:
             return [_Exit(name, "otherwise")] if step.when is not None else []
         # A called process has a graph of its own.
         if not step.paths or step.type == "call":

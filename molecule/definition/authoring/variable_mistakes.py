@@ -79,7 +79,7 @@ def _unknown_caches(steps: Sequence[StepNode]) -> Iterator[_Warning]:
 def _overwritten_concurrently(steps: Sequence[StepNode]) -> Iterator[_Warning]:
     """Warn about a step that reads what a concurrent one sets. An update in one step is atomic."""
     for block in steps:
-        if not block.paths or getattr(block.component, "at_once", 1) == 1:
+        if not block.paths or block.capabilities.at_once == 1:
             continue
         paths = [
             [step for top in path for step in top.all_steps()] for path in block.paths.values()

@@ -8,6 +8,7 @@ from typing import Any
 
 from molecule.component.imported_api import ApiOperation, Description, ImportResult, Unsupported
 from molecule.component.registry import Registry
+from molecule.component.spec import ConnectorSpec
 from molecule.definition.imported import components, connector_file, file_writer
 from molecule.definition.imported.connector_file import ConnectorFile
 from molecule.definition.syntax.findings import did_you_mean
@@ -114,7 +115,8 @@ def import_api(
     )
     components.components_of(name, file, registry)
     connector = registry.protocols[protocol].connector
-    addresses = getattr(registry.connector(connector).spec, "addresses", ())
+    spec = registry.connector(connector).spec
+    addresses = spec.addresses if isinstance(spec, ConnectorSpec) else ()
     settings = {
         key: value.replace("{NAME}", name) if isinstance(value, str) else value
         for key, value in result.connection.items()

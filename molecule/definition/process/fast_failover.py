@@ -61,4 +61,4 @@ def _step_hazard(step: StepNode) -> str:
 
 
 def _declared_hazard(part: StepNode | TriggerNode) -> str:
-    return str(getattr(part.component, "overlap_hazard", ""))
+    return part.capabilities.overlap_hazard

@@ -9,11 +9,11 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any, Final
 
+from molecule.component.capabilities import CoreCapabilities, capabilities_of
 from molecule.component.clients.connection_choice import MORE_CONNECTIONS
 from molecule.component.clients.queue_clients import EndSubscription
 from molecule.component.config import Config
 from molecule.component.contract import Request
-from molecule.component.list_traits import ListTraits
 from molecule.component.listener_protocols import ListenerApi, ListenerSettings
 from molecule.component.spec import Spec
 from molecule.component.writes import UNDECLARED, Writes
@@ -146,7 +146,6 @@ class StepNode:
     intents_per_commit: int | None = field(default=None, kw_only=True)
     writes: Writes = field(default=UNDECLARED, kw_only=True)
     """The operation's declaration, after applying `write_kind`."""
-    traits: ListTraits = field(default_factory=ListTraits, kw_only=True, compare=False)
     output: Output = Output(OutputMode.REPLACE)
     when_empty: WhenEmpty | None = None
     guard: GatePolicy = NO_GATE
@@ -155,6 +154,10 @@ class StepNode:
     """The compensation steps. They see this step's document and its `$result`."""
     variables_read: frozenset[str] | None = None
     """The variables in the expressions of the step and its nested steps, or None if unknown."""
+    capabilities: CoreCapabilities = field(init=False, compare=False, repr=False)
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "capabilities", capabilities_of(self.component))
 
     def may_read(self, variable: str) -> bool:
         """Return whether the step's result may depend on `$variable`."""
@@ -169,7 +172,7 @@ class StepNode:
     @property
     def reads_batches(self) -> bool:
         """Whether the operation declares that it can read a long list in batches."""
-        return self.traits.reads_batches
+        return self.capabilities.reads_batches
 
     @property
     def has_more_connections(self) -> bool:
@@ -207,13 +210,13 @@ class StepNode:
         They need no intent, so the wait survives a failover. With `undo`, one call covers them all,
         because a compensation must know the outcome.
         """
-        is_declared = self.effect is Effect.ONCE and hasattr(self.component, "polls_outcome")
+        is_declared = self.effect is Effect.ONCE and self.capabilities.polls_outcome
         return is_declared and not self.undo
 
     @property
     def joins_rows(self) -> bool:
         """Whether the step commits its whole list under one effect key; see `JointRows`."""
-        return hasattr(self.component, "joins_rows")
+        return self.capabilities.joins_rows
 
     @property
     def appends_list(self) -> bool:
@@ -314,11 +317,15 @@ class TriggerNode:
     """The HTTP endpoint that the gateways serve for this trigger."""
     hearing: EndSubscription | None = None
     """The process whose finished executions this trigger subscribes to."""
+    capabilities: CoreCapabilities = field(init=False, compare=False, repr=False)
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "capabilities", capabilities_of(self.component))
 
     @property
     def keeps_field_order(self) -> bool:
         """Whether the trigger has a schema or asks for it. Other input is sorted by field name."""
-        if getattr(self.component, "keeps_field_order", False):
+        if self.capabilities.keeps_field_order:
             return True
         if not self.consumes or not self.config.has("schema"):
             return False
@@ -327,7 +334,7 @@ class TriggerNode:
     @property
     def api(self) -> ListenerApi | None:
         """What a listener declares about its requests and responses, if anything."""
-        return getattr(self.component, "api", None) if self.listening else None
+        return self.capabilities.api if self.listening else None
 
 
 @dataclass(frozen=True, slots=True)
@@ -546,7 +553,7 @@ class ProcessDefinition:
         types = (step.built_in_type or step.type.partition(".")[0] for step in self.all_steps())
         extras = optional_extras.required_extras((self.trigger.type, *types, *map(str, formats)))
         # The type of an imported operation does not reveal its protocol.
-        extras |= {name for part in parts for name in getattr(part.component, "extras", ())}
+        extras |= {name for part in parts for name in part.capabilities.extras}
         used = {node_software.extension_of(type(part.component).__module__) for part in parts}
         extensions = used.intersection(map(node_software.extension_of, extension_modules))
         return tuple(sorted(extras | extensions))

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from molecule import __version__
+from molecule.component.capabilities import capabilities_of
 from molecule.component.clients.queue_clients import EndSubscription
 from molecule.component.listener_protocols import ListeningTrigger
 from molecule.component.registry import Registry
@@ -276,7 +277,7 @@ class _ProcessParser:
             return None
         location = SourceLocation(self.steps.file, node.line, node.column)
         listening = instance.listening if isinstance(instance, ListeningTrigger) else None
-        subscription: EndSubscription | None = getattr(instance, "hearing", None)
+        subscription: EndSubscription | None = capabilities_of(instance).hearing
         name_node = self.root.items.get("process")
         if (
             subscription is not None

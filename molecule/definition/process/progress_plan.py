@@ -29,11 +29,15 @@ def plan(steps: Sequence[StepNode], trigger: TriggerNode) -> ProgressPlan:
     """Return the plan for the steps of a process."""
     every = list(step_roles.nested(steps))
     receivers = dict(_receivers(steps, every))
-    dedups = {one.path: one for one in every if one.type == "dedup"}
+    dedups = {one.path: one for one in every if one.capabilities.claims_keys}
     final_steps = {path: _final_steps(steps, every, one) for path, one in dedups.items()}
     return ProgressPlan(
         dict(_baselines(steps, every, trigger, receivers)),
-        tuple(step for step in every if step.type == "diff" or step_roles.replaces_rows(step)),
+        tuple(
+            step
+            for step in every
+            if step.capabilities.compares_baseline or step_roles.replaces_rows(step)
+        ),
         dict(bookmarks.find(steps)),
         {dedup: final for dedup, final in final_steps.items() if final},
         tuple(
@@ -73,7 +77,7 @@ def _may_be_emptied(steps: Sequence[StepNode], path: str, write: StepNode) -> bo
 def _receivers(
     steps: Sequence[StepNode], every: list[StepNode]
 ) -> Iterator[tuple[str, ChangeReceiver]]:
-    for diff in (step for step in every if step.type == "diff"):
+    for diff in (step for step in every if step.capabilities.compares_baseline):
         later = list(step_roles.after(steps, diff.path))
         for step in later:
             if step.effect is not Effect.ONCE or not _must_not_repeat(every, diff, step):
@@ -104,7 +108,11 @@ def _baselines(
     trigger: TriggerNode,
     receivers: Mapping[str, ChangeReceiver],
 ) -> Iterator[tuple[str, BaselinePlan]]:
-    sources = {step.path: _source(steps, step, trigger) for step in every if step.type == "diff"}
+    sources = {
+        step.path: _source(steps, step, trigger)
+        for step in every
+        if step.capabilities.compares_baseline
+    }
     uses = Counter(sources.values())
     for step in every:
         if step_roles.has_cursor(step):
@@ -153,7 +161,7 @@ def _hides_delivery(step: StepNode) -> bool:
             or "finally" in step.paths
             or bool(step.undo)
         )
-    is_joint = step.traits.writes_jointly and not step.appends_list
+    is_joint = step.capabilities.writes_jointly and not step.appends_list
     return (
         is_joint
         or step.writes.kind in (WriteKind.REPLACE, WriteKind.CLEAR)

@@ -120,7 +120,7 @@ def _walk_paths(
             (is_fork and name != step.component.take)
             or is_closed
             or name == "finally"
-            or getattr(step.component, "into", None)
+            or step.capabilities.into
         ):
             continue
         main = end if end.via != start.via and is_handler == start.is_handler else at

@@ -116,7 +116,7 @@ def _is_always_list(step: StepNode) -> bool:
 
 def _overwrites(step: StepNode) -> bool:
     """Return whether repeating a write is harmless whatever its effect key is."""
-    if step.spec.inside or getattr(step.component, "effect", None) is Effect.ONCE:
+    if step.spec.inside or (step.kind == "operation" and step.component.effect is Effect.ONCE):
         return False
     return step.writes.kind in _OVERWRITING
 

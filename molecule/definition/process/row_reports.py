@@ -1,6 +1,7 @@
 """Tell file readers what a later report of bad rows needs from them."""
 
 from collections.abc import Sequence
+from typing import Protocol, runtime_checkable
 
 from molecule.component.failed_records import BAD_RECORD
 from molecule.definition.process.model import OutputMode, StepNode, TriggerNode
@@ -9,9 +10,18 @@ from molecule.model.effect import ErrorClass
 _DESCRIBE = "error.describe"
 
 
+@runtime_checkable
+class ReportsRows(Protocol):
+    """A reader or trigger that can output the line of each row, and the rows that are invalid."""
+
+    def report_rows(self, *, with_unread: bool = True) -> None:
+        """Turn that output on. A trigger is called without an argument."""
+        ...
+
+
 def connect(trigger: TriggerNode, steps: Sequence[StepNode]) -> None:
     """Configure the readers of a process, and the `try` blocks that take their unread rows."""
-    if steps and _is_report(steps[0]) and hasattr(trigger.component, "report_rows"):
+    if steps and _is_report(steps[0]) and isinstance(trigger.component, ReportsRows):
         trigger.component.report_rows()
         steps[0].component.takes_unread = True
     _connect_reads(steps)
@@ -21,7 +31,10 @@ def _connect_reads(steps: Sequence[StepNode]) -> None:
     for index, step in enumerate(steps):
         for path in step.paths.values():
             _connect_reads(path)
-        if not hasattr(step.component, "report_rows") or step.output.mode is not OutputMode.REPLACE:
+        if (
+            not isinstance(step.component, ReportsRows)
+            or step.output.mode is not OutputMode.REPLACE
+        ):
             continue
         later = steps[index + 1 :]
         if any(one.built_in_type == _DESCRIBE for top in later for one in top.all_steps()):

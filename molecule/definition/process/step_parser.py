@@ -11,9 +11,10 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from typing import Any, Final
 
+from molecule.component.capabilities import capabilities_of
 from molecule.component.clients.connection_choice import MORE_CONNECTIONS
 from molecule.component.config import Config
-from molecule.component.list_traits import traits_of
+from molecule.component.contract import HasDefaultOutput
 from molecule.component.registry import Component, Registry
 from molecule.component.spec import Spec, former_names
 from molecule.component.writes import UNDECLARED, declared_by
@@ -189,7 +190,7 @@ class StepParser:
         except InvalidConfig as error:
             self.reader.report_invalid_config(node, where, error)
             return None
-        if getattr(instance, "waits_for_end", False):
+        if capabilities_of(instance).waits_for_end:
             for name in sorted(_NOT_WITH_WAIT & set(node.items)):
                 what = (
                     f"{name} has no effect with `wait: true`, because the cluster tracks the "
@@ -252,7 +253,7 @@ class StepParser:
         connections = self._connections(node, component, where)
         is_operation = component.kind == "operation"
         effect = _effect(fields, spec, instance, is_operation=is_operation)
-        if effect is Effect.ONCE and hasattr(instance, "was_idempotent"):
+        if effect is Effect.ONCE and capabilities_of(instance).was_idempotent:
             effect = fields.implied_effect(has_fast_failover=self.has_fast_failover)
         fields.warn_about_ignored(spec, is_operation=is_operation)
         retry = fields.retry(effect)
@@ -292,10 +293,9 @@ class StepParser:
             verify=verify,
             intents_per_commit=fields.intents_per_commit(),
             writes=fields.writes(declared_by(instance) if is_operation else UNDECLARED),
-            traits=traits_of(instance),
             output=_output(fields, instance, is_operation=is_operation, inside=scope),
             when_empty=fields.when_empty(reads=_replaces_document(instance))
-            or (WhenEmpty.RUN if traits_of(instance).runs_when_empty else None),
+            or (WhenEmpty.RUN if capabilities_of(instance).runs_when_empty else None),
             guard=scope.guard if spec.connection else NO_GATE,
             undo=self._undo(node, where, StepScope(path, undo=True), effect),
             variables_read=frozenset(self.reader.engine.read),  # After all expressions are parsed.
@@ -504,7 +504,7 @@ class StepParser:
             self.reader.report(node, where, "steps inside `verify` cannot wait, but `retries` does")
         if steps := [step for top in body for step in top.all_steps() if step.is_unrepeatable]:
             findings, names = self.reader.findings, [step.id for step in steps]
-            is_advisory = all(hasattr(step.component, "was_idempotent") for step in steps)
+            is_advisory = all(step.capabilities.was_idempotent for step in steps)
             report = findings.advise if is_advisory else findings.warn
             report(
                 (node.line, node.column),
@@ -552,7 +552,9 @@ class StepParser:
         if field_node is None:
             if effect is Effect.ONCE and not scope.path.startswith("?"):
                 findings = self.reader.findings
-                report = findings.advise if hasattr(instance, "was_idempotent") else findings.warn
+                report = (
+                    findings.advise if capabilities_of(instance).was_idempotent else findings.warn
+                )
                 report(
                     (node.line, node.column),
                     where,
@@ -626,7 +628,7 @@ def _catch_paths(catches: _Catches) -> dict[str, tuple[StepNode, ...]]:
 
 
 def _replaces_document(instance: Any) -> bool:
-    return getattr(instance, "default_output", "") == "replace"
+    return isinstance(instance, HasDefaultOutput) and instance.default_output == "replace"
 
 
 def _effect(fields: CommonFieldReader, spec: Spec, instance: Any, *, is_operation: bool) -> Effect:
@@ -640,13 +642,13 @@ def _output(
 ) -> Output:
     if is_operation and inside.verify:
         return Output(OutputMode.REPLACE)
-    if hasattr(instance, "joins_rows"):
+    if capabilities_of(instance).joins_rows:
         if fields.output("keep").mode is not OutputMode.KEEP:
             what = "a table write has no result for single rows, so its documents continue"
             where = f"{fields.where}.output"
             fields.reader.report(fields.node.items["output"], where, what, "remove `output`")
         return Output(OutputMode.KEEP)
-    into = getattr(instance, "default_into", "")
+    into = capabilities_of(instance).default_into
     if into and "output" not in fields.node.items:
         return Output(OutputMode.INTO, into)
     return fields.output(instance.default_output if is_operation else "replace")

@@ -19,7 +19,7 @@ def has_cursor(step: StepNode) -> bool:
 
 def saves_progress(step: StepNode) -> bool:
     """Return whether later executions skip the documents that this step has output."""
-    return step.type in ("dedup", "diff") or has_cursor(step)
+    return step.capabilities.claims_keys or step.capabilities.compares_baseline or has_cursor(step)
 
 
 def delivers(step: StepNode) -> bool:
@@ -40,12 +40,12 @@ def combines(step: StepNode) -> bool:
 
 def replaces_rows(step: StepNode) -> bool:
     """Return whether the step deletes the rows of its target that its list lacks."""
-    return needs_all_rows(step) or step.traits.runs_when_empty
+    return needs_all_rows(step) or step.capabilities.runs_when_empty
 
 
 def needs_all_rows(step: StepNode) -> bool:
     """Return whether the step is a replacement that no row may miss, even after a handled error."""
-    return step.traits.needs_all_rows
+    return step.capabilities.needs_all_rows
 
 
 def flattens(step: StepNode) -> bool:

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from molecule.component.list_traits import traits_of
+from molecule.component.capabilities import capabilities_of
 from molecule.definition.process.model import OnError, StepNode
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.model.settings.connection_gate_policy import NO_GATE, GatePolicy
@@ -42,18 +42,18 @@ class StepScope:
     def on_error_of(self, component: object) -> OnError:
         """Return a step's default `on_error`. With a schema, a component sets `fails_alone`."""
         is_handled = self.catching or self.verify or self.undo or self.message_batch
-        if getattr(component, "fails_alone", False) and not is_handled:
+        if capabilities_of(component).fails_alone and not is_handled:
             return OnError.FAIL_DOCUMENT
-        if traits_of(component).needs_all_rows:
+        if capabilities_of(component).needs_all_rows:
             return OnError.FAIL
-        if hasattr(component, "joins_rows") and not is_handled:
+        if capabilities_of(component).joins_rows and not is_handled:
             # A failed execution would load the rows that have been committed a second time.
             return OnError.DEAD_LETTER
         return self.default_on_error
 
     def waits_out_outages(self, component: object) -> bool:
         """Return whether a step's default retries last until its target is available again."""
-        is_wanted = getattr(component, "waits_out_outages", False)
+        is_wanted = capabilities_of(component).waits_out_outages
         return self.message_batch or (is_wanted and not self.catching)
 
     def for_called_process(self) -> "StepScope":

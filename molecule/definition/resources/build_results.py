@@ -380,11 +380,11 @@ def _is_plain_read(step: StepNode) -> bool:
         and bool(step.connections)
         and step.effect is step.component.effect is Effect.PURE
         and not (step.spec.inside or step.spec.waits or step.undo)
-        and getattr(step.component, "cursor", None) is None
+        and step.capabilities.cursor is None
     )
 
 
 def _is_pure_step(step: StepNode) -> bool:
-    starts_children = getattr(step.component, "spread", False)
+    starts_children = step.capabilities.spread
     may_wait = starts_children or step.retries_body
     return step.built_in_type in _PURE_STEP_TYPES and not step.connections and not may_wait

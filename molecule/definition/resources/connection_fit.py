@@ -1,10 +1,21 @@
 """Let a step or trigger check the settings of its connections before it is deployed."""
 
 from collections.abc import Iterator, Mapping
+from typing import Protocol, runtime_checkable
 
+from molecule.component.config import Config
 from molecule.definition.process.model import ProcessDefinition, StepNode, TriggerNode
 from molecule.definition.resources.build_results import Connection
 from molecule.model.errors import Finding, InvalidConfig
+
+
+@runtime_checkable
+class ChecksConnections(Protocol):
+    """A step or trigger that has requirements for the settings of its connections."""
+
+    def check_connections(self, connections: Mapping[str, Config]) -> None:
+        """Raise `InvalidConfig` if the connections, given by name, do not meet them."""
+        ...
 
 
 def misfits(definition: ProcessDefinition, known: Mapping[str, Connection]) -> Iterator[Finding]:
@@ -15,9 +26,11 @@ def misfits(definition: ProcessDefinition, known: Mapping[str, Connection]) -> I
         *((step.path, step, step.connections) for step in definition.all_steps()),
     ]
     for where, node, names in users:
-        if (check := getattr(node.component, "check_connections", None)) is None:
+        if not isinstance(node.component, ChecksConnections):
             continue
         try:
-            check({name: known[name].config for name in names if name in known})
+            node.component.check_connections(
+                {name: known[name].config for name in names if name in known}
+            )
         except InvalidConfig as error:
             yield Finding(node.place.file, node.place.line, node.place.column, where, error.message)

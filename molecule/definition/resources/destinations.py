@@ -6,6 +6,7 @@ from itertools import chain
 from typing import Final
 from urllib.parse import urlsplit
 
+from molecule.component.capabilities import capabilities_of
 from molecule.component.config import Config
 from molecule.component.spec import FieldKind
 from molecule.definition.resources.build_results import Connection
@@ -44,7 +45,7 @@ _PORT_MAX: Final = 65_535
 
 def uses_only_http(connection: Connection) -> bool:
     """Return whether the connector sends everything through the HTTP client of the SDK."""
-    return bool(getattr(connection.connector.build, "uses_only_http", False))
+    return capabilities_of(connection.connector.build).uses_only_http
 
 
 def are_known(connection: Connection) -> bool:

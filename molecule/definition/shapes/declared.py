@@ -4,7 +4,7 @@ The `schema` of a trigger or a reader describes its output, and that of a writer
 component for which that is not so has the attribute `output_shape` or `input_shape`.
 """
 
-from typing import Any
+from typing import Any, Protocol, runtime_checkable
 
 from molecule.component.config import Config
 from molecule.component.spec import ValueSchema
@@ -27,9 +27,21 @@ def title(schema: Schema | None) -> str:
     return f"the schema {schema.name}" if schema and schema.name else "the schema"
 
 
+@runtime_checkable
+class ReadsRecords(Protocol):
+    """A reader or trigger that can convert each record to a schema."""
+
+    record_schema: Schema | None
+
+
+def record_schema_of(component: object) -> Schema | None:
+    """Return the schema to which a component converts each record that it reads."""
+    return component.record_schema if isinstance(component, ReadsRecords) else None
+
+
 def output_shape(node: StepNode | TriggerNode) -> Shape:
     """Return the shape of one document that a trigger, a reader or an imported operation gives."""
-    own, config = getattr(node.component, "output_shape", None), node.config
+    own, config = node.capabilities.output_shape, node.config
     if isinstance(own, Shape):
         return own
     if isinstance(node, StepNode):
@@ -45,7 +57,7 @@ def output_shape(node: StepNode | TriggerNode) -> Shape:
 
 def input_shape(step: StepNode) -> Shape:
     """Return the shape that a writer or a publisher requires of one record."""
-    own, schema = getattr(step.component, "input_shape", None), schema_of(step.config)
+    own, schema = step.capabilities.input_shape, schema_of(step.config)
     if isinstance(own, Shape):
         return own
     if schema is None or not step.built_in_type or _is_reader(step):

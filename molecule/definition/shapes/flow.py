@@ -65,7 +65,7 @@ class _Walker:
 
     def process(self, start: Shape) -> None:
         trigger, options = self.definition.trigger, self.definition.options
-        documents = Documents(start, getattr(trigger.component, "trigger_shape", UNKNOWN))
+        documents = Documents(start, trigger.capabilities.trigger_shape)
         settings = self._settings(trigger, documents)
         root = replace(settings, place=replace(trigger.place, line=0))  # The top of the file.
         root.shape(options.concurrency_by, ("options", "concurrency", "by"), start)
@@ -87,10 +87,8 @@ class _Walker:
         return Settings(node.config, node.place, documents, self.flow.problems if is_own else None)
 
     def _response(self, status: int | None) -> Shape:
-        shapes: Mapping[int | None, Shape] = getattr(
-            self.definition.trigger.component, "response_shapes", {}
-        )
-        return shapes.get(status, UNKNOWN)
+        shapes = self.definition.trigger.capabilities.response_shapes
+        return UNKNOWN if status is None else shapes.get(status, UNKNOWN)
 
     def sequence(self, steps: Iterable[StepNode], start: Documents) -> Documents | None:
         documents: Documents | None = start
@@ -168,7 +166,7 @@ class _Walker:
                 else end
             )
         unknown = Documents(trigger=before.trigger)
-        start = unknown if getattr(step.component, "feeds_back", False) else before
+        start = unknown if step.capabilities.feeds_back else before
         ends = {
             name: self.sequence(steps, unknown if name == "finally" else start)
             for name, steps in step.paths.items()

@@ -59,11 +59,7 @@ def _fields(step: StepNode, settings: Settings) -> dict[str, Shape]:
     results = {}
     for name, field in step.spec.fields.items():
         if not step.config.has(name):
-            if (
-                name == "body"
-                and field.value_schema
-                and getattr(step.component, "sends_document", False)
-            ):
+            if name == "body" and field.value_schema and step.capabilities.sends_document:
                 settings.fit(
                     value, declared.imported_shape(field.value_schema), "the operation", ("type",)
                 )

@@ -6,6 +6,7 @@ import re
 from dataclasses import asdict
 from typing import Any, Final
 
+from molecule.component.spec import ConnectorSpec
 from molecule.connectors.http.oauth2 import authorization_code
 from molecule.definition import network_dependencies, package
 from molecule.definition.resources import destinations
@@ -32,7 +33,8 @@ def describe(task: TaskInput) -> dict[str, Any]:
     connection = package.read_draft_connection(
         task.arguments["connection"], task.files, task.deployed, task.registry, task.limits
     )
-    cautions = getattr(connection.connector.spec, "cautions", None)
+    spec = connection.connector.spec
+    cautions = spec.cautions if isinstance(spec, ConnectorSpec) else None
     return {
         "destinations": [asdict(each) for each in destinations.of_connection(connection)],
         "credential_uses": [

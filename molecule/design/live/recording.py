@@ -221,7 +221,7 @@ class Recording:
     def _of_rows(self, item: PerformRequest, reply: Reply, *, is_cut: bool) -> list[Any]:
         step = item.step
         is_one_list = "rows" in step.spec.fields and step.config.text("rows") == "all"
-        is_one_list |= getattr(step.component, "outputs_one_list", False)
+        is_one_list |= step.capabilities.outputs_one_list
         rows = list(reply.values[0] if is_one_list else reply.values)
         if is_cut or len(rows) > DOCUMENTS_MAX:
             rows = rows[:DOCUMENTS_MAX]

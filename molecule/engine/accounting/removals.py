@@ -69,7 +69,7 @@ def _keys(run: Run, flow: StepFlow) -> dict[str, Key]:
                 continue
             if flows[step.path].facts.role == Role.SOURCE:
                 key = None
-            elif step.built_in_type == "map":
+            elif step.capabilities.maps_fields:
                 key = _after_map(key, step)
         if key is not None:
             keys[name] = key

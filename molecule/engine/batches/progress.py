@@ -36,7 +36,7 @@ def record_step(
     left = count_documents(inputs.items[finished:])
     done += count_documents(inputs.items[:finished])
     _record(run, node, done, done + left, started_at_ms)
-    if node.type == "combine" and not left:
+    if node.capabilities.packs_rows and not left:
         of(run).combined = done
 
 

@@ -45,7 +45,7 @@ def is_supported(run: Run, node: StepNode) -> bool:
         or node.output.mode is not OutputMode.KEEP
     ):
         return False
-    if not getattr(node.component, "writes_batches", False) or node.undo or node.verify:
+    if not node.capabilities.writes_batches or node.undo or node.verify:
         return False
     if _has_rate(run, node):
         return False
@@ -60,11 +60,7 @@ def _has_rate(run: Run, node: StepNode) -> bool:
 
 
 def _looks_up_batches(run: Run, node: StepNode) -> bool:
-    if not (
-        run.facts.batches
-        and run.facts.batches_writes
-        and getattr(node.component, "looks_up_batches", False)
-    ):
+    if not (run.facts.batches and run.facts.batches_writes and node.capabilities.looks_up_batches):
         return False
     is_plain = node.output.mode is OutputMode.INTO and node.when_empty is not WhenEmpty.FAIL
     return is_plain and node.effect is Effect.PURE and not (node.undo or _has_rate(run, node))

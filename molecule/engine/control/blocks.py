@@ -119,7 +119,7 @@ def start_paths(
     for name in filter(waiting.get, node.spec.closed_paths):
         failure_accounting.set_aside(run, node, waiting[name].items, Kind.CAUGHT, name)
         set_aside_rows.on_rejected(run, node, waiting[name])
-    only_routes = node.built_in_type in ("decision", "route") and inputs.has_batches
+    only_routes = node.capabilities.only_routes and inputs.has_batches
     if (
         only_routes
         and node.output.mode is OutputMode.REPLACE

@@ -8,6 +8,7 @@ from itertools import pairwise
 
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.definition.process.model import OutputMode, ProcessDefinition
+from molecule.definition.shapes.declared import record_schema_of
 from molecule.engine.state.run_state import Run
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.document import Document
@@ -38,10 +39,10 @@ def _schema_before(
 ) -> Schema | None:
     if not begins_at:
         is_record = TRIGGER_PROPERTY in document.properties
-        return getattr(definition.trigger.component, "record_schema", None) if is_record else None
+        return record_schema_of(definition.trigger.component) if is_record else None
     nested = (steps for node in definition.all_steps() for steps in node.paths.values())
     for steps in (definition.steps, *nested):
         for reader, step in pairwise(steps):
             if step.path == begins_at and reader.output.mode is OutputMode.REPLACE:
-                return getattr(reader.component, "record_schema", None)
+                return record_schema_of(reader.component)
     return None

@@ -36,7 +36,7 @@ def start(run: Run, sequence: Sequence, node: StepNode) -> bool:
     is_operation = node.kind == "operation"
     if unpacking.pauses(node) or (is_operation and not unpacking.takes_whole_batches(node)):
         return False
-    if node.type == "dedup" and not run.facts.has_key_sets:
+    if node.capabilities.claims_keys and not run.facts.has_key_sets:
         return False
     is_whole = is_operation and node.spec.per == "list"
     if is_whole and (failure := whole_list_operations.incomplete(sequence, node)):
@@ -51,7 +51,7 @@ def start(run: Run, sequence: Sequence, node: StepNode) -> bool:
 
 def carry(run: Run, sequence: Sequence, node: StepNode) -> Literal["", "start", "resume"]:
     """Return how a list step, such as `running_total`, shares its state with redrives."""
-    if not (run.facts.has_key_sets and node.traits.carries_state):
+    if not (run.facts.has_key_sets and node.capabilities.carries_state):
         return ""
     block = sequence.parent
     while isinstance(block, Paths | Try | Branches):
@@ -69,7 +69,7 @@ def waits_to_claim(run: Run, sequence: Sequence, *, is_loose: bool) -> bool:
 
     A new owner could otherwise read the rows in another order, and drop them as duplicates.
     """
-    is_claim = sequence.steps[sequence.index].type == "dedup" and run.facts.has_key_sets
+    is_claim = sequence.steps[sequence.index].capabilities.claims_keys and run.facts.has_key_sets
     return (
         is_claim and (is_loose or sequence.documents.has_batches) and run.waits_for_commit(sequence)
     )
@@ -176,7 +176,7 @@ def _apply(run: Run, frame: Batched, outcome: BatchOutcome) -> bool:
             if node.spec.returns:
                 _return_rows_before(run, frame, outcome, row.document)
             return False
-    if node.type == "dedup":
+    if node.capabilities.claims_keys:
         _end_duplicates(run, frame, outcome)
     frame.outputs.extend(outcome.onward)
     for path, documents in outcome.routed.items():

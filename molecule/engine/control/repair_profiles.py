@@ -62,7 +62,8 @@ class _Analysis:
             and (
                 bool(definition.progress.bookmarks)
                 or any(
-                    steps[one.path].saves_progress and one.type != "dedup" for one in self._every
+                    steps[one.path].saves_progress and not one.capabilities.claims_keys
+                    for one in self._every
                 )
             ),
             has_bookmark=bool(self._bookmarks),
@@ -80,7 +81,7 @@ class _Analysis:
             is_ordered=self._is_ordered,
             is_serial=self._is_ordered and definition.options.concurrency_limit <= 1,
             has_one_record=not (definition.trigger.batches_messages or definition.rereads.reads),
-            is_scheduled=definition.trigger.type == "schedule"
+            is_scheduled=definition.trigger.capabilities.is_schedule
             and not any(
                 one.may_read(name) for one in self._every for name in ("trigger", "parent")
             ),
@@ -216,7 +217,7 @@ def _is_foreach(node: StepNode) -> bool:
 
 
 def _has_total(node: StepNode) -> bool:
-    return node.traits.carries_state
+    return node.capabilities.carries_state
 
 
 def _effects_despite_failure(around: list[StepNode]) -> Iterator[str]:

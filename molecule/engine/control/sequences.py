@@ -126,10 +126,10 @@ def advance(run: Run, sequence: Sequence) -> None:
         sequence.inner = operation = Effects(sequence, node, started_at_ms=run.now_ms)
         operation.batching = writes.batching_for(run, sequence, node)
         operation.joint = joint_writes.initial_state(run, node)
-        if node.traits.needs_date_order and node.when is None and sequence.count > 1:
+        if node.capabilities.needs_date_order and node.when is None and sequence.count > 1:
             parts = partial(entries.parts, run, sequence.documents.items)
             operation.day_first_fields = tuple(
-                date_order.day_first(parts, node.traits.copied_fields)
+                date_order.day_first(parts, node.capabilities.copied_fields)
             )
         restored_writes.guard(run, operation)
         request_accounting.count(run, operation, "received", sequence.count)

@@ -30,7 +30,7 @@ def needs_documents(run: Run, sequence: Sequence, node: StepNode) -> bool:
 def takes_whole_batches(node: StepNode) -> bool:
     """Return whether the step gets all batches of its list in one call."""
     step = node.component
-    if node.type == "dedup":
+    if node.capabilities.claims_keys:
         is_special = node.effect_key or node.undo or node.config.in_verify
         return not is_special and node.output.mode is not OutputMode.REPLACE
     if node.spec.by_row or not (isinstance(step, LongListStep) and step.takes_long_lists):

@@ -21,7 +21,7 @@ from molecule.model.effect import ErrorClass
 
 def into_field(node: StepNode) -> str:
     """Return the block's `into` field, or an empty string if it outputs documents directly."""
-    return getattr(node.component, "into", None) or ""
+    return node.capabilities.into or ""
 
 
 def check_input(node: StepNode, document: Document) -> Failure | None:

@@ -32,7 +32,7 @@ def return_documents(run: Run, sequence: Sequence, documents: Iterable[Document]
 def on_return_step(run: Run, sequence: Sequence, documents: list[Document]) -> list[Document]:
     """Apply the sequence's `return` step, and return the documents that continue."""
     node = sequence.steps[sequence.index]
-    if getattr(node.component, "copies", False):
+    if node.capabilities.copies:
         suffix = f"{COPY}{node.path.replace('/', ':')}{step_contexts.key_suffix(run, sequence)}"
         copies = (derived(item, suffix) for item in run.lists.documents(documents))
         _add(run, sequence, run.lists.collect(copies).items)
@@ -65,7 +65,7 @@ def returned_inputs(run: Run, block: Scope) -> Callable[[DocumentId], bool]:
 def stop(run: Run, sequence: Sequence) -> None:
     """End the execution, or only the called process if the current step asks for that."""
     node, call = sequence.steps[sequence.index], _enclosing_call(sequence)
-    if call is None or not getattr(node.component, "ends_process", False):
+    if call is None or not node.capabilities.ends_process:
         undelivered_rows.on_stop(run, sequence, None)
         run.close(None)
         return

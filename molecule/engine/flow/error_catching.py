@@ -70,7 +70,7 @@ def catches_per_document(block: Scope) -> bool:
     """Return True for a `try` with `each: true` that is not in its `finally` stage."""
     if not isinstance(block, Try) or block.stage == FINALLY:
         return False
-    return bool(getattr(block.node.component, "each", False))
+    return block.node.capabilities.each
 
 
 def catch_document(run: Run, sequence: Sequence, document: Document, failure: Failure) -> bool:
@@ -154,7 +154,7 @@ def rejects_rows(sequence: Sequence, node: StepNode) -> bool:
     """Return True if a bad input of a list step need not fail the step's other inputs."""
     if node.on_error is not OnError.FAIL or node.spec.by_row:
         return True
-    keeps = node.spec.keeps or node.type == "dedup"
+    keeps = node.spec.keeps or node.capabilities.claims_keys
     return keeps and any(map(catches_per_document, _enclosing_blocks(sequence)))
 
 

@@ -286,7 +286,7 @@ def is_needed_by_list_step(sequence: Sequence) -> bool:
 
 
 def _has_sort(steps: Iterable[StepNode]) -> bool:
-    return any(step.type == "sort" for top in steps for step in top.all_steps())
+    return any(step.capabilities.sorts_rows for top in steps for step in top.all_steps())
 
 
 def _later_paths(block: Scope) -> Iterator[StepNode]:
@@ -326,8 +326,8 @@ def _is_active(root: Sequence) -> bool:
 def _takes_whole_list(step: StepNode) -> bool:
     """Return True if the step, or one nested in it outside a `foreach`, takes the whole list."""
     if step.spec.per == "list":
-        return step.kind != "operation" and not getattr(step.component, "sees_each", False)
-    if step.traits.writes_jointly:
+        return step.kind != "operation" and not step.capabilities.sees_each
+    if step.capabilities.writes_jointly:
         return True
     inside = () if step.spec.per == "block:each" else chain(*step.paths.values())
     return any(map(_takes_whole_list, inside))

@@ -29,7 +29,7 @@ def locate(parent: Document, valid: Iterator[Document], rows: FileRows) -> Itera
 
 def takes_unread(node: StepNode) -> bool:
     """Return whether the step is a `try` that reports the unread rows among its inputs."""
-    return getattr(node.component, "takes_unread", False)
+    return node.capabilities.takes_unread
 
 
 def unread(run: Run, inputs: Iterable[Document]) -> Iterator[tuple[Document, Failure]]:

@@ -20,13 +20,6 @@ from molecule.model.document import Document
 from molecule.model.errors import StepError
 
 _UNKNOWN: Final = ("",)
-_ENDING_STEPS: Final = frozenset({"stop", "return", "filter", "error.describe"})
-_VALUE_KEEPING_STEPS: Final = frozenset(
-    {
-        *("filter", "sort", "distinct", "log", "assert", "raise", "set", "variable.set"),
-        *("validate", "try", "guard", "call", "decision", "route", "foreach", "stop"),
-    }
-)
 
 
 def on_start(run: Run) -> None:
@@ -56,7 +49,7 @@ def on_dropped(run: Run, node: StepNode, document: Document, *, is_row_error: bo
     reads_file = any(step_roles.reads(one) and "layout" in one.config for one in inside)
     is_filter = is_row_error and not reads_file
     for step, between in _affected(run, node):
-        if is_filter and step.type == "diff":
+        if is_filter and step.capabilities.compares_baseline:
             continue
         run.held.add_missing(step.path, _keys(run, step, [*inside, *between], [document]))
 
@@ -64,7 +57,8 @@ def on_dropped(run: Run, node: StepNode, document: Document, *, is_row_error: bo
 def on_caught(run: Run, node: StepNode, catch: str, documents: Iterable[Document]) -> None:
     """Account for the inputs of a catch that may not pass them on."""
     for step, between in _affected(run, node):
-        if any(one.type in _ENDING_STEPS for one in step_roles.nested(node.paths[catch])):
+        inside = (one.capabilities for one in step_roles.nested(node.paths[catch]))
+        if any(one.ends_path or one.discards_documents for one in inside):
             route = [*step_roles.nested(node.paths.get(BODY, ())), *between]
             run.held.add_missing(step.path, _keys(run, step, route, documents))
 
@@ -75,14 +69,20 @@ def _affected(run: Run, node: StepNode) -> Iterator[tuple[StepNode, list[StepNod
     if paths := {step.path for step in definition.progress.whole_lists}:
         later = list(step_roles.after(definition.steps, node.path))
         for index, step in enumerate(later):
-            if step.path in paths and (step.type == "diff" or step_roles.needs_all_rows(step)):
+            if step.path in paths and (
+                step.capabilities.compares_baseline or step_roles.needs_all_rows(step)
+            ):
                 yield step, later[:index]
 
 
 def _keys(
     run: Run, step: StepNode, route: list[StepNode], documents: Iterable[Document]
 ) -> Iterator[str]:
-    key = _key_before(step.config.expression("by"), route) if step.type == "diff" else None
+    key = (
+        _key_before(step.config.expression("by"), route)
+        if step.capabilities.compares_baseline
+        else None
+    )
     for document in run.lists.documents(documents):
         try:
             is_read = UNREAD_PROPERTY not in document.properties
@@ -99,11 +99,11 @@ def _key_before(key: Expression, route: list[StepNode]) -> Expression | None:
         if step.output.mode is OutputMode.INTO:
             if step.output.into in key.source:
                 return None
-        elif step.built_in_type == "map":
+        elif step.capabilities.maps_fields:
             if (mapped := _mapped_key(step, key)) is None:
                 return None
             key = mapped
-        elif step.built_in_type not in _VALUE_KEEPING_STEPS:
+        elif not step.capabilities.keeps_values:
             return None
     return None if key.program.names else key
 

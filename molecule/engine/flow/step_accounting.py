@@ -75,12 +75,12 @@ def on_completed(run: Run, sequence: Sequence, outputs: DocumentList) -> None:
         return
     if node.kind != "operation" or flow.facts.role not in _COUNTED_BY_REQUEST:
         count = sequence.count - sequence.left
-        if node.type == "diff" and sequence.documents[0].id.endswith(
+        if node.capabilities.compares_baseline and sequence.documents[0].id.endswith(
             document_lists.packed_id("", node.path)
         ):
             count = len(sequence.documents[0].value) if count else 0
         if count != outputs.count or flow.via_after is not flow.via:
-            if node.type == "diff":
+            if node.capabilities.compares_baseline:
                 removals.account(run, flow, count, tuple(outputs))
             else:
                 _count_change(run, flow, count, outputs.count)
@@ -171,10 +171,10 @@ def _record_change(run: Run, sequence: Sequence, flow: StepFlow, outputs: list[D
     head = entries.heading(
         run, flow, Kind.COMBINED if role in (Role.PACK, Role.SUMMARY) else Kind.FILTERED
     )
-    if node.type == "diff":
+    if node.capabilities.compares_baseline:
         names_of = step_contexts.NameResolver(run, sequence).names
         list_changes.record_differences(run, node, inputs, outputs, names_of)
-    elif head.kind == Kind.FILTERED or node.type == "join":
+    elif head.kind == Kind.FILTERED or node.capabilities.drops_unmatched:
         list_changes.record_missing(run, head, inputs, outputs)
     elif sequence.groups:
         list_changes.record_groups(run, head, inputs, sequence.groups[-1])

@@ -35,10 +35,6 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 
 _ROW_STATUSES: Final = frozenset(f"http_{status}" for status in (400, 404, 409, 410, 422))
-_WATCHES: Final = frozenset(
-    {"sql.watch", "sql.cdc", "odata.watch", "salesforce.watch", "singer.tap"}
-)
-_KEEPING_STEPS: Final = frozenset({"queue.put", "dispatch", "site.send", "collect"})
 _DEAD_LETTERS: Final = (OnError.DEAD_LETTER, OnError.FAIL_DOCUMENT)
 
 
@@ -85,7 +81,7 @@ def on_caught(
     run: Run, block: Try, catch: str, documents: DocumentList, failure: Failure | None = None
 ) -> None:
     """Account for the inputs of a catch. Without `failure`, each has its own."""
-    node, is_watch = block.node, run.process.definition.trigger.type in _WATCHES
+    node, is_watch = block.node, run.process.definition.trigger.capabilities.delivers_rows_once
     set_aside_rows.on_caught(run, node, catch, documents)
     if not (is_watch or _has_progress(run)) or node.config.in_verify:
         return
@@ -93,8 +89,10 @@ def on_caught(
         return
     steps = list(step_roles.nested(node.paths[catch]))
     is_kept = any(map(_keeps_documents, steps))
-    writes = any(step_roles.delivers(step) and step.type != "mail.send" for step in steps)
-    continues = not any(step.type in ("stop", "return") for step in steps)
+    writes = any(
+        step_roles.delivers(step) and not step.capabilities.notifies_people for step in steps
+    )
+    continues = not any(step.capabilities.ends_path for step in steps)
     is_alone = block.inputs.count == 1 or failure is None
     for cause, failed in _by_failure(run, block, documents, failure):
         is_rejected = cause.error_class is ErrorClass.RAISED
@@ -102,7 +100,7 @@ def on_caught(
         is_lost = not is_handled and _skips_write(run, node, cause, continues=continues)
         _hold(run, block.sequence, cause, failed, are_inputs_lost=is_lost, is_kept=is_kept)
         # A catch that raises passes the failure on, to be handled again.
-        if is_lost and is_watch and not any(step.type == "raise" for step in steps):
+        if is_lost and is_watch and not any(step.capabilities.raises_error for step in steps):
             for document in run.lists.documents(failed):
                 kept = dead_letter_parents.attach(run, block.sequence, document)
                 run.dead_letter(kept, cause, stood_at=node.path, counts=False)
@@ -134,7 +132,7 @@ def on_stop(run: Run, sequence: Sequence, call: Try | None) -> None:
     if any(map(step_roles.delivers, step_roles.nested(skipped))):
         for step in started:
             # Stopping the only document of an execution is a way to filter that document.
-            if has_others or step.type != "dedup":
+            if has_others or not step.capabilities.claims_keys:
                 _hold_step(
                     run, step, f"step {node.path} stopped before all rows were written", None
                 )
@@ -184,7 +182,7 @@ def _hold(
         is_inside = step in inside
         # Rows that were read inside the handler never reach it.
         has_own_rows = is_inside and (
-            step.type != "dedup" or _changes_ids(inside[: inside.index(step)])
+            not step.capabilities.claims_keys or _changes_ids(inside[: inside.index(step)])
         )
         if has_own_rows:
             is_held = is_kept or _skips_write(run, handler, failure, continues=False)
@@ -196,7 +194,7 @@ def _hold(
             else [one for one in earlier[earlier.index(step) :] if one not in inside]
         )
         if not is_held or (
-            step.type == "dedup" and any(one.effect is Effect.ONCE for one in between)
+            step.capabilities.claims_keys and any(one.effect is Effect.ONCE for one in between)
         ):
             continue
         is_traceable = not (
@@ -210,7 +208,7 @@ def _hold(
 def _hold_step(run: Run, step: StepNode, reason: str, effect_keys: Iterable[str] | None) -> None:
     if _is_progress(run, step):
         run.held.reasons.setdefault(step.path, reason)
-        if step.type == "dedup":
+        if step.capabilities.claims_keys:
             run.held.release_claims(effect_keys)
 
 
@@ -268,7 +266,7 @@ def _unfinished_steps(block: Scope, stop: StepNode) -> list[StepNode]:
 def _is_row_error(run: Run, failure: Failure) -> bool:
     """Return whether one row caused the failure, and not the target or the rows sent with it."""
     earlier = step_roles.before(run.process.definition.steps, failure.step)
-    if any(step.type == "combine" for step in earlier):
+    if any(step.capabilities.packs_rows for step in earlier):
         return False
     return (
         failure.error_class in (ErrorClass.DATA, ErrorClass.RAISED) or failure.code in _ROW_STATUSES
@@ -276,7 +274,9 @@ def _is_row_error(run: Run, failure: Failure) -> bool:
 
 
 def _keeps_documents(step: StepNode) -> bool:
-    return step.type in _KEEPING_STEPS or (step.type == "raise" and step.on_error in _DEAD_LETTERS)
+    return step.capabilities.hands_over or (
+        step.capabilities.raises_error and step.on_error in _DEAD_LETTERS
+    )
 
 
 def _changes_ids(steps: Iterable[StepNode]) -> bool:
@@ -285,7 +285,9 @@ def _changes_ids(steps: Iterable[StepNode]) -> bool:
 
 def _is_repeated(run: Run, step: StepNode) -> bool:
     every = run.process.definition.all_steps()
-    return any(one.type == "repeat" and step_roles.is_inside(step.path, one) for one in every)
+    return any(
+        one.spec.per == "block:rounds" and step_roles.is_inside(step.path, one) for one in every
+    )
 
 
 def _has_progress(run: Run) -> bool:

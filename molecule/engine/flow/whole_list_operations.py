@@ -42,7 +42,7 @@ def incomplete(sequence: Sequence, node: StepNode) -> Failure | None:
     if sequence.is_incomplete:
         message = "a document of the list failed or is in doubt, and would wrongly count as removed"
         return Failure(ErrorClass.DATA, INCOMPLETE, message, node.path)
-    block = sequence.parent if node.type == "diff" else None
+    block = sequence.parent if node.capabilities.compares_baseline else None
     while block is not None:
         if isinstance(block, Streamed) or (isinstance(block, Foreach) and block.items > 1):
             message = (

@@ -28,7 +28,7 @@ _CLASSES: Final = {one.value: one for one in ErrorClass}
 
 def awaits_executions(node: StepNode) -> bool:
     """Return whether the step waits for the executions that it starts."""
-    return node.built_in_type == "dispatch" and node.config.boolean("wait")
+    return node.capabilities.waits_for_end and node.capabilities.hands_over
 
 
 def wait_for_executions(frame: Effects) -> Paused:

@@ -70,7 +70,7 @@ def _own_gap(frame: Effects) -> str:
 def _gap(run: Run, sequence: Sequence, node: StepNode) -> str:
     if list_keys.is_redrive(run):
         return "a redrive has only one document"
-    in_loop, is_strict = False, not node.traits.accepts_lost_rows
+    in_loop, is_strict = False, not node.capabilities.accepts_lost_rows
     for each in list_keys.outward(sequence):
         # A list inherits `is_incomplete` from the failures of other iterations too.
         if is_strict and each.is_incomplete and not each.first and not in_loop:
@@ -112,7 +112,7 @@ def finish(run: Run, frame: Effects, reply: JointReply) -> None:
     outputs: list[Document] = []
     if _is_placeholder(node, items[0]):
         request_accounting.count(run, frame, "received", -1)
-        outputs, items = [] if node.traits.runs_when_empty else items, []
+        outputs, items = [] if node.capabilities.runs_when_empty else items, []
     start = 0
     for group in _groups(items):
         stop = start + count_documents(group)

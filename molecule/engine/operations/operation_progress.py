@@ -103,7 +103,7 @@ def with_earlier_pages(frame: Effects, values: tuple[Any, ...]) -> tuple[Any, ..
 
 def upcoming(frame: Effects, count: int | None = None) -> list[tuple[Prepared, Request]]:
     """Return the later documents whose requests the current reply may answer as well."""
-    reads_ahead = frame.node.effect is Effect.PURE and hasattr(frame.node.component, "reads_ahead")
+    reads_ahead = frame.node.effect is Effect.PURE and frame.node.capabilities.reads_ahead
     if not (reads_ahead or table_writes.writes_ahead(frame)):
         return []
     unanswered = (

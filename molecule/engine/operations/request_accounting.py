@@ -1,7 +1,7 @@
 """Account for the requests of sources and targets, as each one ends."""
 
 from collections.abc import Collection, Sequence
-from typing import Any, Final
+from typing import Any
 
 from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.contract import Receipt, Reply
@@ -15,8 +15,6 @@ from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, count_documents
 from molecule.model.records.journal import Heading, Kind
 from molecule.model.records.tally import REWRITTEN, Role
-
-_LINKED: Final = frozenset({"dispatch", "queue.put", "site.send", "collect"})
 
 
 def count(run: Run, frame: Effects, name: str, number: int = 1) -> None:
@@ -34,7 +32,7 @@ def on_reply(run: Run, frame: Effects, reply: Reply) -> None:
     if (flow := step_accounting.counts_requests(run, frame.node)) is None:
         return
     ledger, document = run.ledger, frame.sequence.documents[frame.next]
-    if frame.node.type == "collect" and not reply.ends:
+    if frame.node.capabilities.gathers_executions and not reply.ends:
         ledger.count(frame.node.path, "bypassed")  # The document comes from the completed list.
         return
     _count_receipt(run, flow, reply)
@@ -58,7 +56,7 @@ def on_reply(run: Run, frame: Effects, reply: Reply) -> None:
             head = entries.heading(
                 run, flow, Kind.UNCONFIRMED, file
             )  # Only the last page was skipped.
-        if frame.node.type in _LINKED:
+        if frame.node.capabilities.hands_over:
             head.link = {
                 name: str(fields[name]) for name in ("queue", "process", "site") if name in fields
             }

@@ -20,7 +20,7 @@ def guard(run: Run, frame: Effects) -> None:
     if not run.facts.assume or node.effect is not Effect.IDEMPOTENT:
         return
     has_new_key = run.facts.has_new_keys and node.effect_key is None
-    if node.type == "site.send" or (has_new_key and _relies_on_key(node)):
+    if node.capabilities.uses_site_outbox or (has_new_key and _relies_on_key(node)):
         frame.node = replace(node, effect=Effect.ONCE)
         frame.is_guarded, frame.batching = True, None
 
@@ -29,7 +29,7 @@ def repeats_if_forgotten(node: StepNode) -> bool:
     """Return whether a step would write twice if the cluster lost the record of its execution."""
     if node.effect is not Effect.IDEMPOTENT:
         return node.effect is Effect.ONCE
-    return node.type == "site.send" or (node.effect_key is None and _relies_on_key(node))
+    return node.capabilities.uses_site_outbox or (node.effect_key is None and _relies_on_key(node))
 
 
 def delay_verification(run: Run, frame: Effects) -> None:
@@ -46,4 +46,4 @@ def delay_verification(run: Run, frame: Effects) -> None:
 def _relies_on_key(node: StepNode) -> bool:
     if node.config.has("exactly_once") and node.config.anything("exactly_once") is True:
         return True
-    return bool(getattr(node.component, "relies_on_effect_key", False))
+    return node.capabilities.relies_on_effect_key

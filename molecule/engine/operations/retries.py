@@ -59,7 +59,7 @@ def _default_policy(node: StepNode, failure: Failure, limits: Limits) -> RetryPo
     errors: tuple[str, ...] = (ErrorClass.TRANSIENT_DEFINITE.value,)
     if node.effect is not Effect.ONCE:
         errors += (ErrorClass.TRANSIENT_UNKNOWN.value,)
-    is_backpressure = node.type == "site.send" and failure.code == OUTBOX_FULL
+    is_backpressure = node.capabilities.uses_site_outbox and failure.code == OUTBOX_FULL
     retries_max = _VERIFY_RETRIES_MAX if node.config.in_verify else limits.retry_default_max
     if node.waits_out_outages and failure.code not in _MAY_BE_CAUSED_BY_MESSAGE:
         retries_max = _OUTAGE_RETRIES_MAX

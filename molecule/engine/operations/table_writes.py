@@ -19,7 +19,7 @@ from molecule.model.naming.ids import EffectKey
 def writes_ahead(frame: Effects) -> bool:
     """Return whether the step's documents may share a request."""
     node = frame.node
-    if not hasattr(node.component, "writes_ahead") or node.undo or node.effect_key is not None:
+    if not node.capabilities.writes_ahead or node.undo or node.effect_key is not None:
         return False
     return node.effect is Effect.IDEMPOTENT and node.output.mode is OutputMode.KEEP
 

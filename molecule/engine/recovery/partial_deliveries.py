@@ -30,7 +30,7 @@ def on_failed(run: Run) -> None:
     for step in definition.all_steps():
         if step.path in run.held.sent:
             detail = CHANGES_RECORDED
-        elif step.type == "dedup" and run.held.reserves_keys:
+        elif step.capabilities.claims_keys and run.held.reserves_keys:
             detail = KEYS_RESERVED
         else:
             continue

@@ -121,7 +121,7 @@ def _obstacles(run: Run) -> Iterator[str]:
             if version_checks.is_released_on_failure(step) and not _is_reserved(run, step):
                 yield f"the failure reverted what step {step.path} ({step.type}) had recorded"
     for step in run.process.definition.all_steps():
-        if step.type == "await":
+        if step.capabilities.awaits_signal:
             yield f"the signals for step {step.path} are addressed to the failed execution"
 
 
@@ -130,7 +130,7 @@ def _is_reserved(run: Run, step: StepNode) -> bool:
     later = step_roles.after(run.steps, step.path)
     # The rows that a handled error has skipped are not among the saved documents.
     is_kept = run.held.reserves_keys and not run.held.reasons
-    return is_kept and any(one.type == "dedup" for one in (step, *later))
+    return is_kept and any(one.capabilities.claims_keys for one in (step, *later))
 
 
 def affected_steps(run: Run) -> tuple[str, ...]:

@@ -10,7 +10,7 @@ from molecule.definition.process.model import ProcessDefinition, StepNode
 
 def is_released_on_failure(step: StepNode) -> bool:
     """Return whether a failure releases the claim, baseline, items or cursor of a step."""
-    return step_roles.saves_progress(step) or step.type == "queue.get"
+    return step_roles.saves_progress(step) or step.capabilities.leases_items
 
 
 def outline_length(definition: ProcessDefinition, current: Collection[str]) -> int:

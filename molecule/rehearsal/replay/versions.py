@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, fields, is_dataclass
-from typing import Any, Final, Protocol, runtime_checkable
+from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.registry import Registry
@@ -12,6 +12,7 @@ from molecule.data.batches.contract import BatchOperation
 from molecule.definition import package
 from molecule.definition.process import state_usage, step_roles
 from molecule.definition.process.model import StepNode
+from molecule.definition.shapes.declared import record_schema_of
 from molecule.expression.expression import Expression, Expressions
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.effect import Effect
@@ -33,11 +34,6 @@ class Operation:
     is_read: bool
     has_rows: bool
     """Whether requests may be sent in batches, so that only their rows can be compared."""
-
-
-@runtime_checkable
-class _RecordSource(Protocol):
-    record_schema: Schema | None
 
 
 class Version:
@@ -69,7 +65,7 @@ class Version:
         if listener := trigger.listening:
             self.source = (listener.method, listener.path, listener.auth, listener.body)
         reader = trigger.component
-        self.record_schema = reader.record_schema if isinstance(reader, _RecordSource) else None
+        self.record_schema = record_schema_of(reader)
         self.returns_result = (
             trigger.listening.reply != "accepted" if trigger.listening else trigger.type == "manual"
         )

@@ -77,7 +77,7 @@ async def _outcome(
 
 def _check_write(step: StepNode, values: Sequence[Any], context: StepContext) -> None:
     operation, all_rows = step.component, Rows.of_values(list(values))
-    require(getattr(operation, "writes_batches", False), f"{step.type} does not write batches")
+    require(step.capabilities.writes_batches, f"{step.type} does not write batches")
     for size in _SIZES:
         for start in range(0, len(values), size):
             documents = all_rows.slice(start, start + size).documents()

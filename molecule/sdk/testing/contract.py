@@ -190,8 +190,9 @@ def check_batches(component: Component, registry: Registry) -> None:
     """Check that a component that takes batches treats its example alike at every batch size."""
     example = _example(component)
     step = make_step(example.config, registry, example.processes)
-    flag = "writes_batches" if component.kind == "operation" else "takes_long_lists"
-    if example.given and (step.spec.by_row or getattr(step.component, flag, False)):
+    declared, is_operation = step.capabilities, component.kind == "operation"
+    takes_batches = declared.writes_batches if is_operation else declared.takes_long_lists
+    if example.given and (step.spec.by_row or takes_batches):
         values = islice(cycle(example.given), max(len(example.given), _BATCHED_ROWS_MIN))
         check_batch_sizes(example.config, list(values), registry, example.tables)
 

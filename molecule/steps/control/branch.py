@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
@@ -40,7 +41,7 @@ OUTPUT_FIELDS: Final = {
         ),
     ),
 )
-class Branch:
+class Branch(CoreCapabilities):
     """Runs its paths in sequence. A failure in one path ends the step."""
 
     at_once = 1

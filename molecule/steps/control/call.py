@@ -1,5 +1,6 @@
 """The `call` step: run the steps of another process inline."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
@@ -52,12 +53,14 @@ from molecule.model.errors import InvalidConfig
         ),
     ),
 )
-class Call:
+class Call(CoreCapabilities):
     """Runs the steps of a called process inside the current execution.
 
     The called steps are packed into the caller's version, so they change only when a new version of
     the caller is deployed.
     """
+
+    keeps_values = True
 
     def __init__(self, config: Config) -> None:
         self.process = config.optional_text("process")

@@ -1,5 +1,6 @@
 """The `decision` step: choose one of two paths by a condition."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.field_changes import FieldChanges
@@ -35,9 +36,11 @@ from molecule.model.document import Document
         ),
     ),
 )
-class Decision:
+class Decision(CoreCapabilities):
     """Routes documents by a condition. Without `else`, non-matching documents pass unchanged."""
 
+    only_routes = True
+    keeps_values = True
     field_changes = FieldChanges(selects=True)
 
     def __init__(self, config: Config) -> None:

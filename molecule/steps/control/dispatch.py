@@ -1,5 +1,6 @@
 """The `dispatch` step: start an execution of another process for each document."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.dispatch_client import Dispatcher, ExecutionStarted
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Request, StepContext
@@ -55,12 +56,13 @@ from molecule.model.naming.ids import DocumentId
         ),
     ),
 )
-class Dispatch:
+class Dispatch(CoreCapabilities):
     """Starts another execution through the cluster.
 
     The request is idempotent, so its outcome is never in doubt.
     """
 
+    hands_over = True
     writes = SENDS
     effect = Effect.IDEMPOTENT
 

@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
@@ -53,8 +54,10 @@ _AT_ONCE_MAX: Final = 1_000
         ),
     ),
 )
-class Foreach:
+class Foreach(CoreCapabilities):
     """Holds the settings of a `foreach`. The engine runs and checkpoints each iteration."""
+
+    keeps_values = True
 
     def __init__(self, config: Config) -> None:
         self.size = config.integer("size")

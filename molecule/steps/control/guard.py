@@ -1,5 +1,6 @@
 """The `guard` step: apply shared limits to the requests of the steps inside it."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, FieldKind, Spec
@@ -54,8 +55,10 @@ from molecule.model.settings.connection_gate_policy import AT_ONCE_MAX
         ),
     ),
 )
-class Guard:
+class Guard(CoreCapabilities):
     """Limits the requests of its body with the same gate that connections use."""
+
+    keeps_values = True
 
     def __init__(self, config: Config) -> None:
         if not any(config.has(name) for name in ("rate", "breaker", "concurrency")):

@@ -3,6 +3,7 @@
 import re
 from typing import Final, NoReturn
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.component.registry import step
@@ -40,8 +41,11 @@ _CODE: Final = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,63}")
         ),
     ),
 )
-class Raise:
+class Raise(CoreCapabilities):
     """Fails every document that reaches it."""
+
+    raises_error = True
+    keeps_values = True
 
     def __init__(self, config: Config) -> None:
         self._code = config.optional_text("code")

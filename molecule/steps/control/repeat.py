@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
@@ -74,7 +75,7 @@ _DOUBLINGS_MAX: Final = 30
         ),
     ),
 )
-class Repeat:
+class Repeat(CoreCapabilities):
     """Holds the settings of a `repeat`. The engine counts iterations and waits between them."""
 
     def __init__(self, config: Config) -> None:

@@ -1,5 +1,6 @@
 """The `return` step: return documents from a called process or from the execution."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
@@ -31,11 +32,13 @@ from molecule.model.document import Document
         ),
     ),
 )
-class Return:
+class Return(CoreCapabilities):
     """Returns the documents that reach it, while other documents continue.
 
     Outside a called process, the returned documents become results of the execution.
     """
+
+    ends_path = True
 
     def __init__(self, config: Config) -> None:
         self.copies = config.boolean("copy")

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from fnmatch import fnmatchcase
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.field_changes import FieldChanges
@@ -68,9 +69,11 @@ _Matcher = Expression | Callable[[str], bool]
         ),
     ),
 )
-class Route:
+class Route(CoreCapabilities):
     """Routes documents to named paths. Without `default`, unmatched documents pass unchanged."""
 
+    only_routes = True
+    keeps_values = True
     field_changes = FieldChanges(selects=True)
 
     def __init__(self, config: Config) -> None:

@@ -1,5 +1,6 @@
 """The `stop` step: drop documents, or end the whole execution."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emitted, EndExecution, StepContext
 from molecule.component.registry import step
@@ -30,8 +31,11 @@ from molecule.model.document import Document
         example=Example(config="{type: stop}", given=({"a": 1},), gives=()),
     ),
 )
-class Stop:
+class Stop(CoreCapabilities):
     """Drops documents. Unless `what` is `path`, it also drops those in progress elsewhere."""
+
+    ends_path = True
+    keeps_values = True
 
     def __init__(self, config: Config) -> None:
         self._ends_all = config.text("what") != "path"

@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
@@ -47,8 +48,10 @@ _RETRIES_MAX: Final = 10
         ),
     ),
 )
-class Try:
+class Try(CoreCapabilities):
     """Selects the `catch` for an error. The engine runs it, and runs `finally` in either case."""
+
+    keeps_values = True
 
     def __init__(self, config: Config) -> None:
         self.each = config.boolean("each")

@@ -1,5 +1,6 @@
 """The `data.charset` step: convert between strings and bytes, or between charsets."""
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
@@ -51,7 +52,7 @@ from molecule.steps.data.stored_content import chunks_of, gathered, loads_stored
         ),
     ),
 )
-class DataCharset:
+class DataCharset(Capabilities):
     """Converts charsets. The output is bytes if `write` is set, and otherwise a string."""
 
     uses_parts = True

@@ -7,6 +7,7 @@ import zlib
 from collections.abc import Iterable, Iterator
 from typing import Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
@@ -54,7 +55,7 @@ _ZIP_EPOCH: Final = (1980, 1, 1, 0, 0, 0)
         ),
     ),
 )
-class DataCompress:
+class DataCompress(Capabilities):
     """Compresses content. Strings are encoded as UTF-8.
 
     The output contains no current timestamp, so a retry produces the same bytes.

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from typing import Final
 from urllib.parse import unquote_to_bytes
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
@@ -105,7 +106,7 @@ _TO_TEXT: Final[dict[str, Callable[[str], str]]] = {"html": html.unescape, "xml"
         ),
     ),
 )
-class DataDecode:
+class DataDecode(Capabilities):
     """Decodes content. Malformed input is rejected instead of being decoded in part."""
 
     uses_parts = True

@@ -8,6 +8,7 @@ from contextlib import ExitStack
 from functools import partial
 from typing import Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
@@ -94,7 +95,7 @@ _SUPPORTED_ZIP_METHODS: Final = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
         ),
     ),
 )
-class DataDecompress:
+class DataDecompress(Capabilities):
     """Decompresses content. Corrupt input produces no partial output."""
 
     uses_parts = True

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 from urllib.parse import quote
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
@@ -66,7 +67,7 @@ INVALID_XML_CHARACTER: Final = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U000
         ),
     ),
 )
-class DataEncode:
+class DataEncode(Capabilities):
     """Encodes content as a string. Input strings are converted to bytes as UTF-8."""
 
     uses_parts = True

@@ -4,6 +4,7 @@ import base64
 import hashlib
 from typing import Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
@@ -44,7 +45,7 @@ _ALGORITHMS: Final = {"sha256": "sha256", "sha512": "sha512", "md5_checksum": "m
         ),
     ),
 )
-class DataHash:
+class DataHash(Capabilities):
     """Hashes content, with strings encoded as UTF-8.
 
     The hash is unkeyed, so it is not suitable for secrets.

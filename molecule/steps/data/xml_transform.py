@@ -4,6 +4,7 @@ import re
 from importlib.util import find_spec
 from typing import Any, Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.exact_numbers import decimal_of
@@ -70,7 +71,7 @@ _EXTERNAL_DTD: Final = re.compile(
         ),
     ),
 )
-class XmlTransform:
+class XmlTransform(Capabilities):
     """Runs a stylesheet in a process without files, network or environment variables."""
 
     uses_parts = True

@@ -5,6 +5,7 @@ from dataclasses import asdict
 from typing import Final
 from weakref import WeakKeyDictionary
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
@@ -53,7 +54,7 @@ _LOCKS: Final[WeakKeyDictionary[XmlSchema, threading.Lock]] = WeakKeyDictionary(
         ),
     ),
 )
-class XmlValidate:
+class XmlValidate(Capabilities):
     """Passes on valid documents unchanged, and fails invalid ones."""
 
     uses_parts = True

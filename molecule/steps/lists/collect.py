@@ -1,5 +1,6 @@
 """The `collect` step: gather documents from many executions into one list."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.queue_clients import CollectedDocument, Collector
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -80,9 +81,11 @@ PROPERTY = "collected"
         ),
     ),
 )
-class Collect:
+class Collect(CoreCapabilities):
     """Moves a document out of its execution and into the one that receives the whole list."""
 
+    hands_over = True
+    gathers_executions = True
     writes = APPENDS
     effect = Effect.IDEMPOTENT
     default_output = "replace"

@@ -6,6 +6,7 @@ from functools import partial
 from itertools import pairwise
 from typing import Any, Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
@@ -81,8 +82,10 @@ _TRIED_PARTS: Final = 16
         ),
     ),
 )
-class Combine(BatchListStep):
+class Combine(BatchListStep, CoreCapabilities):
     """Combines documents. The result keeps the id and properties of the first one."""
+
+    packs_rows = True
 
     def __init__(self, config: Config) -> None:
         self._by = config.optional_expression("by")

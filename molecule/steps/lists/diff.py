@@ -9,6 +9,7 @@ from itertools import chain, compress, islice, starmap
 from typing import Any, Final, TypeVar
 
 from molecule.component import document_lists
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.queue_clients import ComparedList, Comparer
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -95,9 +96,10 @@ _REMOVED_IN_MEMORY_MAX: Final = 100_000
         ),
     ),
 )
-class Diff:
+class Diff(CoreCapabilities):
     """Outputs each change as `{change, key, value, before}`, where `change` is its kind."""
 
+    compares_baseline = True
     effect = Effect.IDEMPOTENT
     default_output = "replace"
     takes_long_lists = takes_own_properties = reads_batches = True

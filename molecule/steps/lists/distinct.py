@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from itertools import groupby
 from operator import itemgetter
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
@@ -32,8 +33,10 @@ from molecule.data.rows.row_batches import Rows
         ),
     ),
 )
-class Distinct(BatchListStep):
+class Distinct(BatchListStep, CoreCapabilities):
     """Preserves the list's order. Keys compare as strings, so 7 is a duplicate of "7"."""
+
+    keeps_values = True
 
     def __init__(self, config: Config) -> None:
         self._key = config.expression("key")

@@ -5,6 +5,7 @@ from itertools import groupby
 from operator import itemgetter
 from typing import Any, Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import StepContext, Table
 from molecule.component.registry import step
@@ -109,12 +110,14 @@ _Match = tuple[str, Any]
         ),
     ),
 )
-class Join(BatchListStep):
+class Join(BatchListStep, CoreCapabilities):
     """Joins documents in list order, with matches in the order of the table or list.
 
     With `rows: each`, every output gets a child id of its source document, even if there is only
     one match. A match therefore keeps its effect keys when another match is added after it.
     """
+
+    drops_unmatched = True
 
     def __init__(self, config: Config) -> None:
         self._by = config.expression("by")

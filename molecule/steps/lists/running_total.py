@@ -5,9 +5,9 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.exact_numbers import decimal_of, document_value, exact_sum
-from molecule.component.list_traits import ListTraits
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import LongList
@@ -82,7 +82,7 @@ def _digest(value: Any) -> str:
         ),
     ),
 )
-class RunningTotal(BatchListStep, ListTraits):
+class RunningTotal(BatchListStep, Capabilities):
     """Adds up in list order."""
 
     carries_state = True

@@ -6,6 +6,7 @@ from decimal import Decimal
 from itertools import compress
 from typing import Any, Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.exact_numbers import decimal_of
 from molecule.component.registry import step
@@ -75,8 +76,11 @@ _INVERTED: Final = bytes(max(0xFE - byte, 0) for byte in range(256))
         ),
     ),
 )
-class Sort(BatchListStep):
+class Sort(BatchListStep, CoreCapabilities):
     """Reorders documents without changing them."""
+
+    sorts_rows = True
+    keeps_values = True
 
     def __init__(self, config: Config) -> None:
         self._keys = config.keys("by")

@@ -6,6 +6,7 @@ from dataclasses import replace
 from itertools import islice
 from typing import Any, Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, FailedRecord, StepContext
 from molecule.component.failed_records import BAD_RECORD
@@ -119,7 +120,7 @@ _Part = tuple[Any, FieldTypes]
         ),
     ),
 )
-class Split:
+class Split(Capabilities):
     """Splits a document into parts. Later steps see the original as `$parent`."""
 
     def __init__(self, config: Config) -> None:

@@ -1,5 +1,6 @@
 """The `log` step: write a line to the execution's timeline."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.field_changes import FieldChanges
@@ -31,9 +32,10 @@ from molecule.model.document import Document
         ),
     ),
 )
-class Log:
+class Log(CoreCapabilities):
     """Logs one line per document. The engine limits the number and length of lines."""
 
+    keeps_values = only_logs = True
     field_changes = FieldChanges()
 
     def __init__(self, config: Config) -> None:

@@ -1,5 +1,6 @@
 """The `site.send` step: send a document to a process at another site or at the hub."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.queue_clients import SiteOutbox
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -63,9 +64,11 @@ from molecule.steps.state.table_put import canonical_json
         ),
     ),
 )
-class SiteSend:
+class SiteSend(CoreCapabilities):
     """Commits an event to this cluster's outbox, and leaves the document unchanged."""
 
+    hands_over = True
+    uses_site_outbox = True
     writes = SENDS
     effect = Effect.IDEMPOTENT
     default_output = "keep"

@@ -1,5 +1,6 @@
 """The `dedup` step: process duplicate documents only once across executions."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, ClusterKeys, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -69,12 +70,13 @@ from molecule.model.errors import StepError
         ),
     ),
 )
-class Dedup:
+class Dedup(CoreCapabilities):
     """Claims a key in the cluster.
 
     The window starts when the execution completes. If it does not complete, the key is released.
     """
 
+    claims_keys = True
     effect = Effect.IDEMPOTENT
     takes_own_properties = True
 

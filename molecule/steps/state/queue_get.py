@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.queue_clients import Queues, TakenItems
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Request, StepContext
@@ -49,9 +50,10 @@ from molecule.steps.state.queue_put import validate_queue_name
         ),
     ),
 )
-class QueueGet:
+class QueueGet(CoreCapabilities):
     """Takes items from a queue. An empty queue outputs no documents and does not block."""
 
+    leases_items = True
     effect = Effect.IDEMPOTENT
     overlap_hazard = "takes items with the same key in order"
     default_output = "replace"

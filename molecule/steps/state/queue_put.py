@@ -1,5 +1,6 @@
 """The `queue.put` step: add a document to a cluster queue."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.queue_clients import Queues
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -59,12 +60,13 @@ from molecule.steps.state.table_put import canonical_json
         ),
     ),
 )
-class QueuePut:
+class QueuePut(CoreCapabilities):
     """Enqueues an item and leaves the document unchanged.
 
     A majority of voters commits the item before the step completes.
     """
 
+    hands_over = True
     writes = SENDS
     effect = Effect.IDEMPOTENT
     default_output = "keep"

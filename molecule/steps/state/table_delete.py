@@ -1,5 +1,6 @@
 """The `table.delete` step: conditionally delete a row of a replicated key table."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, ClusterKeys, Reply, Request, StepContext
 from molecule.component.registry import operation
@@ -58,7 +59,7 @@ from molecule.steps.state.table_put import apply_change, canonical_json
         ),
     ),
 )
-class TableDelete:
+class TableDelete(CoreCapabilities):
     """Deletes a row. Without a condition, deleting a missing row succeeds."""
 
     effect = Effect.IDEMPOTENT

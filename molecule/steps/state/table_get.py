@@ -3,6 +3,7 @@
 from itertools import takewhile
 from typing import Any
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import (
     CallContext,
@@ -61,7 +62,7 @@ from molecule.model.effect import Effect
         ),
     ),
 )
-class TableGet:
+class TableGet(Capabilities):
     """Reads a row. The read sees every write that was acknowledged before it started."""
 
     effect = Effect.PURE

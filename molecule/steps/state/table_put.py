@@ -2,6 +2,7 @@
 
 import orjson
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import (
     CallContext,
@@ -88,7 +89,7 @@ from molecule.model.errors import InvalidConfig, StepError
         ),
     ),
 )
-class TablePut:
+class TablePut(CoreCapabilities):
     """Writes a row and leaves the document unchanged.
 
     A majority of voters commits the write before the step completes.

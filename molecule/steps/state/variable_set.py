@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
@@ -41,8 +42,10 @@ from molecule.model.document import Document
         ),
     ),
 )
-class VariableSet:
+class VariableSet(CoreCapabilities):
     """Sets variables and leaves the document unchanged."""
+
+    keeps_values = True
 
     def __init__(self, config: Config) -> None:
         self._limits = config.limits

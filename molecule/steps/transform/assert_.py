@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
@@ -54,8 +55,10 @@ _CODE = "assert"
         ),
     ),
 )
-class Assert(BatchListStep):
+class Assert(BatchListStep, CoreCapabilities):
     """Checks conditions on the list, and passes the documents on unchanged if they hold."""
+
+    keeps_values = True
 
     def __init__(self, config: Config) -> None:
         self._that = config.optional_expression("that")

@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
@@ -52,8 +53,10 @@ _NAMED_COLUMN: Final = re.compile(r"""^(?:to\.|values\.)?([^:]+): |\b[Cc]olumn [
         ),
     ),
 )
-class DescribeError:
+class DescribeError(CoreCapabilities):
     """Outputs one row per document, with all of its errors."""
+
+    discards_documents = True
 
     def __init__(self, config: Config) -> None:
         self._columns = config.texts("columns")

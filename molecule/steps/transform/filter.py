@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.field_changes import FieldChanges
@@ -35,9 +36,11 @@ from molecule.model.errors import StepError
         ),
     ),
 )
-class Filter:
+class Filter(CoreCapabilities):
     """Filters the list and preserves its order."""
 
+    discards_documents = True
+    keeps_values = True
     field_changes = FieldChanges(selects=True)
     sees_each = True
 

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Any, Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.field_changes import FieldChanges
@@ -77,8 +78,11 @@ _FLAT_ROWS_MAX: Final = 100_000
         ),
     ),
 )
-class Map:
+class Map(CoreCapabilities):
     """Replaces the value of each document, and keeps its id and properties."""
+
+    maps_fields = True
+    runs_scripts_ahead = True
 
     def __init__(self, config: Config) -> None:
         is_single_expression = config.is_one_expression("to")

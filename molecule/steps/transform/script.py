@@ -5,6 +5,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
@@ -71,7 +72,7 @@ _SHRINKING: Final = 8
         ),
     ),
 )
-class Script:
+class Script(Capabilities):
     """Runs code in a process without files, network, environment, real clock or randomness."""
 
     def __init__(self, config: Config) -> None:

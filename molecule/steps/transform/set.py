@@ -4,6 +4,7 @@ from dataclasses import replace
 from itertools import repeat
 from typing import Any
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.field_changes import FieldChanges
@@ -43,9 +44,10 @@ from molecule.model.naming.ids import DocumentId
         ),
     ),
 )
-class Set:
+class Set(CoreCapabilities):
     """Writes properties, which later steps read as `$properties.NAME`."""
 
+    keeps_values = True
     field_changes = FieldChanges()
 
     def __init__(self, config: Config) -> None:

@@ -3,6 +3,7 @@
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.field_changes import FieldChanges
@@ -76,11 +77,13 @@ class _Violation(NamedTuple):
         ),
     ),
 )
-class Validate:
+class Validate(CoreCapabilities):
     """Validates documents.
 
     Rejected documents carry the property `error`. The output of the `rejected` path is discarded.
     """
+
+    keeps_values = True
 
     def __init__(self, config: Config) -> None:
         self._schema: Schema | None = config.anything("schema")

@@ -5,6 +5,7 @@ from typing import Final
 import orjson
 
 from molecule.component.approval_pause import SUBMITTER, Question
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.component.registry import step
@@ -86,7 +87,7 @@ _SUBJECT_KINDS: Final = ("user", "group", "token", "certificate")
         ),
     ),
 )
-class Approval:
+class Approval(CoreCapabilities):
     """Defines the approval request. The cluster stores the decision and the engine applies it."""
 
     def __init__(self, config: Config) -> None:

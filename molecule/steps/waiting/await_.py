@@ -1,5 +1,6 @@
 """The `await` step: wait for an external signal without holding a worker slot."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Pause, StepContext
 from molecule.component.registry import step
@@ -52,8 +53,10 @@ from molecule.model.naming.signal_names import CORRELATION_LENGTH_MAX, is_signal
         ),
     ),
 )
-class Await:
+class Await(CoreCapabilities):
     """Names the signal to wait for. The engine consumes it and applies `output` to its payload."""
+
+    awaits_signal = True
 
     def __init__(self, config: Config) -> None:
         self._signal = config.text("signal")

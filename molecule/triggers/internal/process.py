@@ -7,6 +7,7 @@ The log entry that finishes an execution also adds a completion event to a dedic
 from collections.abc import Mapping
 from typing import Any, Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.queue_clients import EndSubscription, QueuedItem
 from molecule.component.config import Config
 from molecule.component.registry import trigger
@@ -51,8 +52,10 @@ _STATES: Final = {state.value.lower(): state.value for state in sorted(TERMINAL)
         example=Example(config="{type: process, process: take-order, on: [failed]}"),
     ),
 )
-class Process(ItemTrigger):
+class Process(ItemTrigger, CoreCapabilities):
     """Consumes the completion events of another process. Each event becomes a document."""
+
+    polls_cluster_queue = True
 
     def __init__(self, config: Config) -> None:
         super().__init__(config.duration_ms("every"))

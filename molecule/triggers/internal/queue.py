@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.queue_clients import QueuedItem
 from molecule.component.config import Config
 from molecule.component.registry import trigger
@@ -37,9 +38,10 @@ from molecule.triggers.internal.queue_consumer import EVERY, ItemTrigger
         example=Example(config="type: queue\nqueue: parcels"),
     ),
 )
-class Queue(ItemTrigger):
+class Queue(ItemTrigger, CoreCapabilities):
     """Consumes a cluster queue. The value of each item becomes a document."""
 
+    polls_cluster_queue = True
     overlap_hazard = "runs items with the same key in order"
 
     def __init__(self, config: Config) -> None:

@@ -16,6 +16,7 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 import structlog
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Table
 from molecule.component.registry import trigger
@@ -106,8 +107,10 @@ day. It covers more than a year of a daily schedule.
         ),
     ),
 )
-class Schedule:
+class Schedule(CoreCapabilities):
     """Fires a schedule on one node, sleeping until each nominal time."""
+
+    is_schedule = True
 
     def __init__(self, config: Config) -> None:
         self._zone = _zone(config.text("zone"))

@@ -4,6 +4,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.queue_clients import QueuedItem
 from molecule.component.config import Config
 from molecule.component.registry import trigger
@@ -42,9 +43,10 @@ _SENDER: Final = re.compile(r"[a-z0-9*?_-]+(/[A-Za-z0-9*?_.-]+)?")
         example=Example(config="type: site\nfrom: [plant-*]"),
     ),
 )
-class Site(ItemTrigger):
+class Site(ItemTrigger, CoreCapabilities):
     """Consumes the process's inbox. The leader checks `from` before an event enters the inbox."""
 
+    polls_cluster_queue = True
     overlap_hazard = "runs events with the same key in order"
 
     def __init__(self, config: Config) -> None:

@@ -123,7 +123,7 @@ class LongLists:
 
     def with_parts(self, item: RunStep) -> RunStep:
         """Return the instruction with access to stored content, if its step uses that."""
-        if not getattr(item.step.component, "uses_parts", False):
+        if not item.step.capabilities.uses_parts:
             return item
         parts = self._part_store()
         return replace(item, contexts=tuple(replace(one, parts=parts) for one in item.contexts))

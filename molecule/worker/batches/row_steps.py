@@ -126,7 +126,7 @@ def _run_columns(item: RunBatches, rows: Rows) -> RowsOutcome | None:
     step = item.step
     if item.failure is not None:
         return None
-    if step.spec.per.startswith("block") or step.built_in_type == "return":
+    if step.spec.per.startswith("block") or (step.spec.returns and step.capabilities.ends_path):
         is_checked = rows.columns is not None or not block_results.into_field(step)
         return RowsOutcome(Rows(0), paths={SELECTED: rows}) if is_checked else None
     is_plain = step.output.mode is OutputMode.REPLACE and item.names_of is None

@@ -56,7 +56,7 @@ def run(
         if not item.is_whole:
             return row_steps.run(item, store)
         call = _ListCall(item, store)
-        receivers = cluster.receivers(step.path) if step.type == "diff" else ()
+        receivers = cluster.receivers(step.path) if step.capabilities.compares_baseline else ()
         source = LongList(
             count_documents(call.chosen),
             call.batches,
@@ -71,7 +71,7 @@ def run(
             missing_keys=item.missing_keys,
             repeats=dict.fromkeys(receivers, Changes()),
         )
-        if step.type == "dedup" and source.count:
+        if step.capabilities.claims_keys and source.count:
             return call.finish(ListClaims(step, source, store, cluster, item.key_ends).outputs())
         if item.carry and source.count:
             state = CarriedState(item, source, store, cluster.key_sets(EffectKey(step.path)))
@@ -102,7 +102,7 @@ class _ListCall:
     def batches(self) -> Iterator[Rows]:
         """Yield the input in parts whose rows share a context."""
         item = self._item
-        takes_own = getattr(item.step.component, "takes_own_properties", False)
+        takes_own = item.step.capabilities.takes_own_properties
         for rows in merging.tables(self._store, self.chosen):
             if item.names_of is None and (rows.own is None or takes_own):
                 yield rows

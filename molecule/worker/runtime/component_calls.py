@@ -64,7 +64,7 @@ def run_step(instruction: RunStep, stop_at: float = math.inf) -> tuple[Outcome, 
         if isinstance(outcome, tuple):
             outcome = with_list_types(instruction.documents, outcome)
         return (outcome,)
-    if len(instruction.documents) > 1 and hasattr(step.component, "run_scripts_ahead"):
+    if len(instruction.documents) > 1 and step.capabilities.runs_scripts_ahead:
         step.component.run_scripts_ahead(instruction.documents, instruction.contexts)
     outcomes: list[Outcome] = []
     process = partial(_change_state, step) if step.spec.changes_state else step.component.process

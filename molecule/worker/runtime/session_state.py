@@ -53,7 +53,7 @@ def _followed_steps(definition: ProcessDefinition) -> set[str]:
     File order does not decide which step runs later, because of loops and compensation.
     """
     steps = list(definition.all_steps())
-    loops = (step for step in steps if step.type in ("foreach", "repeat"))
+    loops = (step for step in steps if step.spec.per in ("block:each", "block:rounds"))
     repeated = [step for loop in loops for step in loop.all_steps()]
     uses = Counter(name for step in steps + repeated for name in step.connections)
     stateful = {step.connection for step in steps if _declared(step) in ("reads", "writes")}

@@ -67,9 +67,6 @@ _PAUSE_S: Final = 0.5
 _RESTART_S: Final = 5.0
 _REASSIGNED_CODES: Final = frozenset({"stale_token"})
 _UNSUCCESSFUL_STATES: Final = frozenset({ExecutionState.FAILED, ExecutionState.CANCELLED})
-_INTERNAL_TRIGGERS: Final = frozenset({"process", "queue", "schedule", "site"})
-"""The triggers that read only the cluster's own state, and so have no input to release."""
-_QUEUE_TRIGGERS: Final = _INTERNAL_TRIGGERS - {"schedule"}
 _TIMER_ERROR_S: Final = 0.005
 _CAPACITY_CODES: Final = frozenset({Overloaded.code, StorageFull.code})
 
@@ -159,8 +156,8 @@ class TriggerRunner(TriggerContext):
                 backoff.check()
             self.stamper = self._process_stamper = opened.process.stamper
             self._keeps_field_order = node.keeps_field_order
-            self._has_external_source = node.type not in _INTERNAL_TRIGGERS
-            self._polls_queue = node.type in _QUEUE_TRIGGERS
+            self._polls_queue = node.capabilities.polls_cluster_queue
+            self._has_external_source = not (self._polls_queue or node.capabilities.is_schedule)
             self.tables = opened.process.tables
             destinations = Destinations(opened.process)
             self.destinations = destinations.addresses()

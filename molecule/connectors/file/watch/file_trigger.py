@@ -21,6 +21,7 @@ from functools import partial
 from itertools import islice
 from typing import Any, ClassVar, Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.spec import Field
 from molecule.component.triggering import (
@@ -189,7 +190,7 @@ class _Watch:
     """The digests of the duplicates in progress that may have been meant to undo a later file."""
 
 
-class FileTrigger(ABC):
+class FileTrigger(Capabilities, ABC):
     """Watches a folder on one node. Many files may be in progress, but one is read at a time."""
 
     name: ClassVar[str]

@@ -4,6 +4,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.listener_protocols import ListenerSettings, ProcessBodies, RawRequest
 from molecule.component.registry import trigger
@@ -127,7 +128,7 @@ _DEFAULT_LIMITS: Final = Limits()
         ),
     ),
 )
-class HttpListen:
+class HttpListen(CoreCapabilities):
     """Describes the requests that the gateway of every node accepts for this process."""
 
     def __init__(self, config: Config) -> None:

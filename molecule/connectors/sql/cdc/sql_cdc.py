@@ -3,6 +3,7 @@
 import re
 from typing import Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
@@ -85,9 +86,10 @@ _SLOT_NAME: Final = re.compile(r"[a-z0-9_]{1,63}")
         ),
     ),
 )
-class SqlCdc:
+class SqlCdc(Capabilities):
     """Reads a replication slot or a binary log on one node."""
 
+    delivers_rows_once = True
     overlap_hazard = "runs changes in commit order"
 
     def __init__(self, config: Config) -> None:

@@ -6,9 +6,9 @@ import uuid
 from collections.abc import Mapping
 from typing import Any, Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
-from molecule.component.list_traits import ListTraits
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Spec
 from molecule.connectors.sql.batches.reading import read_all
@@ -62,7 +62,7 @@ _EXAMPLE: Final = {"table": "orders", "state": "replication/offload/orders", "nu
         ),
     ),
 )
-class SqlExtract(ListTraits):
+class SqlExtract(Capabilities):
     """Takes the table and its columns from the trigger's state, and never from a document."""
 
     effect = Effect.PURE

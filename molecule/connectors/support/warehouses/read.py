@@ -4,8 +4,8 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.contract import CallContext, Reply, Request, StepContext
-from molecule.component.list_traits import ListTraits
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.support.target_errors import refused
 from molecule.connectors.support.warehouses.step import BlockingWork, TableStep
@@ -64,7 +64,7 @@ def _collect(
     return Reply(builder.finish(), f"{builder.count} rows")
 
 
-class Read(TableStep, ListTraits):
+class Read(TableStep, Capabilities):
     """Outputs one document for each row of a table."""
 
     effect = Effect.PURE

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import (
     CallContext,
@@ -15,7 +16,6 @@ from molecule.component.contract import (
     Request,
     StepContext,
 )
-from molecule.component.list_traits import ListTraits
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.component.writes import APPENDS, Writes
@@ -79,7 +79,7 @@ _FIELDS: Final = {
 }
 
 
-class Write(TableStep, ListTraits):
+class Write(TableStep, Capabilities):
     """Writes all documents of a step, each a row or a list of rows."""
 
     effect = Effect.IDEMPOTENT

@@ -20,7 +20,7 @@ def check(
     with_rate = {gate.connection for gate in gates if gate.has_rate}
     for step in definition.all_steps():
         # With `effect: once`, all pages are fetched in one call.
-        is_paged = getattr(step.component, "is_paged", False)
+        is_paged = step.capabilities.is_paged
         is_paged_once = is_paged and step.effect is Effect.ONCE
         if (step.spec.sends_many or is_paged_once) and (
             step.connection in with_rate or step.guard.has_rate

@@ -80,7 +80,7 @@ def _always_reaches(block: StepNode, step: StepNode) -> bool:
 def _replacements_of_input(steps: Sequence[StepNode]) -> Iterator[StepNode]:
     """Yield the replacements that come before any step which fetches other rows."""
     for step in (step for top in steps for step in top.all_steps()):
-        if step.traits.runs_when_empty:
+        if step.capabilities.runs_when_empty:
             yield step
         elif step.kind == "operation" and step.output.mode is not OutputMode.KEEP:
             return
@@ -92,7 +92,7 @@ def _replacements_of_single_rows(steps: Sequence[StepNode]) -> Iterator[StepNode
         if step_roles.may_split(step):
             return
         if step_roles.needs_all_rows(step) and not (
-            step.component.has_fixed_target and step.traits.runs_when_empty
+            step.component.has_fixed_target and step.capabilities.runs_when_empty
         ):
             yield step
 

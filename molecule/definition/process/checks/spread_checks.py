@@ -27,7 +27,7 @@ def check(
         for step in foreach.all_steps():
             conflict = "" if step is foreach else _conflict(step)
             is_own = step.place.file == foreach.place.file
-            if is_own and getattr(step.component, "ends_process", False):
+            if is_own and step.capabilities.ends_process:
                 conflict = "`what: process` applies to the whole process"
             if conflict:
                 what = (
@@ -36,7 +36,7 @@ def check(
                 )
                 report(step, what, "move this step after the foreach, or remove `spread`")
     for enclosing in _all_steps(steps):
-        for foreach in enclosing.all_steps() if getattr(enclosing.component, "each", False) else ():
+        for foreach in enclosing.all_steps() if enclosing.capabilities.each else ():
             if is_spread(foreach):
                 what = (
                     f"a foreach with `spread` cannot be inside {enclosing.path}, which has "

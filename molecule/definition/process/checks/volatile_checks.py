@@ -93,7 +93,7 @@ def _conflict(step: StepNode) -> tuple[str, str] | None:
         return what, "remove `durability`, or set `effect: pure` if the request only reads"
     if step.spec.inside == "cluster":
         return f"this step needs the cluster's log, which {VOLATILE} executions bypass", ""
-    if getattr(step.component, "spread", False):
+    if step.capabilities.spread:
         return (
             f"`spread` starts child executions through the cluster's log, which {VOLATILE} "
             "executions bypass"

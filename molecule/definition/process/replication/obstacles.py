@@ -22,15 +22,15 @@ class Obstacle(NamedTuple):
 
 def writes_in(steps: Sequence[StepNode]) -> list[StepNode]:
     """Return the steps that can apply changes to a table, in file order."""
-    return [step for step in step_roles.nested(steps) if step.traits.applies_changes]
+    return [step for step in step_roles.nested(steps) if step.capabilities.applies_changes]
 
 
 def find(steps: Sequence[StepNode], volatile: frozenset[str]) -> Iterator[Obstacle]:
     """Yield the obstacles among the steps after `sql.extract`."""
     for step in steps:
-        check = _write_problems if step.traits.applies_changes else _step_problems
+        check = _write_problems if step.capabilities.applies_changes else _step_problems
         yield from (Obstacle(step, *problem) for problem in check(step, volatile))
-        if step.when_empty is not None and not step.traits.runs_when_empty:
+        if step.when_empty is not None and not step.capabilities.runs_when_empty:
             yield Obstacle(step, "would act on a quiet period", "remove `when_empty`")
         for name, path in step.paths.items():
             if name not in step.spec.closed_paths:

@@ -44,7 +44,7 @@ def apply(
         return steps, None
     for write in writes_in(body):
         # A row that a step sets aside must not keep the table from following its source.
-        write.traits.accepts_lost_rows = method != "full"
+        write.capabilities.accepts_lost_rows = method != "full"
         if method == "cdc" and write.config.texts("key"):
             problem = "keeps deleted rows when its table is loaded again"
             _report(parser, trigger, Obstacle(write, problem, "use `sql.write`"), is_error=False)
@@ -95,7 +95,7 @@ def _expects_rows(steps: _Steps, writes: Sequence[StepNode]) -> bool:
     for write in writes:
         for step in step_roles.before(steps, write.path):
             changes = field_changes_of(step.component)
-            if changes is None and not step.traits.applies_changes:
+            if changes is None and not step.capabilities.applies_changes:
                 break
             if changes and (changes.sets or _drops_rows(step)):
                 return True
@@ -131,8 +131,8 @@ def _gated(step: StepNode, steps: _Steps, volatile: frozenset[str], parser: Step
         condition = f"({_IS_DELETE} ? false : {own})"
     elif not is_same_for_table(step.when, volatile):
         condition = f"({_IS_DELETE} ? true : {own})"
-    later = [] if step.traits.applies_changes else step_roles.after(steps, step.path)
-    served = {one.path for one in (*inside, *later) if one.traits.applies_changes}
+    later = [] if step.capabilities.applies_changes else step_roles.after(steps, step.path)
+    served = {one.path for one in (*inside, *later) if one.capabilities.applies_changes}
     if served and (others := [one.path for one in writes if one.path not in served]):
         condition = f"$trigger.step in {orjson.dumps(others).decode()} ? false : {condition}"
     if condition == own:

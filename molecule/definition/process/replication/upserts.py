@@ -2,7 +2,6 @@
 
 from dataclasses import replace
 
-from molecule.component.list_traits import traits_of
 from molecule.component.spec import Spec
 from molecule.component.writes import declared_by
 from molecule.definition.process.model import StepNode
@@ -37,6 +36,5 @@ def as_write(step: StepNode, parser: StepParser) -> StepNode:
         config=config,
         effect=write.effect,
         writes=declared_by(write),
-        traits=traits_of(write),
         type=component.type,
     )

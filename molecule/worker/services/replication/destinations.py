@@ -54,7 +54,7 @@ class Destinations:
         """Return a digest of everything that the result of a route's steps depends on."""
         parts: list[object] = []
         for step in step_roles.nested(route.steps):
-            if step.built_in_type == "log":
+            if step.capabilities.only_logs:
                 continue
             configs = (step.config, *step.config.named.values())
             settings = [one for config in configs for one in config.all_values() if _is_plain(one)]

@@ -64,7 +64,7 @@ class TableRoutes:
         """Return what the steps of a route make of a row, or None if they drop it."""
         for step in steps:
             is_chosen = step.when is None or step.when.is_true(row, self._context.names)
-            if step.traits.applies_changes:
+            if step.capabilities.applies_changes:
                 return row if is_chosen else None
             if is_chosen:
                 emit = self._run(step, row)

@@ -1,5 +1,6 @@
 """The `sql.replicate` trigger: start the executions that keep copies of many tables current."""
 
+from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
@@ -99,7 +100,7 @@ from molecule.model.runtime.replicated_tables import SQL_REPLICATE
         ),
     ),
 )
-class SqlReplicate:
+class SqlReplicate(Capabilities):
     """Submits one work order at a time for each table."""
 
     overlap_hazard = "writes the changes of a table in order"

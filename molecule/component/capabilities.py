@@ -1,0 +1,235 @@
+"""The declarations from which the parser, the engine and the worker decide how to run a component.
+
+A `Spec` describes a type of component. Capabilities describe one configured instance.
+"""
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from molecule.component.clients.queue_clients import EndSubscription
+from molecule.component.listener_protocols import ListenerApi
+from molecule.data.types.shapes import UNKNOWN, Shape
+
+
+class Capabilities:
+    """Base class of the steps, operations, triggers and connectors that change these defaults.
+
+    Set an attribute on the class, or in the constructor if it depends on the configuration.
+    """
+
+    # Any component
+    extras: tuple[str, ...] = ()
+    """The optional extras that a node needs to run the component."""
+    overlap_hazard: str = ""
+    """Why two attempts must not overlap, as in "runs messages in order". Bars `fast_failover`."""
+    input_shape: Shape | None = None
+    """The shape that the component requires of one record."""
+    output_shape: Shape | None = None
+    """The shape of one document that the component outputs."""
+
+    # Steps and operations
+    fails_alone: bool = False
+    """An invalid document fails alone unless the step sets `on_error`, as with a schema."""
+    uses_parts: bool = False
+    """The step reads or stores large content through `StepContext.parts`."""
+    takes_long_lists: bool = False
+    """The list step implements `process_long_list` for this configuration."""
+    takes_own_properties: bool = False
+    """The rows of one batch of a `LongList` may have different properties."""
+    carries_state: bool = False
+    """The result for a document depends on the earlier ones, so a redrive needs their state."""
+
+    # Operations that read
+    reads_batches: bool = False
+    """The operation can read a long list in batches, through `CallContext.list_builder`."""
+    reads_ahead: bool = False
+    """The pure operation can answer `CallContext.upcoming` together with the current request."""
+    looks_up_batches: bool = False
+    """`perform_rows` returns the result of each row in `Reply.upcoming`."""
+    is_paged: bool = False
+    """The operation requests each page separately, through `Reply.next_request`."""
+    outputs_one_list: bool = False
+    """A list in a test's `answers` is one result, and not one result for each item."""
+
+    # Operations that write
+    writes_batches: bool = False
+    """The operation implements `BatchOperation` for this configuration."""
+    writes_jointly: bool = False
+    """One request writes all documents of the step; see `JointOperation`."""
+    joins_rows: bool = False
+    """That request reads its documents by column and may refuse some; see `JointRows`."""
+    runs_when_empty: bool = False
+    """The step runs even without documents, because its list replaces the target's rows."""
+    needs_all_rows: bool = False
+    """The step is a replacement that no row may miss, even after a handled error."""
+    accepts_lost_rows: bool = False
+    """The user allows such a replacement although rows were set aside before it."""
+    applies_changes: bool = False
+    """The step can replace, update and delete the rows of a replicated table; see `Write`."""
+    needs_date_order: bool = False
+    """The operation uses `CallContext.day_first_fields`."""
+    copied_fields: Mapping[str, str] | None = None
+    """The input field of each value that it sends unchanged. None if it sends the documents."""
+    sends_document: bool = False
+    """The imported operation sends the document itself as the body of its request."""
+    relies_on_effect_key: bool = False
+    """The write is idempotent only because the target recognises a repeated effect key."""
+    polls_outcome: bool = False
+    """After its first request, a `once` operation only asks how that request ended."""
+    waits_out_outages: bool = False
+    """The default retries last until the target is available again."""
+    was_idempotent: bool = False
+    """The `once` operation was idempotent in an earlier release, whose processes stay valid."""
+
+    # Triggers
+    keeps_field_order: bool = False
+    """The trigger's documents keep the order of their fields, instead of being sorted by name."""
+    delivers_rows_once: bool = False
+    """The trigger moves its cursor past each row, so a row that a catch skips is dead-lettered."""
+
+    # Connectors
+    uses_only_http: bool = False
+    """The connector sends everything through the SDK's HTTP client. Set this on the class."""
+
+
+class CoreCapabilities(Capabilities):
+    """The further declarations of components that the engine partly implements. Not in the SDK."""
+
+    # Control flow
+    each: bool = False
+    """The block catches the failure of each document separately."""
+    takes_unread: bool = False
+    """The reader before this block passes it the rows that it has rejected."""
+    at_once: int = 1
+    """The number of the block's paths or iterations that run concurrently."""
+    spread: bool = False
+    """Each iteration runs as a child execution."""
+    feeds_back: bool = False
+    """Each iteration receives the output of the previous one."""
+    into: str | None = None
+    """The field of each input that receives the block's result."""
+    default_into: str = ""
+    """The field that receives the step's result unless it sets `output`."""
+    only_routes: bool = False
+    """The step sends each document down one path, unchanged."""
+    ends_path: bool = False
+    """The step stops or returns its documents."""
+    ends_process: bool = False
+    """The step ends only the called process that contains it."""
+    copies: bool = False
+    """The step returns copies, and its documents continue."""
+    raises_error: bool = False
+    """The step's purpose is to fail its documents."""
+    awaits_signal: bool = False
+    """The step waits for a signal that is addressed to its execution."""
+    waits_for_end: bool = False
+    """The operation waits for the executions that it starts."""
+
+    # Effects on rows
+    keeps_values: bool = False
+    """The documents that the step outputs have the values with which they arrived."""
+    only_logs: bool = False
+    """The results of the step's expressions reach nothing but the timeline."""
+    maps_fields: bool = False
+    """The step computes its output fields from the expressions in its setting `to`."""
+    discards_documents: bool = False
+    """The step may drop a document, or replace it by a report, without an error."""
+    drops_unmatched: bool = False
+    """An input that is missing from the list step's output was dropped, and not merged."""
+    sees_each: bool = False
+    """The list step's result for a document does not depend on the other documents."""
+    sorts_rows: bool = False
+    """The step defines a new order for its list."""
+    packs_rows: bool = False
+    """The step puts many rows into one document, which then succeed or fail together."""
+    runs_scripts_ahead: bool = False
+    """`run_scripts_ahead` takes the documents and contexts before `process` gets each of them."""
+
+    # State in the cluster
+    cursor: object = None
+    """The settings of an incremental read, whose position the cluster stores."""
+    claims_keys: bool = False
+    """The step claims each document's key, and the claims are released if the execution fails."""
+    compares_baseline: bool = False
+    """The step compares its list, by the setting `by`, with that of the last completed run."""
+    leases_items: bool = False
+    """The step takes items from a queue, which return to it if the execution fails."""
+    writes_ahead: bool = False
+    """The step can write the key table rows of `CallContext.upcoming` with one commit."""
+    hands_over: bool = False
+    """The step stores its documents durably for another execution."""
+    gathers_executions: bool = False
+    """The step ends its documents, and a new execution continues with the completed list."""
+    uses_site_outbox: bool = False
+    """The step writes to the outbox for other sites, which may be full or lost in a restore."""
+    notifies_people: bool = False
+    """The write informs a person, so a catch that uses it has not saved the failed row."""
+
+    # Triggers
+    is_schedule: bool = False
+    """The trigger fires at the times that its method `upcoming` returns."""
+    polls_cluster_queue: bool = False
+    """The trigger takes its input from a queue in the cluster's own state."""
+    hearing: EndSubscription | None = None
+    """The process whose finished executions the trigger subscribes to."""
+    api: ListenerApi | None = None
+    """The requests and responses that a listener declares."""
+
+    @property
+    def trigger_shape(self) -> Shape:
+        """The shape of `$trigger`."""
+        return UNKNOWN
+
+    @property
+    def response_shapes(self) -> Mapping[int, Shape]:
+        """The shape of each declared response's body, by status."""
+        return {}
+
+
+_RELEASED_MARKERS: Final = frozenset(
+    {"joins_rows", "polls_outcome", "reads_ahead", "was_idempotent", "writes_ahead"}
+)
+"""The attributes that count in a class without the base class whatever their value is."""
+_RELEASED: Final = _RELEASED_MARKERS | {
+    *("extras", "overlap_hazard", "input_shape", "output_shape", "fails_alone", "uses_parts"),
+    *("takes_long_lists", "takes_own_properties", "carries_state", "reads_batches", "is_paged"),
+    *("looks_up_batches", "outputs_one_list", "writes_batches", "writes_jointly", "cursor"),
+    *("runs_when_empty", "sends_document", "relies_on_effect_key", "waits_out_outages"),
+    *("uses_only_http", "each", "at_once", "spread", "feeds_back", "into", "default_into"),
+    *("ends_process", "copies", "sees_each", "hearing", "api", "trigger_shape", "response_shapes"),
+}
+"""The attributes that release 0.5.0 read from any class. Never add one, because an extension
+without the base class may use a newer name for something else.
+"""
+_DEFAULTS: Final = CoreCapabilities()
+
+
+class _Adapter(CoreCapabilities):
+    """A view of a component that has only the SDK's base class, or none."""
+
+    def __init__(self, component: object) -> None:
+        self.component = component
+        self.has_base_class = isinstance(component, Capabilities)
+
+
+def _forwarded(name: str) -> property:
+    default, is_released = getattr(_DEFAULTS, name), name in _RELEASED
+
+    def read(adapter: _Adapter) -> Any:
+        if not adapter.has_base_class and name in _RELEASED_MARKERS:
+            return hasattr(adapter.component, name)
+        if adapter.has_base_class or is_released:
+            value = getattr(adapter.component, name, default)
+            return bool(value) if default is False else value
+        return default
+
+    return property(read, lambda adapter, value: setattr(adapter.component, name, value))
+
+
+for _name in _RELEASED.union(Capabilities.__annotations__):
+    setattr(_Adapter, _name, _forwarded(_name))
+
+
+def capabilities_of(component: object) -> CoreCapabilities:
+    """Return the declarations of a component, or those of a connector's class."""
+    return component if isinstance(component, CoreCapabilities) else _Adapter(component)
