@@ -19,6 +19,7 @@ from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.bulk.testbed import database_cpu_s
 from tests.bench.figures import Figures, Goal
 from tests.bench.loads import jobs, order_lines, reference
+from tests.bench.loads.business.job import exchange_text
 from tests.bench.loads.targets import Checksums, Targets, running
 from tests.components import postgresql_server
 
@@ -26,6 +27,8 @@ _WARM_UP_ROWS: Final = 20_000
 _JOBS_BETWEEN_PLAIN_LOADS: Final = 4
 _WITHIN_S: Final = 3_600
 _MEMORY_MB_MAX: Final = 600
+_TIMES_TRACKED_MAX: Final = 4
+_TIMES_SCRIPT_MAX: Final = 2
 
 
 class _Usage(NamedTuple):
@@ -48,26 +51,38 @@ async def measure(
                 for rows in sorted({jobs.rows_of(name, size) for name in names}, reverse=True):
                     loads.use_new_input(rows)
                     chosen = [name for name in names if jobs.rows_of(name, size) == rows]
-                    await _compare(
-                        loads, figures, [one for one in chosen if one != jobs.PLAIN], rows
-                    )
+                    if variations := [one for one in chosen if one not in jobs.BUSINESS]:
+                        await _compare(loads, figures, jobs.PLAIN, variations, rows)
+                    if business := [one for one in chosen if one in jobs.BUSINESS]:
+                        await _compare(loads, figures, jobs.TRACKED, business, rows)
 
 
-async def _compare(loads: "LoadRunner", figures: Figures, names: list[str], rows: int) -> None:
+async def _compare(
+    loads: "LoadRunner", figures: Figures, baseline: str, names: list[str], rows: int
+) -> None:
     async def run(job: str) -> _Usage:
         usage = await loads.run(job)
         memory = Goal(job, f"{rows:,} rows, worker memory", "MB", worst=_MEMORY_MB_MAX)
         figures.note(memory, usage.worker_mb, cpu_s=round(usage.cpu_s, 2), seconds=usage.seconds)
-        if job == jobs.PLAIN:
+        if job == baseline == jobs.PLAIN:
             figures.note(Goal(job, f"{rows:,} rows, CPU", "s"), usage.cpu_s)
         return usage
 
-    before = await run(jobs.PLAIN)
+    names = [name for name in names if name != baseline]
+    before = await run(baseline)
     for start in range(0, len(names), _JOBS_BETWEEN_PLAIN_LOADS):
         usages = {job: await run(job) for job in names[start : start + _JOBS_BETWEEN_PLAIN_LOADS]}
-        after = await run(jobs.PLAIN)
+        after = await run(baseline)
         for job, usage in usages.items():
             divisor, unit = (before.cpu_s + after.cpu_s) / 2, "x plain"
+            if job in jobs.BUSINESS:
+                script_s = await loads.script_cpu_s(job)
+                limit = max(_TIMES_TRACKED_MAX, round(_TIMES_SCRIPT_MAX * script_s / divisor, 1))
+                goal = Goal(job, f"{rows:,} rows, CPU", "x tracked", limit)
+                figures.note(
+                    goal, usage.cpu_s / divisor, times_script=round(usage.cpu_s / script_s, 2)
+                )
+                continue
             if job in jobs.SCRIPTED:
                 divisor, unit = max(divisor, await loads.script_cpu_s(job)), "x script"
             figures.note(
@@ -83,6 +98,8 @@ class LoadRunner:
         self._site, self._targets, self._node = site, targets, next(iter(site.nodes))
         self._ids = range(0)
         self._expected: dict[str, Checksums] = {}
+        self._script_cpu_s: dict[str, float] = {}
+        self._sales: list[reference.Row] = []
 
     async def deploy(self, language: int = 2) -> None:
         targets, name = self._targets, servers.ENVIRONMENT
@@ -107,17 +124,23 @@ class LoadRunner:
     def use_new_input(self, rows: int) -> None:
         """Continue with other keys, because `dedup` and the watcher remember the earlier ones."""
         self._ids, self._expected = range(self._ids.stop, self._ids.stop + rows), {}
+        self._sales = []
         for path in self._targets.files.glob("*.csv"):
             path.unlink()
 
     async def script_cpu_s(self, job: str) -> float:
+        """Return the CPU time of the script of a job that has run."""
+        if job in jobs.BUSINESS:
+            return self._script_cpu_s[job]
         return await asyncio.to_thread(
             reference.script_cpu_s, job, self._input(job), self._targets.api_port
         )
 
     async def run(self, job: str) -> _Usage:
         site, path = self._site, self._input(job)
-        await self._targets.reset(job, self._ids)
+        if job in jobs.BUSINESS:
+            await self._prepare_comparison(job)
+        await self._reset(job)
         if job == "delete-missing":
             await self._execute(job, self._input(jobs.PLAIN))
         async with site.undisturbed():
@@ -134,8 +157,42 @@ class LoadRunner:
             self._expected[job],
         )
         if actual != expected:
-            raise Disturbed(f"the rows and checksums of {job} should be {expected}, not {actual}")
+            missing, wrong = expected.items() - actual.items(), actual.items() - expected.items()
+            raise Disturbed(f"the rows and checksums of {job} should be {missing}, not {wrong}")
         return _Usage(cpu_s, round(seconds, 1), peak_mb)
+
+    async def _reset(self, job: str) -> None:
+        await self._targets.reset(job, self._ids)
+        if job in jobs.BUSINESS:
+            self._sales = self._sales or list(
+                reference.sales(self._input(job), with_cancelled=True)
+            )
+            async with self._targets.database.client("store") as database:
+                await jobs.BUSINESS[job](self._targets, database).prepare(self._sales)
+
+    async def _prepare_comparison(self, job: str) -> None:
+        """Get the expected result from a business job's script, and give `diff` its baseline."""
+        targets = self._targets
+        if job not in self._expected:
+            await self._reset(job)
+            # The script has its own thread, because this one serves the API.
+            self._script_cpu_s[job] = await asyncio.to_thread(asyncio.run, self._run_script(job))
+            self._expected[job] = await targets.checksums(0)
+        if jobs.BUSINESS[job].has_previous_run:
+            await self._reset(job)
+            await self._execute(
+                job, (targets.input / "previous.csv").replace(targets.input / "sales.csv")
+            )
+
+    async def _run_script(self, job: str) -> float:
+        """Return the CPU time of the script and the database."""
+        server = self._targets.database
+        async with server.client("store") as database:
+            await exchange_text(database)
+            before = database_cpu_s(server) + time.thread_time()
+            async with database.transaction():
+                await jobs.BUSINESS[job](self._targets, database).script()
+            return time.thread_time() + database_cpu_s(server) - before
 
     def _input(self, job: str) -> Path:
         path = self._targets.files / order_lines.file_of(job)

@@ -1,4 +1,4 @@
-"""The processes of the jobs in `jobs.yaml`, and their goals."""
+"""The processes of the jobs in `jobs.yaml` and `business/processes.yaml`, and their goals."""
 
 import json
 from pathlib import Path
@@ -6,11 +6,18 @@ from typing import Any, Final
 
 import yaml
 
+from tests.bench.loads.business import api_jobs, database_jobs, file_jobs
+from tests.bench.loads.business.job import Job
 from tests.bench.loads.order_lines import COUNTRIES
 
-_STEPS: Final = yaml.safe_load(Path(__file__).with_name("jobs.yaml").read_text(encoding="utf-8"))
+_STEPS: Final = {
+    name: steps
+    for path in ("jobs.yaml", "business/processes.yaml")
+    for name, steps in yaml.safe_load((Path(__file__).parent / path).read_bytes()).items()
+}
+_CALLED: Final = ("to-sale", "clean-buyer", "freight")
 _TRIGGERS: Final[dict[str, Any]] = {
-    "to-sale": {"type": "called"},
+    **{name: {"type": "called"} for name in _CALLED},
     "watched-folder": {
         "type": "file.watch",
         "connection": "inbox",
@@ -20,18 +27,39 @@ _TRIGGERS: Final[dict[str, Any]] = {
     },
 }
 _BLOCKS: Final = ("call", "decision", "route", "branch", "try", "validate")
-_TRACKED: Final = "tracked"
 _SHEET_ROWS_MAX: Final = 1_000_000
 _CONNECTORS: Final = {"files": "file", "inbox": "file", "store": "sql", "api": "http"}
 
 PLAIN: Final = "plain"
-NAMES: Final = tuple(name for name in _STEPS if name != "to-sale")
+TRACKED: Final = "tracked"
+NAMES: Final = tuple(name for name in _STEPS if name not in _CALLED)
+BUSINESS: Final[dict[str, type[Job]]] = {
+    "header-lines": database_jobs.HeaderLines,
+    "merge-function": database_jobs.MergeFunction,
+    "soft-deletes": database_jobs.SoftDeletes,
+    "soft-deletes-first-load": database_jobs.SoftDeletesFirstLoad,
+    "dated-rates": database_jobs.DatedRates,
+    "payment-matching": database_jobs.PaymentMatching,
+    "subprocesses": database_jobs.Subprocesses,
+    "changing-dimension": database_jobs.ChangingDimension,
+    "two-way-sync": database_jobs.TwoWaySync,
+    "sql-totals": database_jobs.SqlTotals,
+    "paged-long-ids": api_jobs.PagedLongIds,
+    "bulk-write-back": api_jobs.BulkWriteBack,
+    "small-files": file_jobs.SmallFiles,
+    "small-files-loop": file_jobs.SmallFilesLoop,
+    "customer-statements": file_jobs.CustomerStatements,
+    "workbook-unpivot": file_jobs.WorkbookUnpivot,
+    "bank-file": file_jobs.BankFile,
+    "xml-statement": file_jobs.XmlStatement,
+    "payment-xml": file_jobs.PaymentXml,
+}
 SCRIPTED: Final = ("post-each", "excel")
 """The jobs that are compared with a Python script if that costs more than the plain load."""
 
 
 def ratio_goal(job: str) -> float:
-    if job == _TRACKED:
+    if job == TRACKED:
         return 1.15
     if job == "post-each":  # Each request has its own commit.
         return 12
@@ -52,7 +80,7 @@ def repository(language: int = 2) -> dict[str, str]:
     for name, steps in _STEPS.items():
         trigger = _TRIGGERS.get(name, {"type": "manual"})
         process = {"molecule": language, "process": name, "trigger": trigger, "steps": steps}
-        if name == _TRACKED:
+        if name == TRACKED:
             process["options"] = {"track": {"line": "line_id"}}
         files[f"processes/{name}.yaml"] = json.dumps(process)
     return files

@@ -33,7 +33,7 @@ sql-lookup: [*read, *wanted,
 # Other database writes
 insert: [*read, *wanted, *row, &insert {id: keep, type: sql.insert, connection: store, table: sales}]
 bad-rows: [*read, *wanted, *row, {<<: *keep, on_error: dead_letter}]
-header-lines: [*read, *wanted, *row,
+header-upsert: [*read, *wanted, *row,
   {<<: *keep, id: header, table: headers, values: {id: order_no, customer: customer, day: day}}, *keep]
 full-refresh: [{id: clear, type: sql.execute, connection: store, statement: DELETE FROM sales, exactly_once: true},
   *read, *wanted, *row, {<<: *insert, exactly_once: true}]

@@ -57,14 +57,14 @@ _BY_ROW: Final[Mapping[str, Callable[[Row], Row]]] = {
 
 def results(job: str, path: Path) -> Iterator[tuple[str, Any]]:
     """Yield each row that the job must deliver, after its target."""
-    rows = _sales(path)
+    rows = sales(path)
     orders = (list(lines) for _, lines in groupby(rows, itemgetter("order_no")))
     match job:
         case "dedup" | "distinct":
             yield from (("sales", lines[0]) for lines in orders)
         case "nested-orders":
             yield from (("orders.jsonl", _order(lines)) for lines in orders)
-        case "header-lines":
+        case "header-upsert":
             for lines in orders:
                 header = {name: lines[-1][name] for name in ("customer", "day")}
                 yield "headers", header | {"id": lines[-1]["order_no"]}
@@ -83,20 +83,21 @@ def script_cpu_s(job: str, path: Path, api_port: int) -> float:
     if job == "excel":
         with xlsxwriter.Workbook(path.with_suffix(".xlsx"), {"constant_memory": True}) as book:
             sheet = book.add_worksheet()
-            for at, row in enumerate(_sales(path)):
+            for at, row in enumerate(sales(path)):
                 sheet.write_row(at, 0, row.values())
     else:
         with closing(http.client.HTTPConnection("127.0.0.1", api_port)) as connection:
-            for row in _sales(path):
+            for row in sales(path):
                 connection.request("POST", "/sales", json.dumps(row).encode())
                 connection.getresponse().read()
     return time.thread_time() - started
 
 
-def _sales(path: Path) -> Iterator[Row]:
+def sales(path: Path, *, with_cancelled: bool = False) -> Iterator[Row]:
+    """Yield the order lines of a file as rows of the table `sales`."""
     with path.open(newline="", encoding="utf-8") as file:
         for line in csv.DictReader(file):
-            if line["status"] == "cancelled":
+            if line["status"] == "cancelled" and not with_cancelled:
                 continue
             gross = int(line["quantity"]) * _cents(line["unit_price"])
             yield {

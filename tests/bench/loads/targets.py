@@ -13,12 +13,13 @@ from typing import Any, Final
 import openpyxl
 import orjson
 from aiohttp import web
+from lxml import etree
 
 from tests.bench.bench_cluster import Disturbed
 from tests.bench.loads.reference import API, DEAD_LETTERS
 from tests.components import postgresql_server
 
-_TABLES: Final = ("sales", "overseas", "headers", "rejects", "stock")
+_TABLES: Final = ("sales", "overseas", "headers", "rejects", "stock", "audit", "versions", "plan")
 _SCHEMA: Final = Path(__file__).with_name("tables.sql").read_text(encoding="utf-8")
 
 
@@ -39,12 +40,21 @@ class Targets:
     def __init__(self, folder: Path, database: postgresql_server.Server) -> None:
         self.files, self.inbox, self.database = folder / "files", folder / "inbox", database
         self.api_port = 0
-        self._output, self._received = self.files / "out", Checksums()
-        self._output.mkdir(parents=True)
+        self.pages: list[Any] = []
+        self.input = self.files / "in"
+        self.output, self._received = self.files / "out", Checksums()
+        self.output.mkdir(parents=True)
+        self.input.mkdir()
         self.inbox.mkdir()
 
     async def receive(self, request: web.BaseRequest) -> web.Response:
-        self._received.add([(API, orjson.loads(await request.read()))])
+        if request.path == "/pages":
+            return web.json_response(self.pages[int(request.query["page"]) - 1])
+        body = orjson.loads(await request.read())
+        self._received.add([(API, body)])
+        if request.path == "/bulk":
+            results = [{"id": row["id"], "remote_id": f"R{row['id']:x}"} for row in body]
+            return web.json_response({"results": results})
         return web.Response(status=204)
 
     async def reset(self, job: str, ids: range) -> None:
@@ -54,19 +64,22 @@ class Targets:
             "full-refresh": f"INSERT INTO sales (id) SELECT {numbers}",
         }
         async with self.database.client("store") as client:
-            await client.execute(f"TRUNCATE {', '.join(_TABLES)}; {existing.get(job, '')}")
+            tables = ", ".join((*_TABLES, "orders", "lines", "rates"))
+            await client.execute(f"TRUNCATE {tables}; {existing.get(job, '')}")
             await client.execute("CHECKPOINT")
-        shutil.rmtree(self._output)
-        self._output.mkdir()
+        for folder in (self.input, self.output):
+            shutil.rmtree(folder)
+            folder.mkdir()
         self._received = Checksums()
 
     async def checksums(self, dead_letters: int) -> Checksums:
         async with self.database.client("store") as client:
             await client.execute("SET timezone = 'UTC'; DELETE FROM stock WHERE pieces = 0")
-            for table in _TABLES:
-                query, path = f"SELECT * FROM {table} ORDER BY id", self._output / table
+            for table in (*_TABLES, "order_lines"):
+                query, path = f"SELECT * FROM {table} ORDER BY 1, 2", self.output / table
                 await client.copy_from_query(query, output=path, format="csv", header=True)
-        for path in self._output.iterdir():
+        self._received.add(("input files", path.name) for path in sorted(self.input.glob("[!.]*")))
+        for path in self.output.glob("[!.]*"):
             self._received.add(zip(repeat(path.name), _rows(path)))
         return self._received.add(repeat((DEAD_LETTERS, None), dead_letters))
 
@@ -78,13 +91,18 @@ def _rows(path: Path) -> Iterator[Any]:
             names = next(cells)
             yield from (dict(zip(names, row, strict=True)) for row in cells)
         return
+    if path.suffix == ".xml":
+        yield from (
+            etree.tostring(one, method="c14n").decode() for one in etree.parse(path).getroot()
+        )
+        return
     opener: Any = gzip.open if path.suffix == ".gz" else open
     with opener(path, "rt", newline="", encoding="utf-8") as file:
         if path.suffix == ".jsonl":
             yield from map(orjson.loads, file)
             return
         for row in csv.DictReader(file):
-            if not path.suffix and "changed_at" in row:
+            if not path.suffix and row.get("changed_at"):
                 row["changed_at"] = row["changed_at"].replace(" ", "T").replace("+00", "Z")
             yield {name: cell or None for name, cell in row.items()}
 

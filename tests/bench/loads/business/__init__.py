@@ -1,0 +1,1 @@
+"""Complete business jobs, each written as a process and as a plain script."""
