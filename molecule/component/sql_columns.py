@@ -3,6 +3,7 @@
 Invariant: no digit is lost. A value that does not fit its declared type is a data error.
 """
 
+import base64
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -11,22 +12,49 @@ from typing import Any, Final
 
 from molecule.component.exact_numbers import decimal_of
 from molecule.data.codec import lossless_json
-from molecule.data.types.exact_number import ExactNumber
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types import type_names
+from molecule.data.types.conversions import cell_converter
+from molecule.data.types.field_types import Family, FieldType, parse
+from molecule.data.types.inference import InferenceTable, Values, infer
 from molecule.expression.expression import data_error, format_value
+from molecule.model.errors import InvalidConfig
 
-TYPES: Final = re.compile(
+DUCKDB_NAMES: Final = re.compile(
     r"BOOLEAN|INTEGER|BIGINT|HUGEINT|DOUBLE|VARCHAR|DATE|TIME|TIMESTAMP|TIMESTAMPTZ|UUID|JSON"
     r"|DECIMAL\([0-9]{1,2}(?:, ?(?P<places>[0-9]{1,2}))?\)"
 )
-"""The column types that a process designer may declare."""
+"""The type names that DuckDB converts to by its own, more lenient rules."""
 _INTEGER_TYPES: Final = ("INTEGER", "BIGINT", "HUGEINT")
 _DATE_TYPES: Final = ("DATE", "TIMESTAMP", "TIMESTAMPTZ")
 _SHORT_YEAR: Final = re.compile(r"\s*-?[0-9]{1,3}(?![0-9])")
 """DuckDB takes the first number of a date as its year, so `01/03/26` would be in the year 1."""
-_EXACT_MAX: Final = 2**53 - 1
-_BIGINT_MAX: Final = 2**63 - 1
-_HUGEINT_DIGITS_MAX: Final = 38
-_PLAIN_CLASSES: Final = {type(None): "", bool: "BOOLEAN", float: "DOUBLE", str: "VARCHAR"}
+_INFERRED: Final[InferenceTable[str]] = (
+    ("VARCHAR", Values.TEXT),
+    ("BOOLEAN", Values.BOOLEAN),
+    ("BIGINT", Values.INT63),
+    ("HUGEINT", Values.INT128),
+    ("DOUBLE", Values.SAFE_INTEGER | Values.FLOAT),
+    ("BLOB", Values.BYTES),
+    ("VARCHAR", Values.SCALAR & ~Values.UNBOUNDED_INTEGER),
+    ("JSON", Values.ANY),
+)
+_BY_FAMILY: Final = {
+    Family.UNKNOWN: "VARCHAR",
+    Family.TEXT: "VARCHAR",
+    Family.DECIMAL: "DECIMAL",
+    Family.FLOAT: "DOUBLE",
+    Family.BINARY: "BLOB",
+    Family.JSON: "JSON",
+}
+"""The families whose own name is not DuckDB's."""
+_SMALL_INTEGERS: Final = {
+    **dict.fromkeys(("smallint", "int2"), "SMALLINT"),
+    **dict.fromkeys(("integer", "int", "int4"), "INTEGER"),
+}
+_INTEGER_BITS: Final = {"SMALLINT": 16, "INTEGER": 32, "BIGINT": 64}
+_DECIMAL_DIGITS_MAX: Final = 38
+_SECOND_DIGITS: Final = 6
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,18 +77,41 @@ class Column:
         return [None if value is None else self.convert(value) for value in values]
 
 
-def types_of(values: Sequence[Any]) -> set[str]:
-    """Return the types of the values, for `columns_of_types`."""
-    classes = set(map(type, values))
-    if classes <= _PLAIN_CLASSES.keys():
-        return {_PLAIN_CLASSES[one] for one in classes}
-    return set(map(_kind, values))
+def read_types(names: Mapping[str, str], setting: str) -> dict[str, str]:
+    """Return the type of each column, given its type name. Raises `InvalidConfig`."""
+    types = {}
+    for column, name in names.items():
+        types[column] = name if DUCKDB_NAMES.fullmatch(name) else type_names.declared_type(name)
+        if not types[column]:
+            raise InvalidConfig(f"{setting}.{column}: {type_names.unknown_type(name)}")
+    return types
 
 
-def columns_of_types(kinds: Mapping[str, set[str]], declared: Mapping[str, str]) -> list[Column]:
+def with_scales(types: Mapping[str, str], batches: Callable[[], Iterable[Rows]]) -> dict[str, str]:
+    """Give each decimal without a size the places that its values need, as far as they fit."""
+    digits = {
+        name: (1, 0)
+        for name, kind in types.items()
+        if parse(kind) == FieldType(Family.DECIMAL) and not DUCKDB_NAMES.fullmatch(kind)
+    }
+    for rows in batches() if digits else ():
+        fields = rows.fields() or {"value": rows.as_column()}
+        for name in digits.keys() & fields.keys():
+            for number in filter(None, map(decimal_of, fields[name].values)):
+                whole, _, fraction = format(number, "f").lstrip("-").partition(".")
+                before, after = len(whole), len(fraction.rstrip("0"))
+                if before + after <= _DECIMAL_DIGITS_MAX:
+                    digits[name] = max(digits[name][0], before), max(digits[name][1], after)
+    return dict(types) | {
+        name: f"numeric({_DECIMAL_DIGITS_MAX},{min(after, _DECIMAL_DIGITS_MAX - before)})"
+        for name, (before, after) in digits.items()
+    }
+
+
+def columns_of_types(kinds: Mapping[str, Values], declared: Mapping[str, str]) -> list[Column]:
     """Return the declared columns, then one for each other field and the types of its values."""
     columns = [_declared_column(name, kind) for name, kind in declared.items()]
-    return columns + [_inferred_column(name, seen - {""}) for name, seen in kinds.items()]
+    return columns + [_inferred_column(name, seen) for name, seen in kinds.items()]
 
 
 def table(
@@ -79,37 +130,8 @@ def text_columns(names: Iterable[str]) -> list[Column]:
     return [Column(name, "VARCHAR", "VARCHAR") for name in names]
 
 
-def _kind(value: Any) -> str:
-    match value:
-        case None:
-            return ""
-        case bool():
-            return "BOOLEAN"
-        case int():
-            if abs(value) <= _EXACT_MAX:
-                return "BIGINT"
-            return "BIGINT beyond fractions" if abs(value) <= _BIGINT_MAX else "HUGEINT"
-        case ExactNumber() if value.is_integer:
-            return "HUGEINT" if len(value.lstrip("-")) <= _HUGEINT_DIGITS_MAX else "JSON"
-        case float():
-            return "DOUBLE"
-        case str():
-            return "VARCHAR"
-        case bytes():
-            return "BLOB"
-        case _:
-            return "JSON"
-
-
-def _inferred_column(name: str, seen: set[str]) -> Column:
-    if seen and seen <= {"BIGINT", "BIGINT beyond fractions", "HUGEINT"}:
-        kind = "HUGEINT" if "HUGEINT" in seen else "BIGINT"
-    elif seen == {"BIGINT", "DOUBLE"}:
-        kind = "DOUBLE"
-    elif len(seen) == 1:
-        (kind,) = seen
-    else:
-        kind = "JSON" if "JSON" in seen else "VARCHAR"
+def _inferred_column(name: str, seen: Values) -> Column:
+    kind = infer(seen, _INFERRED)
     if kind == "HUGEINT":
         return Column(name, kind, "VARCHAR", str)
     if kind in {"JSON", "VARCHAR"}:
@@ -118,14 +140,49 @@ def _inferred_column(name: str, seen: set[str]) -> Column:
 
 
 def _declared_column(name: str, kind: str) -> Column:
-    match = TYPES.fullmatch(kind)
+    match = DUCKDB_NAMES.fullmatch(kind)
+    if match is None:
+        return _exact_column(name, kind)
     if kind in _INTEGER_TYPES or kind.startswith("DECIMAL"):
-        places = int(match["places"] or 0) if match else 0
+        places = int(match["places"] or 0)
         return Column(name, kind, "VARCHAR", _number_converter(name, kind, places))
     if kind in _DATE_TYPES:
         convert = _date_converter(name, kind)
         return Column(name, kind, "VARCHAR", convert)
     return _text_column(name, kind)
+
+
+def _exact_column(name: str, declared: str) -> Column:
+    """Return a column that converts like a schema, and refuses what the database would cut."""
+    family, size, scale = parse(declared)
+    kind = _SMALL_INTEGERS.get(declared) or _BY_FAMILY.get(family, family.upper())
+    is_time, bits = family.startswith("time"), _INTEGER_BITS.get(kind)
+    places = max(size or 0, _SECOND_DIGITS)
+    if family is Family.DECIMAL:
+        kind += f"({size},{scale})"
+    elif size and (family is Family.TEXT or (is_time and places > _SECOND_DIGITS)):
+        kind += f"({size})"
+    to_type, too_fine = cell_converter(declared), re.compile(rf"\.[0-9]{{{places}}}0*[1-9]")
+
+    def to_cell(value: Any) -> Any:
+        if bits and not -(2 ** (bits - 1)) <= int(value) < 2 ** (bits - 1):
+            raise ValueError(f"a whole number of at most {bits} bits")
+        if is_time and too_fine.search(value):
+            raise ValueError(f"seconds with at most {places} decimal places")
+        if family is Family.DECIMAL:
+            return format(Decimal(str(value)), "f")
+        if family is Family.BINARY:
+            return base64.b64decode(value)
+        return json_text(value) if family is Family.JSON else str(value)
+
+    def convert(value: Any) -> Any:
+        try:
+            return None if (typed := to_type(value)) is None else to_cell(typed)
+        except ValueError as error:
+            message = f"columns.{name}: expected {error}, got {format_value(value)}"
+            raise data_error(message, field=f"columns.{name}") from None
+
+    return Column(name, kind, "BLOB" if family is Family.BINARY else "VARCHAR", convert)
 
 
 def _text_column(name: str, kind: str) -> Column:

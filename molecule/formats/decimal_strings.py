@@ -68,3 +68,11 @@ def format_decimal(value: Any) -> str:
         )
     text = normalize(f"{number:f}")
     return text.rstrip("0").rstrip(".") if "." in text else text
+
+
+def number_text(number: Any, places: int = 0, point: str = ".") -> str:
+    """Return all digits of a number, without an exponent and with at least so many places."""
+    text = str(number)
+    whole, _, fraction = (format(Decimal(text), "f") if "e" in text else text).partition(".")
+    fraction = fraction.rstrip("0").ljust(places, "0")
+    return f"{whole}{point}{fraction}" if fraction else whole

@@ -5,12 +5,17 @@ record, reported with its column. When writing, a value that does not fit is a d
 are never truncated.
 """
 
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final
 
 from molecule.expression.expression import data_error
 from molecule.formats import decimal_strings
-from molecule.formats.layouts import Column, FixedLayout
+from molecule.formats.column_kinds import (
+    converted,
+    recorded_type,
+)
+from molecule.formats.delimited.typed_values import FieldTypes
+from molecule.formats.layouts import Column, CsvLayout, FixedLayout
 from molecule.formats.records import (
     BadRecord,
     ReadOptions,
@@ -18,6 +23,8 @@ from molecule.formats.records import (
     Record,
 )
 from molecule.formats.text_input import NumberedLine, invalid_charset
+
+_NOTATION: Final = FieldTypes(CsvLayout())
 
 
 class _InvalidLine(ValueError):
@@ -31,8 +38,8 @@ class _InvalidLine(ValueError):
 def fixed_width_records(
     lines: Iterator[NumberedLine], options: ReadOptions, layout: FixedLayout
 ) -> Iterator[ReadResult]:
-    """Yield each line as a mapping of column names to strings, skipping empty lines."""
-    number = 0
+    """Yield each line as a mapping of column names to values, skipping empty lines."""
+    number, types = 0, {code: _types(columns) for code, columns in layout.records.items()}
     for line, content in lines:
         if not content.strip(b"\r\n\x1a"):
             number += b"\x1a" in content  # Every line that is not empty has a number.
@@ -42,11 +49,15 @@ def fixed_width_records(
                 raise _InvalidLine(
                     f"the line is longer than the limit of {options.record_bytes_max} bytes"
                 )
-            value = _parse_line(_decode_line(content, options), layout)
-            yield Record(number, line, value, len(content), content=content)
+            code, value = _parse_line(_decode_line(content, options), layout)
+            yield Record(number, line, value, len(content), "", types[code], content)
         except _InvalidLine as error:
             yield BadRecord(number, line, str(error), content, error.column)
         number += 1
+
+
+def _types(columns: Sequence[Column]) -> dict[str, str]:
+    return {one.name: one.declared for one in columns if recorded_type(one.declared)}
 
 
 def _decode_line(content: bytes, options: ReadOptions) -> str:
@@ -57,7 +68,7 @@ def _decode_line(content: bytes, options: ReadOptions) -> str:
         raise _InvalidLine(invalid_charset(options.charset, "byte sequence"), before + 1) from None
 
 
-def _parse_line(text: str, layout: FixedLayout) -> dict[str, str]:
+def _parse_line(text: str, layout: FixedLayout) -> tuple[str, dict[str, Any]]:
     if layout.trimmed:
         text = text.ljust(layout.code_width)
     code = text[: layout.code_width]
@@ -83,10 +94,17 @@ def _parse_line(text: str, layout: FixedLayout) -> dict[str, str]:
         except ValueError as error:
             raise _InvalidLine(f"{column.name}: {error}", at + 1) from None
         at += column.width
-    return fields
+    return code, fields
 
 
-def _parse_field(text: str, column: Column) -> str:
+def _parse_field(text: str, column: Column) -> Any:
+    text = _unpadded(text, column)
+    if column.declared == "date":  # The CSV reader's message would name a CSV setting.
+        return converted(text.strip(), column.declared)
+    return _NOTATION.parse(text, column.declared) if column.declared else text
+
+
+def _unpadded(text: str, column: Column) -> str:
     if column.is_number:
         number = text.strip(" ")
         return decimal_strings.insert_implied_point(number, column.decimals) if number else ""
@@ -133,6 +151,12 @@ def _format_field(value: Any, column: Column) -> str:
     if value is None or value == "":
         return (" " if column.is_number else column.pad) * column.width
     try:
+        if column.declared:
+            value = (
+                _NOTATION.format(value, column.declared)
+                if column.is_number
+                else converted(converted(value, column.declared), "text")
+            )
         if column.is_number:
             text = decimal_strings.remove_implied_point(
                 decimal_strings.format_decimal(value), column.decimals

@@ -7,8 +7,13 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from molecule.component.sql_columns import TYPES
+from molecule.component.sql_columns import read_types
 from molecule.formats.binary.layout import BINARY_FORMATS, BinaryLayout, binary_layout
+from molecule.formats.column_kinds import (
+    FIXED_CELL_KINDS,
+    cell_kind,
+    read_kind,
+)
 from molecule.formats.delimited.layout import CsvLayout, csv_layout
 from molecule.formats.edi.layout import EdiLayout, edi_layout
 from molecule.formats.edi.standards import STANDARDS
@@ -50,6 +55,8 @@ class Column:
     pad: str = " "
     is_number: bool = False
     decimals: int = 0
+    declared: str = ""
+    """The type to which values are converted, or "" if they are strings."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,14 +172,8 @@ def _parquet(settings: SettingsReader) -> ParquetLayout:
     if not settings.has("columns"):
         return ParquetLayout({}, uses_source_types(settings))
     inner = settings.nested("columns")
-    columns = {name: inner.text(name) for name in inner.names()}
+    columns = read_types({name: inner.text(name) for name in inner.names()}, "layout.columns")
     for name, kind in columns.items():
-        if not TYPES.fullmatch(kind):
-            raise inner.error(
-                name,
-                f"{kind} is not a supported column type; use a type such as VARCHAR, BIGINT "
-                "or DECIMAL(12,2)",
-            )
         if kind == "HUGEINT":
             raise inner.error(name, "HUGEINT values would be rounded in Parquet; use DECIMAL(38,0)")
     return ParquetLayout(columns, uses_source_types(settings))
@@ -211,7 +212,8 @@ def _columns(settings: SettingsReader, name: str) -> tuple[Column, ...]:
 
 def _column(settings: SettingsReader) -> Column:
     settings.reject_unknown("name", "width", "kind", "align", "pad", "decimals")
-    is_number = settings.choice("kind", ("text", "number"), "text") == "number"
+    kind = read_kind(settings, "kind", FIXED_CELL_KINDS) if settings.has("kind") else "text"
+    is_number = cell_kind(kind) == "number"
     column = Column(
         settings.text("name"),
         settings.integer("width", minimum=1, maximum=_WIDTH_MAX),
@@ -219,6 +221,7 @@ def _column(settings: SettingsReader) -> Column:
         settings.character("pad", " "),
         is_number,
         settings.integer("decimals", minimum=0, maximum=_WIDTH_MAX, default=0),
+        "" if kind in FIXED_CELL_KINDS else kind,
     )
     if is_number and (column.pad not in " 0" or (column.pad == "0" and column.align == "left")):
         raise settings.error(
@@ -226,7 +229,9 @@ def _column(settings: SettingsReader) -> Column:
             "a number column must be padded with spaces, or with zeros if it is right-aligned",
         )
     if column.decimals and not is_number:
-        raise settings.error("decimals", "is only allowed on a column with `kind: number`")
+        raise settings.error(
+            "decimals", "is only allowed on a column with `kind: decimal` or another numeric type"
+        )
     if column.decimals >= column.width:
         raise settings.error(
             "decimals",
@@ -241,7 +246,7 @@ def _check_codes(settings: SettingsReader, records: Mapping[str, tuple[Column, .
         raise settings.error("records", "must map at least one record code to its columns")
     first = next(iter(records.values()))[0]
     for code, (column, *_) in records.items():
-        if column != first or column.is_number:
+        if column != first or column.is_number or column.declared:
             message = (
                 "the first column holds the record code, so it must be the same text column "
                 "in every record"

@@ -12,7 +12,7 @@ import orjson
 from molecule.data.codec import lossless_json
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import NO_TYPES, FieldTypes, nest
+from molecule.data.types.field_types import NO_TYPES, Family, FieldType, FieldTypes, nest, parse
 from molecule.expression.expression import data_error
 from molecule.formats.binary.layout import BINARY_FORMATS, BinaryLayout
 from molecule.formats.delimited.writing import format_csv, format_csv_rows
@@ -155,7 +155,10 @@ def _conformed(
 
     conformer = BatchConformer(schema, format_, layout, table.count)
     if not table.count and isinstance(layout, ParquetLayout):
-        types = {name: declared or "VARCHAR" for name, declared in conformer.columns.items()}
+        unsized = FieldType(Family.DECIMAL)
+        types = {
+            name: "" if parse(one) == unsized else one for name, one in conformer.columns.items()
+        }
         layout = ParquetLayout({**types, **layout.columns})
     elif not table.count and isinstance(layout, CsvLayout | ExcelLayout):
         layout = replace(layout, columns=layout.columns or tuple(conformer.columns))

@@ -8,6 +8,7 @@ from molecule.data.codec.lossless_json import dumps, loads
 from molecule.data.types.exact_number import ExactNumber
 from molecule.data.types.field_types import Family, FieldTypes, have_form, unnest
 from molecule.data.types.field_types import parse as parse_type
+from molecule.data.types.inference import Values, classify, infer
 from molecule.triggers.messages import record_to_dead_letters
 from molecule.triggers.polled_records import submit_records
 from molecule.triggers.progress_store import ProgressStore
@@ -21,9 +22,12 @@ __all__ = [
     "Program",
     "ProgramRun",
     "ProgressStore",
+    "Values",
+    "classify",
     "dumps",
     "find_program",
     "have_form",
+    "infer",
     "is_program_name",
     "loads",
     "parse_type",

@@ -12,7 +12,7 @@ steps:
     timeout: 1m
   - id: totals
     type: sql.transform
-    columns: {amount: "DECIMAL(12,2)"}
+    columns: {amount: "decimal(12,2)"}
     statement: >-
       SELECT country, article, count(*) AS orders, sum(amount) AS amount
       FROM documents GROUP BY ALL ORDER BY ALL
@@ -22,5 +22,5 @@ steps:
     connection: lake
     path: "day=${$trigger.date}/totals.parquet"
     format: parquet
-    layout: {columns: {country: VARCHAR, article: VARCHAR, orders: BIGINT, amount: "DECIMAL(18,2)"}}
+    layout: {columns: {country: text, article: text, orders: integer, amount: "decimal(18,2)"}}
     timeout: 1m

@@ -18,7 +18,7 @@ steps:
     connection: files
     path: "prices/${$trigger.date}.xlsx"
     format: excel
-    layout: {sheet: Prices, first_row: 3, kinds: {article: text, price: number}}
+    layout: {sheet: Prices, first_row: 3, kinds: {article: text, price: decimal}}
     timeout: 1m
   - {id: priced, type: filter, if: price != null}
   - {id: store, type: sql.upsert, connection: store, table: prices, match: [article], values: {article: article, price: price}, timeout: 10s}

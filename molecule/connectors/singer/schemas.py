@@ -8,15 +8,15 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from molecule.sdk import programs
-from molecule.sdk.programs import Family, FieldTypes
+from molecule.sdk.programs import Family, FieldTypes, Values
 
-_JSON_TYPES: Final = (
-    (bool, "boolean"),
-    (int, "integer"),
-    (float | programs.ExactNumber, "number"),
-    (str, "string"),
-    (dict, "object"),
-    (list, "array"),
+_INFERRED: Final = (
+    ("boolean", Values.BOOLEAN),
+    ("integer", Values.INT64 | Values.UNSIGNED_INTEGER),
+    ("number", Values.NUMBER),
+    ("object", Values.OBJECT),
+    ("array", Values.LIST),
+    ("string", Values.ANY),
 )
 _TYPES: Final = {
     Family.BOOLEAN: "boolean",
@@ -30,23 +30,23 @@ _FORMATS: Final = {
     Family.TIMESTAMP: "date-time",
     Family.DECIMAL: "singer.decimal",
 }
-_FLOAT_BITS: Final = 53
-_INTEGER_BITS: Final = 63
+_PENDING_MAX: Final = 256
 
 
 class SchemaBuilder:
     """Derives a JSON Schema that accepts all added values, without keeping them."""
 
     def __init__(self) -> None:
-        self._classes: set[type] = set()
+        self._seen = Values.NONE
+        self._pending: list[Any] = []
+        """The latest values, because classifying many at once is faster."""
         self._families: set[Family] = set()
-        self._bits = 0
         self._fields: dict[str, SchemaBuilder] = {}
         self._items: SchemaBuilder | None = None
 
     def add_object(self, value: Mapping[str, Any], types: FieldTypes) -> None:
         """Add an object whose fields have these declared types."""
-        self._classes.add(dict)
+        self._seen |= Values.OBJECT
         for name, item in value.items():
             if name not in self._fields:
                 self._fields[name] = SchemaBuilder()
@@ -59,11 +59,11 @@ class SchemaBuilder:
             self._families.add(family if programs.have_form(family, (value,)) else Family.UNKNOWN)
         elif value is not None:
             self._families.add(Family.UNKNOWN)
-        if value is not None:
-            self._classes.add(type(value))
-        if isinstance(value, int):
-            self._bits = max(self._bits, value.bit_length())
-        elif isinstance(value, dict):
+        self._pending.append(value)
+        if len(self._pending) == _PENDING_MAX:
+            self._seen |= programs.classify(self._pending)
+            self._pending.clear()
+        if isinstance(value, dict):
             self.add_object(value, programs.unnest(declared))
         elif isinstance(value, list):
             self._items = self._items or SchemaBuilder()
@@ -73,12 +73,11 @@ class SchemaBuilder:
     def schema(self, *, infers_integers: bool) -> dict[str, Any]:
         """Return the schema. A field with only nulls and no declared type is a string."""
         family = next(iter(self._families)) if len(self._families) == 1 else Family.UNKNOWN
-        types = {
-            next(name for base, name in _JSON_TYPES if issubclass(class_, base))
-            for class_ in self._classes
-        } or {_TYPES.get(family, "string")}
+        seen = self._seen | programs.classify(self._pending)
+        types = {programs.infer(one, _INFERRED) for one in seen} or {_TYPES.get(family, "string")}
         # Some targets store `number` as a float, which would round long identifiers.
-        is_identifier = family is Family.UNKNOWN and _FLOAT_BITS < self._bits <= _INTEGER_BITS
+        is_long = Values.LARGE_INTEGER in seen and seen & Values.NUMBER in Values.INT63
+        is_identifier = family is Family.UNKNOWN and is_long
         is_inferred = infers_integers and family is Family.UNKNOWN
         is_whole = "number" not in types and (
             family is Family.INTEGER or is_identifier or is_inferred

@@ -19,6 +19,7 @@ from molecule.data.types.field_types import (
     shared_type,
     unnest,
 )
+from molecule.data.types.inference import Values, classify
 from molecule.data.types.typed_values import TypedString, may_hold_types
 
 _TEXT_TYPES: Final = frozenset({str, type(None)})
@@ -125,6 +126,18 @@ class Column:
         if self._kind is None:
             self._kind = _kind_of(self.values)
         return self._kind
+
+    @property
+    def classes(self) -> Values:
+        """The classes of the values, from which a target infers a type."""
+        if self._kind in (None, Kind.ANY):
+            return classify(self.values)
+        if self.is_arrow:
+            is_null = self.array.null_count == len(self.array)
+        else:
+            is_null = all(value is None for value in self.values)
+        shared = Values.TEXT if self._kind is Kind.TEXT else Values.SAFE_INTEGER
+        return Values.NONE if is_null else shared
 
     @property
     def json(self) -> bytes:

@@ -2,6 +2,7 @@
 
 from typing import Any, Final
 
+from molecule.data.types.type_names import TYPE_NAMES
 from molecule.formats.schemas import field_lists
 from molecule.formats.schemas.sources import SOURCES
 
@@ -20,7 +21,7 @@ def schema() -> dict[str, Any]:
     """Return the JSON Schema of a schema file."""
     field = {"$ref": "#/$defs/field"}
     by_name = {"type": "object", "additionalProperties": field}
-    type_name = {"type": "string", "examples": [*field_lists.TYPE_NAMES, "any"]}
+    type_name = {"type": "string", "examples": [*TYPE_NAMES, field_lists.SCALAR, "any"]}
     settings: dict[str, Any] = {
         key: {"type": _JSON_TYPES[kind]} if kind in _JSON_TYPES else {}
         for key, kind in field_lists.KEYS.items()

@@ -5,6 +5,7 @@ from fnmatch import fnmatchcase
 from typing import Final, NamedTuple
 
 from molecule.config import Limits
+from molecule.definition.resources import new_type_names
 from molecule.definition.syntax import safe_yaml
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
@@ -207,11 +208,18 @@ def find(files: Mapping[str, bytes], limits: Limits, *, newer_than: int) -> Iter
     }
     for file, content in sorted(files.items()):
         folder = file.partition("/")[0]
-        is_read = folder in _FOLDERS and file.endswith(".yaml")
-        if not is_read or not any(name in content for name in names):
+        has_fields = folder in _FOLDERS and any(name in content for name in names)
+        has_types = (
+            newer_than < new_type_names.RULES
+            and folder in ("processes", "schemas")
+            and any(word in content for word in new_type_names.WORDS)
+        )
+        if not file.endswith(".yaml") or not (has_fields or has_types):
             continue
         root = safe_yaml.load(content, Findings(file, limit=limits.findings_max), limits)
-        for owner, path, line in _fields(root, folder, "") if root else ():
+        for name, line in new_type_names.find(root, folder) if root and has_types else ():
+            yield NewField(f"the type name {name}", file, line, new_type_names.RULES)
+        for owner, path, line in _fields(root, folder, "") if root and has_fields else ():
             if (rules := rules_of(owner, path)) > newer_than:
                 yield NewField(path, file, line, rules)
 

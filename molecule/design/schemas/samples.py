@@ -7,8 +7,8 @@ from itertools import islice
 from typing import Any, Final
 
 from molecule.data.types import shapes
-from molecule.data.types.exact_number import ExactNumber
 from molecule.data.types.field_types import Family, have_form
+from molecule.data.types.inference import InferenceTable, Values, classify, infer
 from molecule.data.types.shapes import Shape
 from molecule.design.schemas.inputs import ImportRequest, Translation
 from molecule.design.schemas.xml_samples import shape_of_xml
@@ -32,6 +32,11 @@ _MEASURES: Final = frozenset(
 _LOCAL_NOTATION: Final = re.compile(r"-?[\d. ]+,[\d,.]+|\d{1,4}[./]\d\d?[./]\d{1,4}")
 _THOUSANDS: Final = re.compile(r"-?[1-9]\d{0,2}(\.\d{3})+")
 _TEMPORAL: Final = (Family.DATE, Family.TIMESTAMP, Family.TIMESTAMP_WITH_ZONE, Family.TIME)
+_INFERRED: Final[InferenceTable[Family]] = (
+    (Family.BOOLEAN, Values.BOOLEAN),
+    (Family.DECIMAL, Values.NUMBER),
+    (Family.TEXT, Values.ANY),
+)
 _NUMBERS: Final = {Family.INTEGER, Family.DECIMAL}
 
 
@@ -67,8 +72,8 @@ def _read(name: str, content: bytes) -> Preview:
 def _translate_xml(request: ImportRequest) -> Translation:
     contents = [request.files[path] for path in request.paths]
     notes: list[str] = []
-    infer = _Inference(notes, is_table=True).shape
-    shape = shape_of_xml(contents, request.select, request.lists, infer)
+    infer_shape = _Inference(notes, is_table=True).shape
+    shape = shape_of_xml(contents, request.select, request.lists, infer_shape)
     single = {
         name
         for parent, _ in shapes.object_types(shape)
@@ -148,10 +153,11 @@ class _Inference:
         return usual
 
     def _family_of(self, value: Any) -> Family:
+        """Infer the type of one value, and narrow it by the way in which it is written."""
         text = str(value)
-        if isinstance(value, bool) or (self._is_table and text.lower() in ("true", "false")):
+        family = Family.TEXT if type(value) is str else infer(classify([value]), _INFERRED)
+        if family is Family.BOOLEAN or (self._is_table and text.lower() in ("true", "false")):
             return Family.BOOLEAN
-        is_number = isinstance(value, int | float | ExactNumber)
-        if is_number or (self._is_table and have_form(Family.DECIMAL, [text])):
+        if family is Family.DECIMAL or (self._is_table and have_form(Family.DECIMAL, [text])):
             return Family.INTEGER if re.fullmatch(r"-?\d{1,18}", text) else Family.DECIMAL
         return next((one for one in _TEMPORAL if have_form(one, [text])), Family.TEXT)

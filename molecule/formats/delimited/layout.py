@@ -4,8 +4,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
+from molecule.formats.column_kinds import (
+    cell_kind,
+    read_kinds,
+)
 from molecule.formats.delimited.date_formats import DateFormat
-from molecule.formats.excel.layout import column_kinds
 from molecule.formats.layout_validation import SettingsReader, named_columns
 
 _ROWS_MAX: Final = 1_048_576
@@ -36,7 +39,7 @@ class CsvLayout:
     trim: bool | None = None
     """Whether to remove the spaces around values, or None to detect it."""
     kinds: Mapping[str, str] = field(default_factory=dict)
-    """The type of each column, by name. Each is one of `CELL_KINDS`."""
+    """The kind of each column, by name; see `column_kinds`."""
     nulls: tuple[str, ...] = ()
     decimal: str = "."
     thousands: str = ""
@@ -58,7 +61,7 @@ def csv_layout(settings: SettingsReader, *, has_schema: bool = False) -> CsvLayo
     if quote == (delimiter or ","):
         raise settings.error("quote", "must be different from the delimiter")
     columns, has_header = named_columns(settings)
-    kinds = column_kinds(settings, columns) if has_schema else _kinds(settings, columns)
+    kinds = read_kinds(settings, columns) if has_schema else _kinds(settings, columns)
     decimal = settings.choice("decimal", (".", ","), ".")
     thousands = settings.character("thousands", "") if settings.has("thousands") else ""
     if thousands not in {"", ",", ".", " ", "'"} - {decimal}:
@@ -95,14 +98,14 @@ def csv_layout(settings: SettingsReader, *, has_schema: bool = False) -> CsvLayo
 
 
 def _kinds(settings: SettingsReader, columns: tuple[str, ...]) -> dict[str, str]:
-    kinds = column_kinds(settings, columns)
+    kinds = read_kinds(settings, columns)
     for name, kind in (
         ("decimal", "number"),
         ("thousands", "number"),
         ("date_format", "date"),
         ("date_time_format", "date_time"),
     ):
-        if settings.has(name) and kind not in kinds.values():
+        if settings.has(name) and kind not in map(cell_kind, kinds.values()):
             raise settings.error(
                 name, f"applies only to columns of kind {kind}; list them in layout.kinds"
             )

@@ -7,6 +7,14 @@ from decimal import Decimal
 from typing import Any, Final
 
 from molecule.data.codec import lossless_json
+from molecule.data.types.field_types import Family, parse
+from molecule.formats.column_kinds import (
+    CELL_KINDS,
+    cell_kind,
+    converted,
+    recorded_type,
+)
+from molecule.formats.decimal_strings import number_text
 from molecule.formats.delimited.layout import CsvLayout
 
 _BOOLEANS: Final[Mapping[str, bool]] = {
@@ -45,6 +53,16 @@ class FieldTypes:
 
     def parse(self, text: str, kind: str | None) -> Any:
         """Return the value of a field in a column of `kind`, which is None if undeclared."""
+        if kind is None or kind in CELL_KINDS:
+            return self._parse_cell(text, kind)
+        cell = cell_kind(kind)
+        if cell in ("number", "boolean", *self._layout.date_formats):
+            return converted(self._parse_cell(text, cell), kind)
+        if parse(kind).family is Family.TEXT:
+            return converted(text, kind)
+        return converted(self._parse_cell(text.strip(), None) or None, kind)
+
+    def _parse_cell(self, text: str, kind: str | None) -> Any:
         if kind == "text":
             return text
         stripped = text.strip()
@@ -64,6 +82,19 @@ class FieldTypes:
 
     def format(self, value: Any, kind: str | None) -> str:
         """Return the field for a value in a column of `kind`, which is None if undeclared."""
+        if kind is None or kind in CELL_KINDS:
+            return self._format_cell(value, kind)
+        value, cell, (family, _, places) = converted(value, kind), cell_kind(kind), parse(kind)
+        if cell == "number" and value is not None:
+            value = number_text(value, places)
+        has_rules = family is Family.TEXT or cell in (
+            "number",
+            "boolean",
+            *self._layout.date_formats,
+        )
+        return self._format_cell(value, cell if has_rules else None)
+
+    def _format_cell(self, value: Any, kind: str | None) -> str:
         if value is None:
             return self._layout.nulls[0] if self._nulls and kind != "text" else ""
         text = str(value)
@@ -118,6 +149,8 @@ class FieldTypes:
 
 def declared_type(kind: str, value: Any) -> str:
     """Return the SQL type of a parsed field, where its JSON value does not show it."""
+    if kind not in CELL_KINDS:
+        return recorded_type(kind)
     if kind == "date_time" and value is not None:
         return "timestamptz" if _HAS_ZONE.search(value) else "timestamp"
     return kind if kind == "date" else ""

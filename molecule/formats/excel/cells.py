@@ -7,7 +7,12 @@ from decimal import Decimal
 from typing import Any, Final
 
 from molecule.component.exact_numbers import decimal_of, document_value
-from molecule.data.types.field_types import Family
+from molecule.data.types.field_types import Family, parse
+from molecule.formats.column_kinds import (
+    CELL_KINDS,
+    converted,
+    recorded_type,
+)
 
 DIGITS: Final = 15
 """The significant digits that Excel keeps. Any further digits are rounding noise."""
@@ -34,7 +39,12 @@ def typed_value(cell: Any, kind: str) -> Any:
         return padded_digits(cell) or _text(cell_value(cell))
     if not kind:
         return cell_value(cell)
-    return None if is_blank(cell) else _CONVERTERS[kind](cell_value(cell))
+    if kind in CELL_KINDS:
+        return None if is_blank(cell) else _CONVERTERS[kind](cell_value(cell))
+    try:
+        return converted(value_for(cell, parse(kind).family), kind)
+    except ValueError as error:
+        raise InvalidCell(str(error)) from None
 
 
 def value_for(cell: Any, family: Family) -> Any:
@@ -48,6 +58,8 @@ def value_for(cell: Any, family: Family) -> Any:
 
 def declared_type(cell: Any, kind: str, value: Any) -> str:
     """Return the SQL type of a cell whose document value does not show it, or else ""."""
+    if kind and kind not in CELL_KINDS:
+        return recorded_type(kind)
     if not isinstance(value, str) or kind == "text":
         return ""
     if kind in ("date", "date_time") or isinstance(cell.value, dt.date):

@@ -5,12 +5,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
+from molecule.formats.column_kinds import (
+    read_kinds,
+)
 from molecule.formats.layout_validation import SettingsReader, named_columns, uses_source_types
 
 ROWS_MAX: Final = 1_048_576
 COLUMNS_MAX: Final = 16_384
 _SHEET: Final = re.compile(r"(?!')[^\[\]:*?/\\]{1,31}(?<!')")
-CELL_KINDS: Final = ("text", "number", "boolean", "date", "date_time")
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,7 +24,7 @@ class ExcelLayout:
     has_header: bool = True
     first_row: int = 1
     kinds: Mapping[str, str] = field(default_factory=dict)
-    """The cell type of each column, by name. Each is one of `CELL_KINDS`."""
+    """The kind of each column, by name; see `column_kinds`."""
     skips_title: bool = True
     """True if `first_row` was not set, so the reader may find the header below a title."""
     has_source_types: bool = True
@@ -40,17 +42,6 @@ def excel_layout(settings: SettingsReader) -> ExcelLayout:
         )
     columns, has_header = named_columns(settings)
     first_row = settings.integer("first_row", minimum=1, maximum=ROWS_MAX, default=1)
-    kinds = column_kinds(settings, columns)
+    kinds = read_kinds(settings, columns)
     skips_title, has_source_types = not settings.has("first_row"), uses_source_types(settings)
     return ExcelLayout(sheet, columns, has_header, first_row, kinds, skips_title, has_source_types)
-
-
-def column_kinds(settings: SettingsReader, columns: tuple[str, ...]) -> dict[str, str]:
-    """Return the `kinds` setting, whose names must be among `columns` if those are listed."""
-    if not settings.has("kinds"):
-        return {}
-    inner = settings.nested("kinds")
-    kinds = {name: inner.choice(name, CELL_KINDS, "") for name in inner.names()}
-    if columns and (unknown := kinds.keys() - set(columns)):
-        raise inner.error(min(unknown), "this column is not listed in layout.columns")
-    return kinds

@@ -17,6 +17,9 @@ from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import Family, parse
 from molecule.expression.expression import data_error
 from molecule.formats import decimal_strings
+from molecule.formats.column_kinds import (
+    converted,
+)
 from molecule.formats.excel.cells import DIGITS
 from molecule.formats.excel.layout import COLUMNS_MAX, ROWS_MAX, ExcelLayout
 from molecule.formats.excel.workbook import missing_library_error
@@ -116,8 +119,10 @@ class _Writer:
             case "date" | "date_time":
                 at = _instant(value, kind)
                 self._sheet.write_datetime(line, column, at, self._forms[kind])
-            case _:
+            case "text":
                 self._write_text(line, column, _text(value))
+            case _ if (value := converted(value, kind)) is not None:
+                self._write(line, column, value, _KINDS.get(parse(kind).family) or _kind_of(value))
 
     def _write_text(self, line: int, column: int, text: str) -> None:
         if text.startswith("<r>") and text.endswith("</r>"):

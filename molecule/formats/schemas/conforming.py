@@ -12,17 +12,16 @@ from functools import cached_property
 from typing import Any, Final
 
 from molecule.data.types import field_types
+from molecule.data.types.conversions import KEEPS_EMPTY, Converter, converter
 from molecule.data.types.field_types import Family, FieldTypes
 from molecule.data.types.shapes import Kind, Shape
 from molecule.formats.schemas import scalars
 from molecule.formats.schemas.mismatch import MISSING, Mismatch, mismatch_error
-from molecule.formats.schemas.scalars import Converter
 
 _MISMATCHES_MAX: Final = 20
 _TYPED_DEPTH_MAX: Final = 6
 """Each level of `field_types.nest` doubles the escapes, so deeper fields declare no types."""
 _SHARED_TYPES_MAX: Final = 500
-_KEEPS_EMPTY: Final = (Family.TEXT, Family.BINARY, Family.JSON, Family.UNKNOWN)
 
 
 class _NestedError(ValueError):
@@ -80,9 +79,9 @@ class Conformer:
         elif scalars.has_optional_zone(shape):
             convert = scalars.with_optional_zone(shape.family)
         else:
-            convert = scalars.converter(shape.type if shape.kind is Kind.SCALAR else Family.JSON)
+            convert = converter(shape.type if shape.kind is Kind.SCALAR else Family.JSON)
         checks, expected = tuple(scalars.checks(shape)), scalars.expectation(shape)
-        keeps_empty = shape.kind in (Kind.SCALAR, Kind.UNKNOWN) and shape.family in _KEEPS_EMPTY
+        keeps_empty = shape.kind in (Kind.SCALAR, Kind.UNKNOWN) and shape.family in KEEPS_EMPTY
 
         def conform(value: Any) -> Any:
             if value is None or (not keeps_empty and value == ""):

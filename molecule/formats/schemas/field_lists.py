@@ -7,26 +7,14 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
-from molecule.data.types import field_types, shapes
+from molecule.data.types import field_types, shapes, type_names
 from molecule.data.types.field_types import Family
 from molecule.data.types.shapes import ANNOTATIONS, CONSTRAINTS, Kind, LazyFields, Shape
 from molecule.formats.schemas import scalars, shape_limits
 from molecule.model.errors import InvalidConfig
 
-TYPE_NAMES: Final[Mapping[str, str]] = {
-    "text": "text",
-    "integer": "bigint",
-    "decimal": "numeric",
-    "float": "double precision",
-    "boolean": "boolean",
-    **{name: name for name in ("date", "time", "timetz", "timestamp", "timestamptz", "interval")},
-    "uuid": "uuid",
-    "binary": "bytea",
-    "scalar": "",
-}
-"""The declared type for each short name. A file may also use any SQL name of `field_types`."""
-_ALIASES: Final = {**TYPE_NAMES, "string": "text", "number": "numeric"}
-_SHORT_NAMES: Final = {declared: name for name, declared in TYPE_NAMES.items()}
+SCALAR: Final = "scalar"
+"""Takes the place of a type for a field that holds any single value."""
 _STRUCTURES: Final = ("type", "fields", "items")
 KEYS: Final[Mapping[str, type]] = {
     **dict.fromkeys((*CONSTRAINTS, *ANNOTATIONS, "items"), object),
@@ -36,7 +24,6 @@ KEYS: Final[Mapping[str, type]] = {
     "fields": dict,
     "enum": list,
 }
-_QUOTE_HINT: Final = 'inside braces, quote a type with a comma, as in "decimal(12,2)"'
 _WORDS: Final = {
     str: "a string",
     bool: "true or false",
@@ -61,7 +48,7 @@ def reject_unknown_keys(data: Collection[str], allowed: Collection[str], where: 
     """Raise `InvalidConfig` for the first key that is not allowed."""
     for key in data:
         if re.fullmatch(r"\d+\)", key):
-            raise _error(where, _QUOTE_HINT)
+            raise _error(where, type_names.QUOTE_HINT)
         if key not in allowed:
             raise _error(_join(where, key), f"unknown setting; {nearest(key, allowed)}")
 
@@ -110,12 +97,10 @@ class _Reader:
             return self._named[name]
         if built_in := _built_in(name):
             return built_in
-        hint = nearest(name, [*TYPE_NAMES, "any", *self._types])
-        if "(" in name and ")" not in name:
-            hint = _QUOTE_HINT
-        elif name in ("list", "array", "object"):
+        if name in ("list", "array", "object"):
             hint = "write `items: TYPE` for a list, or `fields` for an object"
-        raise _error(where, f"unknown type {name}; {hint}")
+            raise _error(where, f"unknown type {name}; {hint}")
+        raise _error(where, type_names.unknown_type(name, [SCALAR, *self._types]))
 
     def _fields(self, fields: Mapping[str, Any], where: str) -> dict[str, Shape]:
         if len(fields) > shape_limits.FIELDS_MAX:
@@ -139,16 +124,15 @@ def _settings(data: Any, where: str) -> Mapping[str, Any]:
 
 
 def _built_in(name: str) -> Shape | None:
-    family, size, scale = field_types.parse(name)
-    if name in _ALIASES:
-        return shapes.scalar(_ALIASES[name])
-    if name == "any" or family is Family.JSON:
+    declared = type_names.declared_type(name)
+    family, size, scale = field_types.parse(declared)
+    if family is Family.JSON:
         # It may hold JSON text from a file, which the JSON type would declare to be a string.
         return Shape()
     if size is not None and family in (Family.DECIMAL, Family.TEXT):
         is_text = family is Family.TEXT
         return shapes.scalar(f"varchar({size})" if is_text else f"numeric({size},{scale})")
-    return shapes.scalar(name.lower()) if family else None
+    return shapes.scalar(declared) if family or name == SCALAR else None
 
 
 def _applies(constraint: str, shape: Shape) -> bool:
@@ -178,7 +162,7 @@ def type_name(shape: Shape) -> str:
     """Return the type of a scalar or unknown shape as a schema file writes it."""
     if shape.kind is Kind.UNKNOWN:
         return shape.type or "any"
-    return _SHORT_NAMES.get(shape.type) or shape.type.replace("numeric(", "decimal(")
+    return type_names.name_of(shape.type) or SCALAR
 
 
 def shared_types(root: Shape) -> dict[int, tuple[str, Shape]]:

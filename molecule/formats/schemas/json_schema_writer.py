@@ -2,7 +2,7 @@
 
 from typing import Any, Final
 
-from molecule.data.types import field_types
+from molecule.data.types import conversions, field_types
 from molecule.data.types.exact_number import exact_integer
 from molecule.data.types.field_types import Family
 from molecule.data.types.shapes import CONSTRAINTS, Kind, Shape
@@ -69,11 +69,11 @@ def _keywords(shape: Shape) -> dict[str, Any]:
         schema["exclusiveMaximum"] = exact_integer(10 ** (size - scale))
     for name, limit in scalars.constraints_of(shape).items():
         if name == "enum":
-            convert = scalars.converter(shape.type or Family.JSON)
+            convert = conversions.converter(shape.type or Family.JSON)
             choices = [convert(choice) for choice in limit if choice is not None]
             schema["enum"] = [*choices, None] if shape.nullable else choices
         elif name not in scalars.BOUNDS:
             schema[CONSTRAINTS[name]] = limit
         elif family in scalars.NUMERIC:
-            schema[CONSTRAINTS[name]] = scalars.converter(Family.DECIMAL)(limit)
+            schema[CONSTRAINTS[name]] = conversions.converter(Family.DECIMAL)(limit)
     return schema

@@ -2,24 +2,21 @@
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from decimal import Decimal
 from functools import partial
-from typing import Any, Final
+from typing import Any
 
 from molecule.data.types import field_types
 from molecule.data.types.field_types import Family
 from molecule.data.types.shapes import Shape
+from molecule.formats.column_kinds import (
+    CELL_KIND_OF,
+    cell_kind,
+)
+from molecule.formats.decimal_strings import number_text
 from molecule.formats.delimited.date_formats import DateFormat
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.typed_values import FieldTypes
 from molecule.model.errors import InvalidConfig
-
-_KINDS: Final = {
-    **dict.fromkeys((Family.INTEGER, Family.DECIMAL, Family.FLOAT), "number"),
-    **dict.fromkeys((Family.TIMESTAMP, Family.TIMESTAMP_WITH_ZONE), "date_time"),
-    Family.DATE: "date",
-    Family.BOOLEAN: "boolean",
-}
 
 
 def format_settings(shape: Shape) -> Mapping[str, Any]:
@@ -31,7 +28,7 @@ def format_settings(shape: Shape) -> Mapping[str, Any]:
 def parsers(record: Shape, layout: object) -> dict[str, Callable[[str], Any]]:
     """Return a parser for each field with a special notation. Raises `InvalidConfig`."""
     return {
-        name: partial(notation.parse, kind=_KINDS[field.family])
+        name: partial(notation.parse, kind=CELL_KIND_OF[field.family])
         for name, field in record.fields.items()
         if (notation := _notation(name, field, layout))
     }
@@ -41,7 +38,7 @@ def formatters(record: Shape, layout: object) -> dict[str, Callable[[Any], str]]
     """Return a function for each field that `str` would spell wrongly. It raises `ValueError`."""
     result: dict[str, Callable[[Any], str]] = {}
     for name, field in record.fields.items():
-        notation, kind = _notation(name, field, layout), _KINDS.get(field.family)
+        notation, kind = _notation(name, field, layout), CELL_KIND_OF.get(field.family)
         if field.family in (Family.DECIMAL, Family.FLOAT):
             point = layout.decimal if notation and isinstance(layout, CsvLayout) else "."
             places = field_types.parse(field.type).scale
@@ -51,18 +48,13 @@ def formatters(record: Shape, layout: object) -> dict[str, Callable[[Any], str]]
     return result
 
 
-def number_text(number: Any, places: int = 0, point: str = ".") -> str:
-    """Return all digits of a number, without an exponent and with at least so many places."""
-    text = str(number)
-    whole, _, fraction = (format(Decimal(text), "f") if "e" in text else text).partition(".")
-    fraction = fraction.rstrip("0").ljust(places, "0")
-    return f"{whole}{point}{fraction}" if fraction else whole
-
-
 def _notation(name: str, field: Shape, layout: object) -> FieldTypes | None:
-    csv, kind = layout if isinstance(layout, CsvLayout) else CsvLayout(), _KINDS.get(field.family)
-    if kind is None or csv.kinds.get(name, "text") != "text":  # The CSV reader converts those.
-        return None
+    csv, kind = (
+        layout if isinstance(layout, CsvLayout) else CsvLayout(),
+        CELL_KIND_OF.get(field.family),
+    )
+    if kind is None or cell_kind(csv.kinds.get(name, "text")) != "text":
+        return None  # The CSV reader converts those.
     if kind.startswith("date") and (pattern := format_settings(field).get("date_format")):
         try:
             own = DateFormat(str(pattern), has_time=kind == "date_time")

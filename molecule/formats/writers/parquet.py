@@ -112,7 +112,8 @@ def _array(
     cells: Column, column: sql_columns.Column, type_: Any, database: Callable[[], ParquetDatabase]
 ) -> Any:
     """Convert a column. DuckDB reads the other spellings of a layout's type, such as `yes`."""
-    if (array := exact_array(cells, type_)) is not None:
+    checks_text = type_ == pa.string() and column.kind != "VARCHAR"
+    if not checks_text and (array := exact_array(cells, type_)) is not None:
         return array
     texts = Column(column.converted(cells.values))
     if (array := exact_array(texts, type_)) is not None:

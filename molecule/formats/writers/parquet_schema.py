@@ -8,9 +8,10 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
 from molecule.component import sql_columns
-from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import Family, have_form, parse, widest
+from molecule.data.types.inference import Values
 from molecule.expression.expression import data_error
 from molecule.formats.layouts import ParquetLayout
 from molecule.formats.writers import parquet_arrays
@@ -31,22 +32,23 @@ def choose_columns(
     batches: Callable[[], Iterable[Rows]], layout: ParquetLayout
 ) -> list[sql_columns.Column]:
     """Return the layout's columns, and then the other fields in order of appearance."""
-    kinds: dict[str, set[str]] = {}
+    kinds: dict[str, Values] = {}
     declared: dict[str, set[str]] = {}
     for rows in batches():
         for name, column in fields_of(rows).items():
             if name not in layout.columns:
-                _add_kinds(kinds.setdefault(name, set()), column)
+                kinds[name] = kinds.get(name, Values.NONE) | column.classes
                 declared.setdefault(name, set()).update(column.mixed or (column.declared,))
     types = {name: widest(one - {""}) for name, one in declared.items()}
     if not layout.has_source_types:
         # Values alone cannot tell bytes from base64 text, or a JSON null from a missing value.
         kept = (Family.BINARY, Family.JSON)
         types = {name: kind for name, kind in types.items() if parse(kind).family in kept}
+    stated = sql_columns.with_scales(layout.columns, batches)
     exact = _source_types(batches, types)
     columns = [
         replace(column, kind=exact.get(column.name, column.kind.replace("HUGEINT", "DECIMAL(38)")))
-        for column in sql_columns.columns_of_types(kinds, layout.columns)
+        for column in sql_columns.columns_of_types(kinds, stated)
     ]
     _check_names([column.name for column in columns])
     return columns
@@ -65,14 +67,6 @@ def _check_names(names: list[str]) -> None:
                 "ignore case; rename one of the fields",
                 field="format",
             )
-
-
-def _add_kinds(kinds: set[str], column: Column) -> None:
-    shared = {Kind.TEXT: "VARCHAR", Kind.INTEGER: "BIGINT"}.get(column.kind)
-    if shared is None:
-        kinds.update(sql_columns.types_of(column.values))
-    elif shared not in kinds and column.values.count(None) < len(column.values):
-        kinds.add(shared)
 
 
 def _source_types(

@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from molecule.data.types.shapes import UNKNOWN
 from molecule.expression.expression import data_error
+from molecule.formats.decimal_strings import number_text
 from molecule.formats.schemas.mismatch import mismatch_error
-from molecule.formats.typed.notations import number_text
 from molecule.formats.xml.binding import MARKUP, Content, Member, Role, XmlBinding
 from molecule.formats.xml.documents import decode_xml, parse_xml
 from molecule.formats.xml.names import TEXT, XML_NAMESPACE, import_etree

@@ -17,12 +17,12 @@ from molecule.component.contract import StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.component.sql_columns import (
-    TYPES,
     Column,
     columns_of_types,
+    read_types,
     table,
     text_columns,
-    types_of,
+    with_scales,
 )
 from molecule.data.batches.contract import LongList
 from molecule.data.batches.list_step import BatchListStep, reject_rows
@@ -32,6 +32,7 @@ from molecule.data.lists.external_sort import ExternalSort
 from molecule.data.lists.list_builder import Spilled
 from molecule.data.rows.columns import Kind
 from molecule.data.rows.row_batches import Rows
+from molecule.data.types.inference import Values, classify
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
@@ -67,7 +68,7 @@ _TIME_MS_MAX: Final = 600_000
                 "`rowid` is the document's position in the input."
             ),
             "columns": Field.text_map(
-                "Column types, such as `{amount: 'DECIMAL(12,2)'}`. Declared columns "
+                "Column types, such as `{amount: 'decimal(12,2)'}`. Declared columns "
                 "always exist; other columns are inferred from the documents."
             ),
             "tables": Field.tables(
@@ -96,7 +97,7 @@ _TIME_MS_MAX: Final = 600_000
             config="""
                 type: sql.transform
                 tables: [airlines]
-                columns: {price: "DECIMAL(9,2)"}
+                columns: {price: "decimal(9,2)"}
                 statement: >
                   SELECT name AS airline, sum(price) AS total
                   FROM documents JOIN airlines USING (carrier)
@@ -125,15 +126,10 @@ class SqlTransform(BatchListStep):
 
     def __init__(self, config: Config) -> None:
         self._statement = config.text("statement")
-        self._columns = config.text_map("columns")
+        self._columns = read_types(config.text_map("columns"), "columns")
         self._tables = config.texts("tables")
         self._rows_max = config.integer("rows_max") if config.has("rows_max") else None
         self._time_ms = config.duration_ms("time_max") if config.has("time_max") else None
-        for name, kind in self._columns.items():
-            if not TYPES.fullmatch(kind):
-                raise InvalidConfig(
-                    f"columns.{name}: {kind} is not a supported type; use one such as DECIMAL(12,2)"
-                )
         if _DOCUMENTS in self._tables or len(set(self._tables)) < len(self._tables):
             raise InvalidConfig("tables: names must be unique, and `documents` is reserved")
         if self._time_ms is not None and not 0 < self._time_ms <= _TIME_MS_MAX:
@@ -162,8 +158,9 @@ class SqlTransform(BatchListStep):
 
     def _checked_columns(self, source: LongList) -> tuple[list[Column], list[set[int]]]:
         """Return the list's columns, and the rows of each batch that do not fit `columns`."""
-        kinds: dict[str, set[str]] = {}
-        declared = columns_of_types({}, self._columns)
+        kinds: dict[str, Values] = {}
+        stated = with_scales(self._columns, source.batches)
+        declared = columns_of_types({}, stated)
         rejected, objects = [], 0
         for rows in source.batches():
             is_table = rows.names is not None
@@ -173,10 +170,10 @@ class SqlTransform(BatchListStep):
             rejected.append(set(errors))
             for name, values in _by_field(without_failed(rows, errors)).items():
                 if name not in self._columns and len(kinds) <= _COLUMNS_MAX:
-                    kinds.setdefault(name, set()).update(types_of(values))
+                    kinds[name] = kinds.get(name, Values.NONE) | classify(values)
         if 0 < objects < source.count:
             raise data_error("sql.transform: the list mixes objects with other values")
-        return _table_columns(columns_of_types(kinds, self._columns)), rejected
+        return _table_columns(columns_of_types(kinds, stated)), rejected
 
     def _request(self, columns: list[Column], context: StepContext) -> dict[str, Any]:
         return {

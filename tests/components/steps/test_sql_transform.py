@@ -241,8 +241,8 @@ def test_a_missing_library_is_told_with_its_extra(monkeypatch: pytest.MonkeyPatc
 @pytest.mark.parametrize(
     ("more", "told"),
     [
-        ("columns: {a: MONEY}", "MONEY is not a supported type"),
-        ("columns: {a: 'BIGINT) --'}", "is not a supported type"),
+        ("columns: {a: MONEY}", "unknown type MONEY"),
+        ("columns: {a: 'BIGINT) --'}", "unknown type"),
         ("tables: [documents]", "`documents` is reserved"),
         ("time_max: 11m", "at most 10m"),
     ],

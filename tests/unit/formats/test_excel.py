@@ -562,7 +562,7 @@ def test_a_value_that_excel_would_change_is_a_data_error(value: Any, kind: str, 
             {"columns": ["a"], "kinds": {"b": "date"}},
             "layout.kinds.b: this column is not listed in layout.columns",
         ),
-        ({"kinds": {"a": "day"}}, "layout.kinds.a: must be one of text, number"),
+        ({"kinds": {"a": "day"}}, "layout.kinds.a: unknown type day"),
         ({"first_row": 0}, "layout.first_row: must be an integer from 1"),
     ],
 )

@@ -46,7 +46,7 @@ def layout_error(format_: str, given: Any) -> str:
         ({"columns": [A | {"align": "up"}]}, "layout.columns[0].align: must be one of left, right"),
         (
             {"columns": [A | {"decimals": 1}]},
-            "layout.columns[0].decimals: is only allowed on a column with `kind: number`",
+            "layout.columns[0].decimals: is only allowed on a column with `kind: decimal`",
         ),
         (
             {"columns": [N | {"decimals": 3}]},

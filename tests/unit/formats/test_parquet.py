@@ -167,7 +167,5 @@ def test_a_value_that_does_not_fit_its_column_type_is_a_data_error(
 def test_a_type_that_nobody_knows_or_that_would_be_rounded_is_refused() -> None:
     with pytest.raises(InvalidConfig, match=r"layout.columns.a: .* use DECIMAL\(38,0\)"):
         read_layout("parquet", {"columns": {"a": "HUGEINT"}})
-    with pytest.raises(
-        InvalidConfig, match=r"layout.columns.a: MONEY is not a supported column type; .* DECIMAL"
-    ):
+    with pytest.raises(InvalidConfig, match=r"layout.columns.a: unknown type MONEY; .* decimal"):
         read_layout("parquet", {"columns": {"a": "MONEY"}})

@@ -12,5 +12,5 @@ steps:
       SELECT id, channel, customer, pieces, total, day FROM sales
       UNION ALL SELECT id, channel, customer, pieces, total, day FROM wholesale
     timeout: 30m
-  - {id: rows, type: combine, format: parquet, layout: {columns: {id: BIGINT, total: "DECIMAL(12,2)", day: DATE}}}
+  - {id: rows, type: combine, format: parquet, layout: {columns: {id: integer, total: "decimal(12,2)", day: date}}}
   - {id: write, type: file.write, connection: files, path: sales.parquet, format: bytes, timeout: 10m}

@@ -6,14 +6,13 @@ Invariant: a source's type name is only looked up. Only known words and digits r
 import re
 from collections.abc import Mapping
 from enum import StrEnum
-from functools import lru_cache, reduce
+from functools import lru_cache
 from typing import Final, NamedTuple
 
-from molecule.connectors.sql.dialects.value_conversion import INT64
 from molecule.connectors.sql.encoded_bytes import restore_bytes
 from molecule.data.rows.columns import Column
 from molecule.data.types import field_types
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
+from molecule.data.types.inference import InferenceTable, Values, infer
 
 
 class Spellings(NamedTuple):
@@ -108,39 +107,31 @@ _GUESSED: Final = {
     Guess.MIXED: _UNKNOWN,
     Guess.JSON: _JSON,
 }
-_NUMBERS: Final = frozenset({Guess.INTEGER, Guess.LARGE_INTEGER, Guess.FRACTION, Guess.LONG_NUMBER})
-_BY_CLASS: Final[Mapping[type, Guess]] = {
-    type(None): Guess.NULL,
-    bool: Guess.BOOLEAN,
-    float: Guess.FRACTION,
-    bytes: Guess.BYTES,
-    dict: Guess.JSON,
-    list: Guess.JSON,
-}
+_INFERRED: Final[InferenceTable[Guess]] = (
+    (Guess.NULL, Values.NONE),
+    (Guess.BOOLEAN, Values.BOOLEAN),
+    (Guess.INTEGER, Values.SAFE_INTEGER),
+    (Guess.LARGE_INTEGER, Values.INT64),
+    (Guess.FRACTION, Values.SAFE_INTEGER | Values.FLOAT),
+    (Guess.LONG_NUMBER, Values.NUMBER),
+    (Guess.BYTES, Values.BYTES),
+    (Guess.TEXT, Values.TEXT),
+    (Guess.MIXED, Values.SCALAR),
+    (Guess.JSON, Values.ANY),
+)
+_HELD: Final = dict(_INFERRED)
 
 
 def guess(column: Column) -> Guess:
     """Return the type that holds all values of a column."""
-    classes = set(
-        map(type, map(restore_bytes, column.values) if column.has_tags else column.values)
-    )
-    guesses = {_BY_CLASS.get(one, Guess.TEXT) for one in classes - {int, ExactNumber}}
-    if int in classes:
-        integers = [value for value in column.values if type(value) is int]
-        guesses |= {_number(str(min(integers))), _number(str(max(integers)))}
-    if ExactNumber in classes:
-        guesses |= {_number(value) for value in column.values if type(value) is ExactNumber}
-    return reduce(combine, guesses, Guess.NULL)
+    if column.has_tags:
+        column = Column(list(map(restore_bytes, column.values)))
+    return infer(column.classes, _INFERRED)
 
 
 def combine(first: Guess, second: Guess) -> Guess:
     """Return the narrowest type that holds both. The order of combining does not matter."""
-    both = {first, second} - {Guess.NULL}
-    if len(both) <= 1:
-        return next(iter(both), Guess.NULL)
-    if not both <= _NUMBERS:
-        return Guess.JSON if Guess.JSON in both else Guess.MIXED
-    return (both - {Guess.INTEGER}).pop() if Guess.INTEGER in both else Guess.LONG_NUMBER
+    return infer(_HELD[first] | _HELD[second], _INFERRED)
 
 
 @lru_cache(maxsize=1_024)
@@ -181,10 +172,3 @@ def _decimal(digits: int, scale: int) -> Spellings:
         exact if fits_mysql else "LONGTEXT",
         exact if digits <= _SQLITE_DIGITS_MAX else "TEXT",
     )
-
-
-def _number(digits: str) -> Guess:
-    is_integer = digits.lstrip("-").isdecimal() and len(digits) <= len(str(INT64.start))
-    if not is_integer or int(digits) not in INT64:
-        return Guess.LONG_NUMBER
-    return Guess.INTEGER if abs(int(digits)) <= SAFE_INTEGER_MAX else Guess.LARGE_INTEGER

@@ -10,10 +10,11 @@ from molecule.connectors.support.warehouses import _verbatim
 from molecule.connectors.support.warehouses.conversions import EXACT, ROUNDED_SCALE_MIN, Conversions
 from molecule.connectors.support.warehouses.target import SQL_TYPE, TypeTable
 from molecule.data.rows.arrow_arrays import pa
-from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.columns import Column
 from molecule.data.types import field_types
 from molecule.data.types.exact_number import ExactNumber
 from molecule.data.types.field_types import Family, FieldType
+from molecule.data.types.inference import InferenceTable, Values, infer
 
 UNIT_DIGITS: Final = {"s": 0, "ms": 3, "us": 6, "ns": 9}
 _USUAL_SCALE: Final = 18
@@ -49,15 +50,16 @@ _NAMES: Final = {
     }.items()
     for name in names
 }
-_BY_CLASS: Final[dict[type, Family]] = {
-    bool: Family.BOOLEAN,
-    int: Family.INTEGER,
-    float: Family.FLOAT,
-    ExactNumber: Family.DECIMAL,
-    bytes: Family.BINARY,
-    dict: Family.JSON,
-    list: Family.JSON,
-}
+_INFERRED: Final[InferenceTable[Family]] = (
+    (Family.TEXT, Values.TEXT),
+    (Family.BOOLEAN, Values.BOOLEAN),
+    (Family.INTEGER, Values.INT64),
+    (Family.FLOAT, Values.INT64 | Values.FLOAT),
+    (Family.DECIMAL, Values.NUMBER),
+    (Family.BINARY, Values.BYTES),
+    (Family.TEXT, Values.SCALAR),
+    (Family.JSON, Values.ANY),
+)
 
 
 def is_list(type_: Any) -> bool:
@@ -102,7 +104,7 @@ class TypeChoice:
     declared: set[str]
     """The declared types of the column's values, with an empty string if some have none."""
     conversions: Conversions = EXACT
-    _families: set[Family] = field(default_factory=set)
+    _seen: Values = Values.NONE
     _digits: Counter[tuple[int, int]] = field(default_factory=Counter)
     """The number of values by their digits before and after the point."""
 
@@ -126,19 +128,13 @@ class TypeChoice:
         return self._declared_type() == FieldType(Family.UNKNOWN)
 
     def observe(self, column: Column) -> None:
-        if column.is_arrow and column.array.null_count == len(column.array):
-            return
-        is_decimal = self._declared_type().family is Family.DECIMAL
-        if column.is_arrow and column.kind is not Kind.ANY and not is_decimal:
-            self._families.add(Family.TEXT if column.kind is Kind.TEXT else Family.INTEGER)
-            return
-        classes = set(map(type, column.values)) - {type(None)}
-        self._families.update(_BY_CLASS.get(one, Family.TEXT) for one in classes)
-        numbers = column.values if is_decimal else []
-        if column.kind is Kind.ANY and not is_decimal and classes & {int, ExactNumber}:
-            numbers = list(filter(_needs_decimal, column.values))
-            self._families.update([Family.DECIMAL] if numbers else ())
-        self._digits.update(filter(None, map(_digits_of, numbers)))
+        classes = column.classes
+        self._seen |= classes
+        if self._declared_type().family is Family.DECIMAL:
+            self._digits.update(filter(None, map(_digits_of, column.values)))
+        elif infer(classes & Values.NUMBER, _INFERRED) is Family.DECIMAL:
+            numbers = filter(_needs_decimal, column.values)
+            self._digits.update(filter(None, map(_digits_of, numbers)))
 
     def field(self, name: str) -> Any | None:
         """Return the Arrow field, or None if there are only nulls of an unknown type."""
@@ -151,9 +147,9 @@ class TypeChoice:
                 declared = "text" if is_text else _verbatim.WIDEST_DECIMAL
             return _verbatim.field(name, declared, self.types, is_integer=family is Family.INTEGER)
         if family is Family.UNKNOWN:
-            if not self._families and not any(self.declared):
+            if not self._seen and not any(self.declared):
                 return None
-            family = self._inferred_family()
+            family = infer(self._seen, _INFERRED)
         if family in self.types.as_text:
             return pa.field(name, pa.string())
         is_fine = self.types.has_nanoseconds and (size or 0) > UNIT_DIGITS["us"]
@@ -176,14 +172,6 @@ class TypeChoice:
                 type_ = _PLAIN.get(family, pa.string())
         return pa.field(name, type_)
 
-    def _inferred_family(self) -> Family:
-        families = self._families
-        if len(families) <= 1:
-            return next(iter(families), Family.TEXT)
-        if families <= {Family.INTEGER, Family.FLOAT, Family.DECIMAL}:
-            return Family.DECIMAL if Family.DECIMAL in families else Family.FLOAT
-        return Family.JSON if Family.JSON in families else Family.TEXT
-
     def _best_scale(self) -> int:
         """Return the scale that holds the most values."""
         is_decimal = self._declared_type().family is Family.DECIMAL
@@ -197,7 +185,7 @@ class TypeChoice:
             places = math.inf if rounds and scale >= ROUNDED_SCALE_MIN else scale
             return sum(n for (before, after), n in counts if before <= room and after <= places)
 
-        has_fractions = Family.FLOAT in self._families or any(after for _, after in self._digits)
+        has_fractions = Values.FLOAT in self._seen or any(after for _, after in self._digits)
         return max(scales, key=fitting) if has_fractions or any(self.declared) else 0
 
 

@@ -31,7 +31,7 @@ from molecule.connectors.support.warehouses.survey import Survey, TableInput, Wr
 from molecule.connectors.support.warehouses.target import WriteMode, table_error
 from molecule.data.lists.list_builder import InMemory, Spilled
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types import field_types
+from molecule.data.types import type_names
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.expression.template import StringTemplate
@@ -61,7 +61,7 @@ _FIELDS: Final = {
     "changes": Field.boolean("Read the documents as the changes that `sql.cdc` delivers."),
     "partition_by": Field.texts("Columns by which a new table is partitioned.", required=False),
     "columns": Field.text_map(
-        "SQL types for new columns, such as `numeric(12,2)`, in place of the source's types."
+        "Types for new columns, such as `decimal(12,2)`, in place of the source's types."
     ),
     "new_columns": Field.choice(
         "How to treat fields that the table has no column for: `add` the columns, `fail` the "
@@ -107,14 +107,7 @@ class Write(TableStep, Capabilities):
         super().__init__(config)
         self._table = config.optional_template("table")
         reader = ChangeReader(config.boolean("changes"), config.optional_expression("delete_when"))
-        mode, columns = _mode(config), config.text_map("columns")
-        for name, declared in columns.items():
-            if not field_types.parse(declared).family:
-                raise InvalidConfig(
-                    f"columns: {name} has the unknown type {declared!r}; use text, boolean, "
-                    "bigint, numeric(P,S), double, date, time, timestamp, timestamptz, uuid, json "
-                    "or bytea"
-                )
+        mode, columns = _mode(config), _column_types(config)
         reads_rows = self._table is None and reader.are_events
         if self._table is not None and isinstance(self._table.shape, StringTemplate):
             parts = self._table.shape.parts
@@ -286,3 +279,11 @@ class _SingleRequest:
         receipt = replace(receipt, sent=receipt.sent + len(self.failed))
         failed = sorted(self.failed, key=lambda record: record.position)
         return Reply(detail=detail, failed_records=failed, receipt=receipt)
+
+
+def _column_types(config: Config) -> dict[str, str]:
+    names = config.text_map("columns")
+    for column, name in names.items():
+        if not type_names.declared_type(name):
+            raise InvalidConfig(f"columns.{column}: {type_names.unknown_type(name)}")
+    return {column: type_names.declared_type(name) for column, name in names.items()}

@@ -9,8 +9,8 @@ from itertools import count
 from typing import Any, Final
 
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX
 from molecule.data.types.field_types import Family, nest, parse, unnest, widest
+from molecule.data.types.inference import InferenceTable, Values, classify, infer
 from molecule.formats.codecs import scalars, times
 from molecule.formats.codecs.avro.derived_schemas import (
     USUAL_PRECISION,
@@ -22,12 +22,14 @@ from molecule.formats.codecs.avro.scalar_types import conversions_of
 from molecule.formats.codecs.avro.types import NAME, parse_type
 from molecule.formats.codecs.errors import Misfit
 
-_FALLBACKS: Final = {
-    "boolean": ("boolean",),
-    "number": ("bigint", "double precision", "numeric"),
-    "string": ("text", "bytea"),
-}
-"""The types to try for each JSON type, in order."""
+_BRANCHES: Final = ("boolean", "number", "string")
+_INFERRED: Final[InferenceTable[tuple[str, ...]]] = (
+    (("boolean",), Values.BOOLEAN),
+    (("bigint", "double precision", "numeric"), Values.NUMBER & ~Values.FLOAT),
+    (("double precision", "numeric"), Values.NUMBER),
+    (("text", "bytea"), Values.ANY),
+)
+"""The types to try for a branch of a union, in order. The encoder decides which is exact."""
 _FIELDS_MAX: Final = 1_000
 """A nested object with more distinct keys is a map."""
 
@@ -115,9 +117,11 @@ class _Position:
         declared = widest(self._declared - {""})
         if (family := parse(declared).family) not in (Family.UNKNOWN, Family.JSON, Family.TEXT):
             self._keep("", (declared, family.value), [one for one in values if one is not None])
-        for kind, fallbacks in _FALLBACKS.items():
+        for kind in _BRANCHES:
             if cells := [one for one in values if JSON_KINDS.get(type(one)) == kind]:
-                self._keep(kind, fallbacks, _extremes(cells))
+                seen = classify(cells)
+                deciding = [min(cells), max(cells)] if seen is Values.SAFE_INTEGER else cells
+                self._keep(kind, infer(seen, _INFERRED), deciding)
 
     def _keep(self, kind: str, types: Iterable[str], values: list[Any]) -> None:
         candidates = self._candidates[kind] if kind in self._candidates else map(_Candidate, types)
@@ -125,7 +129,7 @@ class _Position:
 
     def schema(self, names: Iterator[str], *, is_field: bool = False) -> Any:
         typed = self._candidates.get("")
-        remaining = [typed] if typed else list(map(self._candidates.get, _FALLBACKS))
+        remaining = [typed] if typed else list(map(self._candidates.get, _BRANCHES))
         branches = [candidates[0].schema() for candidates in remaining if candidates]
         if list in self._classes:
             branches.append({"type": "array", "items": self._members["items"].schema(names)})
@@ -154,10 +158,3 @@ def _columns(values: list[Any]) -> dict[str, list[Any]]:
         for name, cell in value.items() if type(value) is dict else ():
             columns[name].append(cell)
     return columns
-
-
-def _extremes(cells: list[Any]) -> list[Any]:
-    """Return the cells that decide their type. For small integers, two are enough."""
-    if set(map(type, cells)) == {int} and max(map(abs, cells)) <= SAFE_INTEGER_MAX:
-        return [min(cells), max(cells)]
-    return cells

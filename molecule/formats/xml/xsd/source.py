@@ -10,6 +10,7 @@ from functools import partial
 from typing import Any, Final
 from urllib.parse import unquote
 
+from molecule.data.types import conversions
 from molecule.data.types.field_types import Family
 from molecule.data.types.shapes import Kind, LazyFields, Shape, list_of, object_of, scalar
 from molecule.formats.schemas import scalars
@@ -267,7 +268,9 @@ def _simple(declared: SimpleType) -> Shape:
     for name, limit in _constraints(declared, family):
         with suppress(ValueError):  # libxml2 checks the limits that a shape cannot express.
             list(scalars.checks(replace(shape, constraints={name: limit})))
-            constraints[name] = scalars.converter("numeric")(limit) if name in _BOUNDS else limit
+            constraints[name] = (
+                conversions.converter("numeric")(limit) if name in _BOUNDS else limit
+            )
     return replace(shape, constraints=constraints)
 
 

@@ -43,10 +43,16 @@ export function hasExtension(format: unknown): boolean {
 const LINE_END = choiceOf({ crlf: "Windows (CRLF)", lf: "Unix (LF)" });
 const KINDS = {
   text: "Text",
-  number: "Number",
+  integer: "Whole number",
+  decimal: "Decimal number",
+  float: "Floating-point number",
   boolean: "Yes or no",
   date: "Date",
-  date_time: "Date and time",
+  time: "Time",
+  timestamp: "Date and time",
+  timestamptz: "Date, time and zone",
+  uuid: "UUID",
+  binary: "Binary",
 };
 const TABLE: Record<string, FieldSchema> = {
   header: { ...BOOLEAN, default: true, label: "The first row holds the column names" },
@@ -81,7 +87,7 @@ const FIXED_COLUMNS: FieldSchema = {
     {
       name: TEXT,
       width: { ...INTEGER, minimum: 1 },
-      kind: { enum: ["text", "number"], default: "text" },
+      kind: { ...choiceOf(KINDS), default: "text" },
       align: { enum: ["left", "right"] },
       pad: TEXT,
       decimals: INTEGER,
