@@ -7,6 +7,7 @@ single document whose value is the whole packed list.
 from collections.abc import Iterable
 from typing import Any
 
+from molecule.data.codec import released_types
 from molecule.data.types.field_types import (
     NO_TYPES,
 )
@@ -17,7 +18,10 @@ from molecule.model.naming.ids import DocumentId
 def pack_documents(documents: Iterable[Document]) -> list[dict[str, Any]]:
     """Return the values, properties and types of `documents` as one document value."""
     return [
-        {"value": document.value, "properties": document.properties}
+        {
+            "value": document.value,
+            "properties": released_types.write_properties(document.properties),
+        }
         | ({"types": document.types} if document.types else {})
         for document in documents
     ]
@@ -34,7 +38,7 @@ def unpack_documents(packed: Document) -> list[Document]:
         Document(
             DocumentId(f"{packed.id}.{index}"),
             item["value"],
-            properties=item["properties"],
+            properties=released_types.read_properties(item["properties"]),
             types=item.get("types", NO_TYPES),
         )
         for index, item in enumerate(packed.value)

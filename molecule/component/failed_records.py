@@ -25,7 +25,7 @@ class RecordBlock:
     def __iter__(self) -> Iterator[FailedRecord]:
         yield self.first
         if self.others:
-            for position, value, message, details, fields in payload.decode_value(
+            for position, value, message, details, fields in payload.unpack(
                 zlib.decompress(self.others)
             ):
                 yield FailedRecord(
@@ -50,7 +50,7 @@ class FailedRecordList(Collection[FailedRecord]):
                 (one.position, one.value, one.message, one.details, one.fields)
                 for one in recent[1:]
             ]
-            content = zlib.compress(payload.encode_value(fields, in_order=True), 1)
+            content = zlib.compress(payload.pack(fields), 1)
             self._blocks.append(RecordBlock(recent[0], len(recent), content))
             recent.clear()
             self._recent_bytes = 0

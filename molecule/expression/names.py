@@ -7,7 +7,6 @@ from typing import Any, Final
 from molecule.data.types.field_types import nest
 from molecule.data.types.typed_values import tagged
 from molecule.expression.state.shared_state import SharedState
-from molecule.model.binary_properties import property_types, visible_properties
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
@@ -89,7 +88,7 @@ class Names:
     def typed(self, name: str, properties: Mapping[str, Any]) -> Any:
         """Return a variable with its tags, or None if it is not available."""
         if name == "properties":
-            return tagged(visible_properties(properties), nest(property_types(properties)))
+            return properties
         if name == "parent" and self.parent_types:
             return tagged(self.parent, nest(self.parent_types))
         return None if name == "variables" and self.shared is None else getattr(self, name)
@@ -101,7 +100,7 @@ class Names:
         """
         bindings: dict[str, Any] = {}
         for name in wanted:
-            value = visible_properties(properties) if name == "properties" else getattr(self, name)
+            value = properties if name == "properties" else getattr(self, name)
             if value is NOT_KEPT:
                 raise StepError(
                     f"${name} is not available: this document was redriven from a dead "

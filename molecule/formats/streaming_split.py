@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
+from molecule.data.types import typed_objects
 from molecule.data.types.field_types import NO_TYPES, FieldTypes
 from molecule.expression.expression import data_error
 from molecule.formats.reading import record_facts
@@ -68,7 +69,11 @@ def part_of(document: Document, number: int, value: Any, types: FieldTypes = NO_
     """Return the child document for record `number` of `document`."""
     kind = "text/plain" if isinstance(value, str) else "application/json"
     return Document(
-        DocumentId(f"{document.id}.{number}"), value, kind, dict(document.properties), types
+        DocumentId(f"{document.id}.{number}"),
+        value,
+        kind,
+        typed_objects.copied(document.properties),
+        types,
     )
 
 

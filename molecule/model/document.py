@@ -5,10 +5,11 @@ document's id is derived from its parent and position, so repeating a step produ
 In a long list, one document with a `Batch` value stands for many.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from molecule.data.types import typed_objects
 from molecule.data.types.field_types import (
     NO_TYPES,
     FieldTypes,
@@ -138,7 +139,7 @@ class Document:
     def child(self, position: int, value: Any, types: FieldTypes = NO_TYPES) -> "Document":
         """Return a child of this document with `value`, at the zero-based `position`."""
         name = DocumentId(f"{self.id}.{position}")
-        return Document(name, value, self.media_type, dict(self.properties), types)
+        return Document(name, value, self.media_type, typed_objects.copied(self.properties), types)
 
     def with_value(self, value: Any, types: FieldTypes | None = None) -> "Document":
         """Return a copy with a different value. By default, unchanged fields keep their types."""
@@ -162,6 +163,17 @@ class Document:
         return self.with_value(
             {**(self.fields or {}), **fields}, merged_types(self.types, fields, types)
         )
+
+    def with_properties(
+        self,
+        properties: Mapping[str, Any],
+        types: FieldTypes = NO_TYPES,
+        *,
+        without: Collection[str] = (),
+    ) -> "Document":
+        """Return a copy with these properties added or replaced. The others keep their types."""
+        merged = typed_objects.updated(self.properties, properties, types, without=without)
+        return Document(self.id, self.value, self.media_type, merged, self.types)
 
     @property
     def fields(self) -> dict[str, Any] | None:

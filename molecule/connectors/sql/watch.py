@@ -29,6 +29,7 @@ from molecule.connectors.sql.watched_rows import (
     last_rows,
     stored_names,
 )
+from molecule.data.types import typed_objects
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming.ids import DocumentId
@@ -211,7 +212,8 @@ class SqlWatch(Capabilities):
 
     def _facts(self, row: Row) -> dict[str, Any]:
         facts = {"name": "sql.watch", "table": self._table, "key": row.key}
-        return {TRIGGER_PROPERTY: facts}
+        types = {"key": row.key_type} if row.key_type else {}
+        return {TRIGGER_PROPERTY: typed_objects.updated({}, facts, types)}
 
     def _dead_letters(self, rows: Sequence[Row], reason: str) -> list[BadRecord]:
         dead_letters: list[BadRecord] = []

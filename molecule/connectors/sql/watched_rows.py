@@ -59,6 +59,7 @@ class Row:
     position: list[Any] | None = None
     """The exact watermark and the key, if the row advances a position by watermark."""
     types: FieldTypes = field(default_factory=dict, compare=False)
+    key_type: str = ""
 
 
 class RowSource(Protocol):
@@ -241,7 +242,8 @@ class WatermarkSource:
     def _row(self, value: dict[str, Any], types: FieldTypes = NO_TYPES) -> Row:
         watermark, key = (value[name] for name in self._order)
         exact = value.pop(_EXACT_WATERMARK, watermark)
-        return Row(value, key, encode_value(_identity([watermark, key])), [exact, key], types)
+        name = encode_value(_identity([watermark, key]))
+        return Row(value, key, name, [exact, key], types, types.get(self._order[1], ""))
 
 
 class ChangeTableSource:
@@ -321,7 +323,8 @@ class ChangeTableSource:
 
     def _row(self, value: dict[str, Any], types: FieldTypes = NO_TYPES) -> Row:
         # Include the content, because the table may be truncated and its numbering restarted.
-        return Row(value, value[self._key], encode_value(_identity(value)), types=types)
+        name, key_type = encode_value(_identity(value)), types.get(self._key, "")
+        return Row(value, value[self._key], name, types=types, key_type=key_type)
 
 
 async def stored_names(client: Sql, table: str, names: Sequence[str]) -> list[str]:

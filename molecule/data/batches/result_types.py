@@ -84,7 +84,7 @@ def _blank(rows: Rows) -> Document:
 def _has_typed_variables(tracer: Tracer, rows: Rows, names: Names) -> bool:
     if tracer.origins.keys() <= {DOCUMENT}:
         return False
-    if rows.own is not None and (may_hold_types(rows.own.values) or b'"$types"' in rows.own.json):
+    if rows.own is not None and may_hold_types(rows.own.values):
         return True
     return bool(tracer.inputs(_blank(rows), names)) or tracer.reads_typed_caches(names)
 

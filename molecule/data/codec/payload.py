@@ -1,11 +1,15 @@
-"""Encode documents as bytes for submissions, checkpoints and storage.
+"""The codec for every document and value that is stored, or sent between processes.
 
-The encoding is a JSON array of `{"id", "value", "media_type", "properties"}`. Values that JSON
-cannot represent are tagged: bytes as `{"$bytes": base64}` and stored content as `{"$bytes":
+Documents are a JSON array of `{"id", "value", "media_type", "properties"}`. Values that JSON
+cannot represent are escaped: bytes as `{"$bytes": base64}` and stored content as `{"$bytes":
 {"name", "parts"}}`, with `batch` in place of `name` for a batch. A mapping whose only key looks
-like a tag is wrapped in `{"$map": …}`.
+like an escape is wrapped in `{"$map": …}`.
 
-A document with field types also has `types`, which is `true` if they equal the last ones given.
+A document with field types also has `types`, which is `true` if they equal the last ones given. A
+document with tagged values has `tags`; see `type_tags.py`.
+
+Invariant: a value's JSON is the same with and without tags. Digests, comparisons and size limits
+use only the JSON, and so do earlier releases.
 
 Keys are sorted, so equal documents have equal bytes and the same digest. Checkpoint positions are
 the exception: they preserve field order, which can be the column order of a file.
@@ -13,18 +17,23 @@ the exception: they preserve field order, which can be the column order of a fil
 
 import base64
 import binascii
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 import orjson
 
-from molecule.data.codec import lossless_json
+from molecule.data.codec import lossless_json, released_types, type_tags
 from molecule.data.types.field_types import NO_TYPES
+from molecule.data.types.typed_values import Typed, may_hold_types
 from molecule.model.document import Batch, Document, DocumentRef, Stored
 from molecule.model.errors import InvalidInput
 from molecule.model.naming.ids import Digest, DocumentId
 
-_TAGS = ("$bytes", "$map")
+TAGS = "tags"
+"""The field of an encoded document that holds the tags of its value and properties."""
+TAG_RULES = 10
+"""The first rules version in which key tables, queues and outboxes store tags."""
+_ESCAPES = ("$bytes", "$map")
 _BATCH_FIELDS = ("count", "row_bytes", "start", "parent", "first")
 
 
@@ -34,11 +43,26 @@ def encode_documents(documents: Sequence[Document], *, in_order: bool = False) -
     With `in_order`, keys keep their order. Use it when an execution will resume with these
     documents.
     """
-    return encode_value(to_entries(documents), in_order=in_order)
+    content, has_tags = _encode(_entries(documents), in_order=in_order)
+    return encode_value(to_entries(documents), in_order=in_order) if has_tags else content
 
 
 def to_entries(documents: Sequence[Document]) -> list[dict[str, Any]]:
     """Return the objects that `encode_documents` encodes."""
+    tags = [_entry_tags(one.value, one.properties) for one in documents]
+    entries = _entries(
+        released_types.write_document(document) if released_types.may_be_needed(own) else document
+        for document, own in zip(documents, tags, strict=True)
+    )
+    return [entry | {TAGS: own} if own else entry for entry, own in zip(entries, tags, strict=True)]
+
+
+def _entry_tags(value: Any, properties: dict[str, Any]) -> str:
+    searched = value if may_hold_types(value) else None
+    return type_tags.extract({"value": searched, "properties": properties})
+
+
+def _entries(documents: Iterable[Document]) -> list[dict[str, Any]]:
     entries, last = [], NO_TYPES
     for document in documents:
         entry = {
@@ -59,43 +83,117 @@ def decode_documents(payload: bytes) -> tuple[Document, ...]:
     documents, last = [], NO_TYPES
     try:
         for item in decode_value(payload):
+            if TAGS in item:
+                type_tags.restore(item, item[TAGS])
             name, types = DocumentId(item["id"]), item.get("types", NO_TYPES)
             if types:
                 types = last = last if types is True else types
             documents.append(
                 Document(name, item["value"], item["media_type"], item["properties"], types)
             )
-    except (KeyError, TypeError) as error:
+        if released_types.may_be_in(payload):
+            return tuple(map(released_types.read_document, documents))
+    except (LookupError, TypeError, ValueError, AttributeError) as error:
         raise InvalidInput("the payload is not a valid encoding of documents") from error
     return tuple(documents)
 
 
+def decode_entry(content: bytes) -> dict[str, Any]:
+    """Decode one element of encoded documents, for a caller that edits and encodes it again."""
+    entry: dict[str, Any] = decode_value(content)
+    type_tags.restore(entry, entry.pop(TAGS, ""))
+    return entry
+
+
+def encode_entry(entry: dict[str, Any]) -> bytes:
+    """Reverse `decode_entry`."""
+    tags = _entry_tags(entry["value"], entry["properties"])
+    return encode_value(entry | {TAGS: tags} if tags else entry, in_order=True)
+
+
+def entry_with_tags(text: str, tags: str) -> str:
+    """Add `TAGS` to one element of encoded documents, without parsing it."""
+    return f'{text[:-1]},"{TAGS}":{orjson.dumps(tags).decode()}}}' if tags else text
+
+
+def without_tags(payload: bytes) -> bytes:
+    """Return encoded documents as they count for a digest or a size limit."""
+    if b'"tags":"[' not in payload:
+        return payload
+    entries = lossless_json.loads_stored(payload)
+    for entry in entries:
+        entry.pop(TAGS, None)
+    return lossless_json.dumps(entries)
+
+
+def fitted(payload: bytes, bytes_max: int) -> bytes:
+    """Return encoded documents, without their tags if they would exceed a limit with them.
+
+    Field types and binary properties are kept in either case.
+    """
+    return payload if len(payload) <= bytes_max else without_tags(payload)
+
+
 def without_types(payload: bytes) -> bytes:
     """Return encoded documents as the API shows them."""
-    if b'"types":{' not in payload:
+    if not (
+        b'"types":{' in payload or b'"tags":"[' in payload or released_types.may_be_in(payload)
+    ):
         return payload
     entries = lossless_json.loads_stored(payload)
     for entry in entries:
         entry.pop("types", None)
+        entry.pop(TAGS, None)
+        entry.get("properties", {}).pop(released_types.TYPES_PROPERTY, None)
     return lossless_json.dumps(entries)
+
+
+def encode_typed(value: Any, *, in_order: bool = False) -> tuple[bytes, str]:
+    """Return the result of `encode_value` and the value's encoded tags, for `decode_typed`."""
+    content, has_tags = _encode(value, in_order=in_order)
+    return content, type_tags.extract(value) if has_tags else ""
+
+
+def decode_typed(payload: bytes, tags: str) -> Any:
+    """Reverse `encode_typed`."""
+    return type_tags.restore(decode_value(payload), tags)
+
+
+def pack(value: Any) -> bytes:
+    """Encode a value with its tags and field order, for storage that ends with this process."""
+    content, tags = encode_typed(value, in_order=True)
+    return b"%b\n%b" % (content, tags.encode()) if tags else content
+
+
+def unpack(packed: bytes) -> Any:
+    """Reverse `pack`."""
+    content, _, tags = packed.partition(b"\n")
+    return decode_typed(content, tags.decode())
 
 
 def encode_value(value: Any, *, in_order: bool = False) -> bytes:
     """Encode any document value as bytes. Keys are sorted unless `in_order` is set."""
-    option, tags = 0 if in_order else orjson.OPT_SORT_KEYS, 0
+    return _encode(value, in_order=in_order)[0]
 
-    def tag(content: Any) -> Any:
-        nonlocal tags
-        if not isinstance(content, bytes | Stored):
-            return lossless_json.serializable(content)  # Raises the error for its type.
-        tags += 1
-        return _add_tags(content)
 
-    encoded = lossless_json.dumps(value, default=tag, option=option)
-    if b"$" not in encoded or (encoded.count(b'"$bytes"') == tags and b'"$map"' not in encoded):
-        return encoded
-    # One of the value's own keys may look like a tag. Only this much slower walk escapes it.
-    return lossless_json.dumps(_add_tags(value), option=option)
+def _encode(value: Any, *, in_order: bool) -> tuple[bytes, bool]:
+    """Return a value's JSON, and whether it has any tag."""
+    option, escapes, has_tags = 0 if in_order else orjson.OPT_SORT_KEYS, 0, False
+
+    def convert(content: Any) -> Any:
+        nonlocal escapes, has_tags
+        if isinstance(content, Typed):
+            has_tags = True
+        elif isinstance(content, bytes | Stored):
+            escapes += 1
+            return _escaped(content)
+        return lossless_json.serializable(content)  # Raises the error for any other type.
+
+    encoded = orjson.dumps(value, convert, option | orjson.OPT_PASSTHROUGH_SUBCLASS)
+    if b"$" in encoded and (encoded.count(b'"$bytes"') != escapes or b'"$map"' in encoded):
+        # One of the value's own keys may look like an escape. Only this slower walk wraps it.
+        encoded = lossless_json.dumps(_escaped(value), option=option)
+    return encoded, has_tags
 
 
 def decode_value(payload: bytes) -> Any:
@@ -104,7 +202,7 @@ def decode_value(payload: bytes) -> Any:
         value = lossless_json.loads_stored(payload)
         # Walking the value takes ten times as long as parsing it and blocks the worker's event
         # loop.
-        return _remove_tags(value) if _may_have_tags(payload) else value
+        return _unescaped(value) if _may_have_escapes(payload) else value
     except (orjson.JSONDecodeError, binascii.Error, ValueError) as error:
         raise InvalidInput(f"the payload is not a valid encoded value: {error}") from None
 
@@ -120,17 +218,17 @@ def stored_parts(payload: bytes) -> list[DocumentRef]:
     return [part for value in values if isinstance(value, Stored) for part in value.parts]
 
 
-def _may_have_tags(encoded: bytes) -> bool:
-    """Return False if the JSON certainly has no tag key, even in escaped form."""
-    return _has_tag_key(encoded) or (b"\\" in encoded and b"\\u00" in encoded)
+def _may_have_escapes(encoded: bytes) -> bool:
+    """Return False if the JSON certainly has no escape, however its key is spelled."""
+    return _has_escape_key(encoded) or (b"\\" in encoded and b"\\u00" in encoded)
 
 
-def _has_tag_key(encoded: bytes) -> bool:
+def _has_escape_key(encoded: bytes) -> bool:
     # Searching for one byte is many times faster than searching for several.
     return b"$" in encoded and (b'"$bytes"' in encoded or b'"$map"' in encoded)
 
 
-def _add_tags(value: Any) -> Any:
+def _escaped(value: Any) -> Any:
     if isinstance(value, bytes):
         return {"$bytes": base64.b64encode(value).decode()}
     if isinstance(value, Stored):
@@ -140,16 +238,16 @@ def _add_tags(value: Any) -> Any:
             return {"$bytes": {"batch": fields, "parts": parts}}
         return {"$bytes": {"name": value.name, "parts": parts}}
     if isinstance(value, dict):
-        inner = {key: _add_tags(item) for key, item in value.items()}
-        return {"$map": inner} if len(inner) == 1 and next(iter(inner)) in _TAGS else inner
+        inner = {key: _escaped(item) for key, item in value.items()}
+        return {"$map": inner} if len(inner) == 1 and next(iter(inner)) in _ESCAPES else inner
     if isinstance(value, list | tuple):
-        return [_add_tags(item) for item in value]
+        return [_escaped(item) for item in value]
     return value
 
 
-def _remove_tags(value: Any) -> Any:
+def _unescaped(value: Any) -> Any:
     if isinstance(value, list):
-        return [_remove_tags(item) for item in value]
+        return [_unescaped(item) for item in value]
     if not isinstance(value, dict):
         return value
     if len(value) == 1:
@@ -162,5 +260,5 @@ def _remove_tags(value: Any) -> Any:
         if key == "$bytes":
             return base64.b64decode(inner, validate=True)
         if key == "$map":
-            return {name: _remove_tags(item) for name, item in inner.items()}
-    return {key: _remove_tags(item) for key, item in value.items()}
+            return {name: _unescaped(item) for name, item in inner.items()}
+    return {key: _unescaped(item) for key, item in value.items()}

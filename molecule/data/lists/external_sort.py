@@ -160,7 +160,7 @@ def _encode(records: list[Record]) -> bytes:
     import cramjam
 
     columns = [_encode_column(items) for items in zip_longest(*records)]
-    content = payload.encode_value([len(records), columns], in_order=True)
+    content = payload.pack([len(records), columns])
     return bytes(cramjam.lz4.compress_block(content))
 
 
@@ -180,7 +180,7 @@ def _encode_column(items: Record) -> list[Any]:
 def _decode(content: bytes) -> list[Record]:
     import cramjam
 
-    count, columns = payload.decode_value(bytes(cramjam.lz4.decompress_block(content)))
+    count, columns = payload.unpack(bytes(cramjam.lz4.decompress_block(content)))
     for items, others in columns:
         for index, digits in others:
             items[index] = NOTHING if digits is None else Decimal(digits)

@@ -105,7 +105,7 @@ def array_of(column: Column) -> Array | None:
 def _with_type(column: Column, wanted: Any) -> Array | None:
     """Return a column's values as an array of this type, or None if that would change any."""
     array = array_of(column)
-    if array is None and pa.types.is_nested(wanted):
+    if array is None and pa.types.is_nested(wanted) and not column.has_bytes:
         with suppress(TypeError, ValueError, OverflowError):
             array = pa.array(column.values, wanted)
             # Arrow converts leniently, for example by adding or reordering fields.

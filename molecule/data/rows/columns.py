@@ -61,7 +61,16 @@ class Column:
     values differ in type, `mixed` has the type of each, and `declared` is one that holds them all.
     """
 
-    __slots__ = ("_compressed", "_json", "_kind", "_size_bytes", "_values", "declared", "mixed")
+    __slots__ = (
+        "_compressed",
+        "_json",
+        "_kind",
+        "_size_bytes",
+        "_tags",
+        "_values",
+        "declared",
+        "mixed",
+    )
     is_arrow: ClassVar[bool] = False
 
     def __init__(self, values: list[Any], kind: Kind | None = None, declared: str = "") -> None:
@@ -70,6 +79,7 @@ class Column:
         self._json: bytes | None = None
         self._compressed: bytes | None = None
         self._size_bytes = 0
+        self._tags = ""
         self.declared = declared
         self.mixed: list[str] | None = None
 
@@ -103,19 +113,19 @@ class Column:
 
     @classmethod
     def from_compressed(
-        cls, content: bytes, size_bytes: int, kind: Kind, declared: str
+        cls, content: bytes, size_bytes: int, kind: Kind, declared: str, tags: str = ""
     ) -> "Column":
         """Return the column whose `compressed` is `content`."""
         column = cls([], kind, declared)
         column._values, column._compressed, column._size_bytes = None, content, size_bytes
+        column._tags = tags
         return column
 
     @property
     def values(self) -> list[Any]:
         """The values, which the caller must not change."""
         if self._values is None:
-            decode = payload.decode_value if self._kind is Kind.ANY else orjson.loads
-            self._values = decode(self.json)
+            self._values = self._from_json()
             if self._compressed is not None:
                 self._json = None
         return self._values
@@ -141,7 +151,7 @@ class Column:
 
     @property
     def json(self) -> bytes:
-        """The values as a JSON array, with the tags of `payload` if the kind is `ANY`."""
+        """The values as a JSON array, with the escapes of `payload` if the kind is `ANY`."""
         if self._json is None:
             if self._compressed is not None:
                 import cramjam
@@ -163,9 +173,22 @@ class Column:
         """Like `searchable`, but faster, because values may adjoin and so match by chance."""
         return self.json
 
+    @property
+    def encoded_tags(self) -> str:
+        """The tags inside the values, which `json` omits; see `type_tags`."""
+        return self._tags if self.size_bytes else ""  # Measuring the values encodes them.
+
+    def _from_json(self) -> list[Any]:
+        is_plain = self._kind is not Kind.ANY
+        values: list[Any] = (
+            orjson.loads(self.json) if is_plain else payload.decode_typed(self.json, self._tags)
+        )
+        return values
+
     def _to_json(self) -> bytes:
         if self.kind is Kind.ANY:
-            return payload.encode_value(self.values, in_order=True)
+            content, self._tags = payload.encode_typed(self.values, in_order=True)
+            return content
         return orjson.dumps(self.values)
 
     @property

@@ -46,7 +46,7 @@ async def expand(
     for document in documents:
         stored = await fetch(document.value.parts[0]) if is_batch(document) else None
         parts.append(await in_thread(partial(_encoded, document, stored)))
-        bytes_max -= len(parts[-1]) + 1
+        bytes_max -= len(await in_thread(partial(payload.without_tags, b"[%b]" % parts[-1]))) - 1
         if bytes_max <= 0:
             return payload.encode_documents([summary(documents)])
     return b"[" + b",".join(parts) + b"]"

@@ -14,6 +14,7 @@ from typing import Any, Final
 
 import orjson
 
+from molecule.data.codec import released_types
 from molecule.data.rows.columns import Column, Kind, Selection
 from molecule.data.types.exact_equality import is_identical
 from molecule.data.types.field_types import (
@@ -300,6 +301,18 @@ class Rows:
                 yield role, "", other
 
 
+class _StoredProperties(Column):
+    """The `own` column of a stored batch."""
+
+    __slots__ = ()
+
+    def _from_json(self) -> list[Any]:
+        pairs = super()._from_json()
+        if not released_types.may_be_in(self.json):
+            return pairs
+        return [[kind, released_types.read_properties(one)] for kind, one in pairs]
+
+
 def _whole_column(values: list[Any], types: Sequence[FieldTypes]) -> Column:
     nested: list[str] = []
     for each, run in groupby(types):
@@ -318,6 +331,9 @@ def _is_integer(column: Column) -> bool:
 
 def encode(rows: Rows, *, with_arrow: bool = False) -> bytes:
     """Return the content of a batch. Raises `TypeError` for a value that no document can hold."""
+    if rows.own is not None and released_types.may_be_needed(rows.own.encoded_tags):
+        own = [[kind, released_types.write_properties(one)] for kind, one in rows.own.values]
+        rows = replace(rows, own=Column(own))
     columns = list(rows.stored_columns())
     with_arrow &= rows.count >= _ARROW_ROWS_MIN
     parts = [column.packed if with_arrow else column.compressed for _, _, column in columns]
@@ -330,6 +346,8 @@ def encode(rows: Rows, *, with_arrow: bool = False) -> bytes:
         facts |= {"version": _ARROW_VERSION, "arrow": arrow}
     if any(column.mixed for _, _, column in columns):
         facts["mixed"] = [_numbered(column.mixed or []) for _, _, column in columns]
+    if any(tags := [column.encoded_tags for _, _, column in columns]):
+        facts["tags"] = tags
     header = orjson.dumps(facts)
     return b"".join((len(header).to_bytes(_LENGTH_BYTES), header, *parts))
 
@@ -355,7 +373,9 @@ def decode(content: bytes, document: Document) -> Rows:
 
             column: Column = ArrowColumn(compressed, Kind(kind), declared, size_bytes)
         else:
-            column = Column.from_compressed(compressed, size_bytes, Kind(kind), declared)
+            tags = header["tags"][at] if "tags" in header else ""
+            stored = _StoredProperties if role == "own" else Column
+            column = stored.from_compressed(compressed, size_bytes, Kind(kind), declared, tags)
         if "mixed" in header:
             distinct, numbers = header["mixed"][at]
             column.mixed = [distinct[number] for number in numbers] or None

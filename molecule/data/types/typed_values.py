@@ -8,6 +8,7 @@ that holds them knows their type.
 Invariant: `untagged` reverses `tagged`, and a tag takes precedence over the type of its column.
 """
 
+from collections.abc import Sequence
 from typing import Any, Final
 
 import orjson
@@ -16,12 +17,14 @@ from molecule.data.types.exact_number import ExactNumber
 from molecule.data.types.field_types import (
     BINARY,
     Family,
+    FieldTypes,
     item_type,
     list_type,
     nest,
     parse,
     shared_type,
     unnest,
+    value_type,
 )
 
 
@@ -112,6 +115,16 @@ def untagged(value: Any, declared: str = "") -> tuple[Any, str]:
         cells = {name: untagged(cell, types.get(name, "")) for name, cell in value.items()}
         items, shared = object_of(cells)
     return items, shared if not declared or unnest(declared) else declared
+
+
+def as_one(values: Sequence[Any], types: FieldTypes) -> tuple[Any, str]:
+    """Return the values of a reply as one value with its type: null, the only one, or a list."""
+    if len(values) <= 1:
+        value = values[0] if values else None
+        return unwrapped(value, value_type(value, types) if types else "")
+    items = list(values)
+    has_tags = not _PLAIN.keys().isdisjoint(map(type, items))
+    return (untagged if has_tags else unwrapped)(items, value_type(items, types))
 
 
 def object_of(fields: dict[str, tuple[Any, str]]) -> tuple[Any, str]:

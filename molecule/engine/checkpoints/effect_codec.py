@@ -10,8 +10,9 @@ from dataclasses import replace
 from typing import Any
 
 from molecule.component.contract import Request
-from molecule.data.codec import payload
+from molecule.data.codec import payload, type_tags
 from molecule.data.types.field_types import nest, unnest
+from molecule.data.types.typed_values import may_hold_types
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
 from molecule.engine.state.document_lists import Block, DocumentList, block_of
@@ -78,6 +79,7 @@ def encode(
         tree["request"] = block(request_block(frame))
         if frame.request is not None and frame.request.types:
             tree["types"] = nest(frame.request.types)
+        tree |= _tags_of(frame.request)
         if frame.batching is not None and frame.batching.refused:
             tree["refused"] = [[at, one.to_dict()] for at, one in frame.batching.refused.items()]
         if frame.is_known_not_done and frame.known_after_restore_ms:
@@ -86,7 +88,7 @@ def encode(
             tree["known"] = True
     if frame.intended:
         tree["intended"] = [
-            {"key": key, "request": block(encoded), "types": nest(later.types)}
+            {"key": key, "request": block(encoded), "types": nest(later.types), **_tags_of(later)}
             for key, (later, encoded) in frame.intended.items()
         ]
     return tree
@@ -130,13 +132,24 @@ def restore(
         frame.batching = Batching(span=int(has_intent), refused=refused)
     if "request" in tree:
         frame.key = EffectKey(tree["key"])
-        frame.request = replace(request(tree["request"]), types=unnest(tree.get("types", "")))
+        frame.request = _with_types(request(tree["request"]), tree)
         frame.is_known_not_done = tree.get("known", False)
         frame.known_after_restore_ms = tree.get("known_after", 0)
     for one in tree.get("intended", ()):
-        later = replace(request(one["request"]), types=unnest(one["types"]))
+        later = _with_types(request(one["request"]), one)
         frame.intended[EffectKey(one["key"])] = later, block_of(encode_request(later))
     return frame
+
+
+def _tags_of(request: Request) -> dict[str, str]:
+    """Return the field for a body's tags, which must not change the digest of its block."""
+    tags = may_hold_types(request.body) and type_tags.extract(request.body)
+    return {payload.TAGS: tags} if tags else {}
+
+
+def _with_types(request: Request, tree: Mapping[str, Any]) -> Request:
+    body = type_tags.restore(request.body, tree.get(payload.TAGS, ""))
+    return Request(request.target, body, types=unnest(tree.get("types", "")))
 
 
 def request_block(frame: Effects) -> Block:

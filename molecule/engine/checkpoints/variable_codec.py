@@ -8,6 +8,8 @@ unchanged one is neither encoded nor stored again.
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
+from molecule.data.types import typed_objects
+from molecule.data.types.typed_values import tagged
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.execution_variables import ExecutionVariables, Phase
 from molecule.engine.state.frames import NO_DOCUMENT, Batched, Effects, Sequence
@@ -48,7 +50,7 @@ class VariableEncoder:
             "values": list(_differences(state.variables, base.variables, self._value)),
             "caches": list(_differences(state.caches, base.caches, self._cache)),
             "unsaved": sorted(state.unsaved),
-        }
+        } | ({"tag": tag} if (tag := typed_objects.tag_of(state.variables)) else {})
 
     def _value(self, value: Any) -> int | None:
         if value is UNKNOWN:
@@ -104,6 +106,7 @@ class VariableDecoder:
         state = base.copy()
         state.unsaved = frozenset(tree["unsaved"])
         _apply(tree["values"], state.variables, self._value)
+        state.variables = tagged(dict(state.variables), tree.get("tag", ""))
         _apply(tree["caches"], state.caches, self._cache)
         return state
 

@@ -8,6 +8,7 @@ Invariant: saving starts only when the execution would otherwise complete.
 
 from collections.abc import Iterable
 
+from molecule.data.types import typed_objects
 from molecule.engine.flow import compensation, redriven_variables, undelivered_rows
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.execution_variables import ExecutionVariables, Phase
@@ -31,7 +32,7 @@ def finish_loading(run: Run, variables: ExecutionVariables) -> None:
     """Take the loaded values. A variable without one keeps its initial value."""
     for name, row in zip(variables.definition.persistent, run.roots[0].documents, strict=True):
         if row.value is not None:
-            variables.current.variables[name] = row.value
+            variables.current.update({name: row.value}, {name: row.declared})
     variables.phase = Phase.RUNNING
 
 
@@ -57,6 +58,9 @@ def _unsaved(run: Run, variables: ExecutionVariables) -> list[str]:
 
 def _enter(run: Run, variables: ExecutionVariables, phase: Phase, names: Iterable[str]) -> None:
     state, variables.phase = variables.current, phase
-    rows = ({"key": state.row_keys[name], "value": state.variables.get(name)} for name in names)
-    documents = (Document(DocumentId(f"variable:{at}"), row) for at, row in enumerate(rows))
+    types, documents = typed_objects.types_of(state.variables), []
+    for at, name in enumerate(names):
+        row = {"key": state.row_keys[name], "value": state.variables.get(name)}
+        own = {"value": types[name]} if name in types else {}
+        documents.append(Document(DocumentId(f"variable:{at}"), row, types=own))
     run.roots = [Sequence(variables.storage_steps, DocumentList(documents))]

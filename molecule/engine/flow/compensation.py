@@ -15,6 +15,8 @@ from itertools import islice
 from typing import Any, Final, TypeGuard
 
 from molecule.data.types.exact_equality import is_identical
+from molecule.data.types.field_types import NO_TYPES, FieldTypes
+from molecule.data.types.typed_values import as_one, tagged
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.document_lists import DocumentList, lineage
@@ -40,7 +42,9 @@ from molecule.model.effect import ErrorClass
 _OPEN: Final = (Stage.PERFORMING, Stage.VERIFYING, Stage.IN_DOUBT)
 
 
-def register_effect(run: Run, frame: Effects, values: tuple[Any, ...] | None) -> None:
+def register_effect(
+    run: Run, frame: Effects, values: tuple[Any, ...] | None, types: FieldTypes = NO_TYPES
+) -> None:
     """Register the current document's effect for compensation.
 
     `values` is the target's reply, or None if the reply is unknown.
@@ -48,7 +52,7 @@ def register_effect(run: Run, frame: Effects, values: tuple[Any, ...] | None) ->
     if not frame.node.undo:
         return
     run.undoable += 1
-    result = values[0] if values and len(values) == 1 else list(values) if values else None
+    result = tagged(*as_one(values or (), types))
     document = frame.sequence.documents[frame.next]
     entry = {
         "number": run.undoable,

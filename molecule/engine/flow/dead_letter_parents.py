@@ -1,11 +1,9 @@
 """Store `$parent` and `Run.key_renewal` with a dead letter, and restore them for a redrive."""
 
 from collections.abc import Iterable
-from dataclasses import replace
 from typing import Final
 
 from molecule.data.codec import payload
-from molecule.data.types.field_types import nest, unnest
 from molecule.engine.flow import redriven_variables, step_contexts
 from molecule.engine.state.execution_variables import DEAD_LETTER_PROPERTY
 from molecule.engine.state.frames import Sequence
@@ -23,23 +21,17 @@ _BYTES_PER_ATTEMPT_MAX: Final = 32 * 1024 * 1024
 def attach(run: Run, sequence: Sequence, document: Document, copies: int = 1) -> Document:
     """Return the document with its parent as a property, if the process reads `$parent`."""
     if run.key_renewal:
-        document = replace(document, properties={**document.properties, _RENEWAL: run.key_renewal})
+        document = document.with_properties({_RENEWAL: run.key_renewal})
     if not run.process.definition.reads_parent or run.parent_bytes > _BYTES_PER_ATTEMPT_MAX:
         return document
-    names = step_contexts.names(run, sequence, document)
-    parent = names.parent
+    parent = step_contexts.names(run, sequence, document).parent
     if parent is None or parent is NOT_KEPT or isinstance(parent, Stored):
         return document
     size_bytes = len(payload.encode_value(parent))
     run.parent_bytes += size_bytes * copies
     if run.parent_bytes - size_bytes > _BYTES_PER_ATTEMPT_MAX:
         return document
-    types = (
-        {**document.types, _PROPERTY: nest(names.parent_types)}
-        if names.parent_types
-        else document.types
-    )
-    return replace(document, properties={**document.properties, _PROPERTY: parent}, types=types)
+    return document.with_properties({_PROPERTY: parent})
 
 
 def restore(run: Run, documents: Iterable[Document]) -> tuple[Document, ...]:
@@ -49,14 +41,11 @@ def restore(run: Run, documents: Iterable[Document]) -> tuple[Document, ...]:
         has_variables = DEAD_LETTER_PROPERTY in stored.properties
         document = redriven_variables.detach(run, stored) if has_variables else stored
         if _RENEWAL in document.properties:
-            document = replace(document, properties=dict(document.properties))
-            run.key_renewal = str(document.properties.pop(_RENEWAL))
-        if _PROPERTY not in document.properties:
-            restored.append(document)
-            continue
-        properties = dict(document.properties)
-        parent_id = DocumentId(document.id.rpartition(".")[0])
-        types = unnest(document.types.get(_PROPERTY, ""))
-        run.parents.add(Document(parent_id, properties.pop(_PROPERTY), types=types))
-        restored.append(replace(document, properties=properties))
+            run.key_renewal = str(document.properties[_RENEWAL])
+            document = document.with_properties({}, without=(_RENEWAL,))
+        if _PROPERTY in document.properties:
+            parent = Document(DocumentId(document.id.rpartition(".")[0]), None)
+            run.parents.add(parent.with_typed(document.properties[_PROPERTY]))
+            document = document.with_properties({}, without=(_PROPERTY,))
+        restored.append(document)
     return tuple(restored)

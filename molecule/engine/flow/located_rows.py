@@ -5,6 +5,7 @@ from functools import partial
 from itertools import count
 
 from molecule.component.failed_records import BAD_RECORD
+from molecule.data.types import typed_objects
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure, encode_response
 from molecule.engine.state.run_state import Run
@@ -18,7 +19,7 @@ def locate(parent: Document, valid: Iterator[Document], rows: FileRows) -> Itera
     file, numbers = "", count(len(rows.lines) - len(rows.unread))
     for position, line in enumerate(rows.lines):
         file = rows.files.get(position, file)
-        properties = {**parent.properties, ROW_PROPERTY: [file, line]}
+        properties = typed_objects.updated(parent.properties, {ROW_PROPERTY: [file, line]})
         if position in rows.unread:
             value, properties[UNREAD_PROPERTY] = rows.unread[position]
             row = parent.child(next(numbers), value)

@@ -4,8 +4,6 @@ Invariant: a value that a skipped step could have changed is either restored fro
 or marked as unknown so that reading it fails.
 """
 
-from dataclasses import replace
-
 from molecule.definition.process.state_usage import CACHE, VARIABLE, written
 from molecule.engine.state.execution_variables import DEAD_LETTER_PROPERTY, ExecutionVariables
 from molecule.engine.state.run_state import Run
@@ -15,12 +13,11 @@ from molecule.model.document import Document
 
 def detach(run: Run, document: Document) -> Document:
     """Return an input document without the variables that its dead letter stored."""
-    properties = dict(document.properties)
-    packed = properties.pop(DEAD_LETTER_PROPERTY)
+    packed = document.properties[DEAD_LETTER_PROPERTY]
     is_valid = isinstance(packed, dict) and packed.keys() == {"step", "values", "unset"}
     if run.variables is not None and is_valid:
         run.variables.redriven = packed
-    return replace(document, properties=properties)
+    return document.with_properties({}, without=(DEAD_LETTER_PROPERTY,))
 
 
 def is_redrive(run: Run) -> bool:
@@ -40,12 +37,10 @@ def restore(run: Run, variables: ExecutionVariables) -> None:
     earlier = [*steps[: end + 1], *(step for loop in around for step in loop.all_steps())]
     unknown, state, packed = written(earlier, VARIABLE), variables.current, variables.redriven
     if packed is not None and order.get(packed["step"], len(steps)) <= end:
-        state.variables.update(packed["values"])
-        for name in packed["unset"]:
-            state.variables.pop(name, None)
+        state.update(packed["values"], without=packed["unset"])
         unknown -= {*packed["values"], *packed["unset"]}
         unknown |= written(steps[order[packed["step"]] : end], VARIABLE)
     if not is_redrive(run):
         unknown -= state.row_keys.keys()
-    state.variables.update(dict.fromkeys(sorted(unknown), UNKNOWN))
+    state.update(dict.fromkeys(sorted(unknown), UNKNOWN))
     state.caches.update(dict.fromkeys(sorted(written(earlier, CACHE))))

@@ -9,7 +9,6 @@ from typing import Any, Final
 
 from molecule.component.contract import StepContext
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.data.types.field_types import NO_TYPES
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import StepNode, WhenEmpty
 from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
@@ -82,8 +81,7 @@ class NameResolver:
         self._parent_id = ""
         """The parent id of the last document; `_parent_value` caches the matching `$parent`."""
         self._parent_value: object = None
-        self._parent_types = NO_TYPES
-        self._type_sources: dict[Any, Any] = {}
+        self._tagged_value = run.parents.tagged_value
 
     def names(self, document: Document | None) -> Names:
         """Return the variables that expressions see for a document, or for a whole list if None."""
@@ -104,8 +102,6 @@ class NameResolver:
             now_ms=self._facts.submitted_at_ms,
             seed=self._facts.seed,
             shared=self._shared,
-            parent_types=(self._parent_types or None) if parent is not None else None,
-            type_sources=self._type_sources,
         )
         return resolved
 
@@ -128,14 +124,12 @@ class NameResolver:
 
     def _value_of(self, above: DocumentId) -> object:
         if (original := self._original_parents.get(above)) is not None:
-            self._parent_types = original.types
-            return original.value
+            return self._tagged_value(original)
         for name in lineage(above) if self._parents else ():
             for lookup in self._parents:
                 parent = lookup(name)
                 if parent is not None:
-                    self._parent_types = parent.types
-                    return parent.value
+                    return self._tagged_value(parent)
         # Not every dead letter has its parent; see `dead_letter_parents.py`.
         return NOT_KEPT if self._is_redrive else None
 

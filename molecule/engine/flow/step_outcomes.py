@@ -12,11 +12,12 @@ from molecule.component import failed_records
 from molecule.component.contract import Emit, FailedRecord, Reply
 from molecule.component.http_response import Answer
 from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.data.types import typed_objects
 from molecule.data.types.field_types import (
     NO_TYPES,
     FieldTypes,
-    nest,
 )
+from molecule.data.types.typed_values import Typed, as_one
 from molecule.data.types.value_matching import TypeSource, has_types
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
 from molecule.engine.accounting import failures as failure_accounting
@@ -35,7 +36,6 @@ from molecule.engine.protocol.failures import MAY_NOT_RECUR, OUTPUT_ERROR_CODE, 
 from molecule.engine.state.frames import Effects, Foreach, Paths, Scope, Sequence
 from molecule.engine.state.run_state import Run
 from molecule.formats.reported_rows import LocatedReply
-from molecule.model.binary_properties import with_property_types
 from molecule.model.document import Batch, Document, Stored, nested_type
 from molecule.model.effect import ErrorClass
 from molecule.model.naming.ids import DocumentId
@@ -70,8 +70,7 @@ def with_values(
         case OutputMode.KEEP:
             return [document]
         case OutputMode.INTO:
-            result = values[0] if len(values) == 1 else list(values) or None
-            return _store_into(node, document, result, nest(types))
+            return _store_into(node, document, *as_one(values, types))
         case OutputMode.REPLACE:
             if not values and node.when_empty is WhenEmpty.HAND_ON:
                 return [document]
@@ -98,7 +97,7 @@ def with_trigger_facts(
     children, shared = _children(document, reply.values, reply.types), document.properties
     trigger = shared.get(TRIGGER_PROPERTY, {})
     return [
-        replace(child, properties={**shared, TRIGGER_PROPERTY: {**trigger, **facts}})
+        child.with_properties({TRIGGER_PROPERTY: typed_objects.updated(trigger, facts)})
         for child, facts in zip(children, reply.trigger_facts, strict=True)
     ]
 
@@ -110,7 +109,8 @@ def _children(parent: Document, values: Iterable[Any], types: FieldTypes) -> lis
             children.append(value.changed(parent=parent.id, first=position).held_by(parent))
             position += value.count
         else:
-            children.append(parent.child(position, value, types))
+            child = parent.child(position, value, types)
+            children.append(child.with_typed(value) if isinstance(value, Typed) else child)
             position += 1
     return children
 
@@ -161,8 +161,7 @@ def respond(run: Run, answers: Iterable[Answer]) -> tuple[str, ...]:
 
 def with_error(document: Document, failure: Failure) -> Document:
     """Return a failed document as it continues with `on_error: continue`."""
-    properties = {**document.properties, ERROR_PROPERTY: as_variable(failure.to_dict())}
-    return replace(document, properties=properties)
+    return document.with_properties({ERROR_PROPERTY: as_variable(failure.to_dict())})
 
 
 def apply_on_error(
@@ -284,9 +283,7 @@ def _store_into(
         )
         return Failure(ErrorClass.DATA, OUTPUT_ERROR_CODE, message, node.path)
     if node.output.is_property:
-        properties = {**document.properties, name: result}
-        properties = with_property_types(properties, (name,), {name: declared})
-        return [replace(document, properties=properties)]
+        return [document.with_properties({name: result}, {name: declared})]
     fields = document.fields
     if fields is None:
         message = f"output into {name} requires an object, but the document is not one"

@@ -10,6 +10,7 @@ for that document.
 from typing import Any, Final
 
 from molecule.data.rows.long_results import SUMMARY_MEDIA_TYPE
+from molecule.data.types.typed_values import tagged
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.events import StoredSignal
 from molecule.engine.protocol.failures import Failure
@@ -68,4 +69,4 @@ def result_of(signal: StoredSignal, *, is_used: bool) -> tuple[Any, ...] | Failu
             "document_bytes_max; make it output less, or set `output: keep` on this step"
         )
         return Failure(ErrorClass.LIMIT, TOO_LARGE, message)
-    return tuple(document.value for document in signal.result)
+    return tuple(tagged(document.value, document.declared) for document in signal.result)

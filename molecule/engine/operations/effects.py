@@ -334,7 +334,7 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     progress.count_read(run, frame, values)
     if frame.needs_intent or operation_progress.is_reply_retained(frame):
         run.confirm(frame.key, "sent")
-    compensation.register_effect(run, frame, values)
+    compensation.register_effect(run, frame, values, event.reply.types)
     if isinstance(event.reply, TakenItems) and event.reply.is_older:
         # The cluster stores this, so later owners start with the same assumption.
         run.facts = replace(run.facts, assume=run.facts.assume or "verify", has_new_keys=True)

@@ -13,7 +13,6 @@ from typing import Final
 
 from molecule.component.approval_pause import Question
 from molecule.component.contract import Pause
-from molecule.data.types.field_types import NO_TYPES, FieldTypes, unnest
 from molecule.definition.process.model import OutputMode
 from molecule.engine.flow import step_outcomes
 from molecule.engine.operations import approvals, child_executions, dispatch_results, signal_checks
@@ -24,7 +23,7 @@ from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Effects, Local, Paused
 from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import Run
-from molecule.model.document import Document, nested_type
+from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.naming import completion_signals as dispatched
 from molecule.model.runtime.execution_states import WaitReason
@@ -124,8 +123,7 @@ def resume(run: Run, frame: Paused) -> None:
         signal = run.take_signal(pending.awaited) if pending.awaited else None
         if signal is not None:
             run.progress.results += 1
-            types = unnest(nested_type(signal.result))
-            _release(run, frame, place, _signal_values(frame, pending, signal), types)
+            _release(run, frame, place, _signal_values(frame, pending, signal))
         elif 0 < pending.due_ms <= run.now_ms and not _needs_signal_check(run, pending):
             _on_due(run, frame, place)
         if frame.sequence.dropped or frame.sequence.inner is not frame:
@@ -253,7 +251,6 @@ def _release(
     frame: Paused,
     place: int,
     values: tuple[object, ...] | Failure | None,
-    types: FieldTypes = NO_TYPES,
 ) -> None:
     """Let a waiting document continue with the signal's values, or unchanged if there are none."""
     document = frame.sequence.documents[place]
@@ -261,7 +258,7 @@ def _release(
     if isinstance(values, Failure):
         outputs = values
     elif values is not None:
-        outputs = step_outcomes.with_values(run, frame.sequence, document, values, types)
+        outputs = step_outcomes.with_values(run, frame.sequence, document, values)
     if isinstance(outputs, Failure):
         frame.failed = outputs
         outputs = step_outcomes.apply_on_error(run, frame.sequence, frame.node, document, outputs)

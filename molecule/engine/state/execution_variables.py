@@ -7,6 +7,7 @@ from enum import StrEnum
 from typing import Any, Final
 
 from molecule.data.codec import payload
+from molecule.data.types import typed_objects
 from molecule.definition.process.model import StateDefinition, StepNode
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Sequence
@@ -55,13 +56,16 @@ class ExecutionVariables:
     def pack(self, state: SharedState | None = None) -> dict[str, Any]:
         """Return the variables as a document value. An unknown variable is in neither field."""
         variables = (state or self.current).variables
-        values = {name: value for name, value in variables.items() if value is not UNKNOWN}
+        unknown = [name for name, value in variables.items() if value is UNKNOWN]
+        values = typed_objects.updated(variables, {}, without=unknown)
         return {"values": values, "unset": sorted(self.definition.names - variables.keys())}
 
     def unpack(self, packed: Mapping[str, Any]) -> SharedState:
         """Return the current state with the variables from `pack`."""
         unknown = dict.fromkeys(sorted(self.definition.names - set(packed["unset"])), UNKNOWN)
-        return replace(self.current, variables=unknown | packed["values"], sizes=None)
+        return replace(
+            self.current, variables=typed_objects.updated(unknown, packed["values"]), sizes=None
+        )
 
     def attach(self, document: Document, step: str, copies: int = 1) -> Document:
         """Return a dead letter's document with the variables, for a redrive from `step`."""
@@ -73,4 +77,4 @@ class ExecutionVariables:
         self._dead_letter_bytes += size_bytes * copies
         if self._dead_letter_bytes - size_bytes > _DEAD_LETTER_BYTES_PER_ATTEMPT_MAX:
             return document
-        return replace(document, properties={**document.properties, DEAD_LETTER_PROPERTY: packed})
+        return document.with_properties({DEAD_LETTER_PROPERTY: packed})

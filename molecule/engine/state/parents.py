@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from molecule.data.lists.list_writer import BatchAccess
 from molecule.data.types.exact_equality import is_identical
+from molecule.data.types.typed_values import tagged
 from molecule.engine.state.document_lists import DocumentList, lineage
 from molecule.engine.state.packed_documents import PackedDocuments
 from molecule.model.document import Document, is_batch
@@ -25,6 +26,7 @@ class Parents:
         "_above",
         "_by_id",
         "_first",
+        "_last_tagged",
         "_packed",
         "_packed_below",
         "_unopened",
@@ -36,6 +38,7 @@ class Parents:
         self._by_id: dict[DocumentId, Document] = {}
         self._first: dict[DocumentId, Document] = {}
         """The first version of each document that was split more than once."""
+        self._last_tagged: tuple[Document | None, object] = None, None
         self._above: set[str] = set()
         self._packed: PackedDocuments | None = None
         self._packed_below: set[str] = set()
@@ -50,7 +53,11 @@ class Parents:
         """Register a document or a batch, replacing any earlier document with the same id."""
         if self._unopened or is_batch(document):
             self._unopened.append(document)
-        elif self._by_id.get(document.id) == document:
+        elif (
+            (known := self._by_id.get(document.id))
+            and known == document
+            and _has_same_value(known, document)
+        ):
             return
         else:
             self._remember(document)
@@ -97,6 +104,15 @@ class Parents:
         """Return the parent document most recently registered under this id, or None."""
         return self._by_id.get(name) or (self._packed.get(name) if self._packed else None)
 
+    def tagged_value(self, parent: Document) -> object:
+        """Return `$parent`. Tagging copies the value, so consecutive calls share the result."""
+        if not parent.types:
+            return parent.value
+        last = self._last_tagged
+        if last[0] is not parent:
+            last = self._last_tagged = parent, tagged(parent.value, parent.declared)
+        return last[1]
+
     def first(self, name: DocumentId) -> Document | None:
         """Return the parent document first registered under this id, or None."""
         return self._first.get(name) or self.get(name)
@@ -107,7 +123,11 @@ class Parents:
         while True:
             name = DocumentId(f"{document.id}~{number}")
             existing = self._by_id.get(name)
-            if existing is None or is_identical(existing.value, document.value):
+            if existing is None or _has_same_value(existing, document):
                 self.add_if_absent(replace(document, id=name))
                 return name
             number += 1
+
+
+def _has_same_value(one: Document, other: Document) -> bool:
+    return one.types == other.types and is_identical(one.value, other.value)

@@ -4,12 +4,14 @@ Invariant: only a fresh `copy` is changed, and only by the step that it was made
 holder can treat its state as immutable.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from molecule.config import Limits
 from molecule.data.codec import payload
+from molecule.data.types import typed_objects
+from molecule.data.types.field_types import NO_TYPES, FieldTypes
 from molecule.expression.nothing import NOTHING
 from molecule.expression.state import indexed_cache
 from molecule.expression.state.indexed_cache import IndexedCache, Key
@@ -38,18 +40,31 @@ class SharedState:
 
     def copy(self) -> "SharedState":
         """Return a state that can be changed without affecting this one."""
-        return replace(self, variables=dict(self.variables), caches=dict(self.caches))
+        return replace(
+            self, variables=typed_objects.copied(self.variables), caches=dict(self.caches)
+        )
 
-    def assign(self, values: Iterable[tuple[str, Any]], limits: Limits) -> None:
+    def update(
+        self,
+        values: Mapping[str, Any],
+        types: FieldTypes = NO_TYPES,
+        *,
+        without: Collection[str] = (),
+    ) -> None:
+        """Set and unset variables, without checking a limit or marking them as unsaved."""
+        self.variables = typed_objects.updated(self.variables, values, types, without=without)
+
+    def assign(
+        self, values: Iterable[tuple[str, Any] | tuple[str, Any, str]], limits: Limits
+    ) -> None:
         """Set all the variables, or none if `StepError` is raised. `NOTHING` unsets one.
 
-        Each value is set before the next is taken from `values`.
+        An item is a name, a value and optionally a type. Each is set before the next is taken.
         """
         before = self.variables, self.unsaved
         sizes = dict(self.sizes or {name: _size(value) for name, value in self.variables.items()})
-        self.variables = dict(self.variables)
         try:
-            for name, value in values:
+            for name, value, *declared in values:
                 sizes[name] = _size(value)
                 subject = f"set.{name}: the execution's variables"
                 _check_size(subject, sum(sizes.values()), "variables_bytes_max", limits)
@@ -59,9 +74,9 @@ class SharedState:
                     _check_size(subject, row_bytes, "table_row_bytes_max", limits)
                     self.unsaved |= {name}
                 if value is NOTHING:
-                    self.variables.pop(name, None)
+                    self.update({}, without=(name,))
                 else:
-                    self.variables[name] = value
+                    self.update({name: value}, {name: declared[0]} if any(declared) else NO_TYPES)
         except Exception:
             self.variables, self.unsaved = before
             raise

@@ -8,6 +8,9 @@ from collections.abc import Hashable, Iterable, Iterator
 from typing import Any, Final, Self
 from urllib.parse import quote, quote_plus
 
+from molecule.data.types.typed_objects import tagged_like
+from molecule.data.types.typed_values import Typed, unwrapped
+
 _SHORTEST: Final = 6
 """Shorter text occurs inside common words, so it matches only as a whole word."""
 _SHORTEST_WORD_PART: Final = 12
@@ -116,6 +119,8 @@ class SecretMatcher:
 
     def value(self, value: Any) -> Any:
         """Return a document value without secrets. Whole words in field names are kept."""
+        if isinstance(value, Typed):
+            return tagged_like(value, self.value(unwrapped(value)[0]))
         match value:
             case str():
                 return self._redact(value)

@@ -11,6 +11,7 @@ from itertools import islice
 from typing import Any, Final
 
 from molecule.data.codec import payload
+from molecule.data.types.typed_values import TypedString
 from molecule.model.document import Document
 
 DOCUMENTS_MAX: Final = 10
@@ -83,7 +84,7 @@ class _Budget:
             return {self.copy(name): self.copy(value[name]) for name in self._while_left(value)}
         if isinstance(value, list | tuple):
             return [self.copy(item) for item in self._while_left(value)]
-        if type(value) in (str, bytes):
+        if type(value) in (str, TypedString, bytes):
             kept = value[: max(self._left, 64)]
             self._left -= len(kept)
             self.has_cut |= len(kept) < len(value)

@@ -109,7 +109,7 @@ class Collect(CoreCapabilities):
             "id": document.id,
             "value": document.value,
             "media_type": document.media_type,
-            "properties": {**document.properties, PROPERTY: context.step},
+            "properties": document.with_properties({PROPERTY: context.step}).properties,
         }
         return Request(
             f"add to {key}",

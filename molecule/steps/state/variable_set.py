@@ -59,6 +59,7 @@ class VariableSet(CoreCapabilities):
         context.names.state.assign(self._values(document, context.names), self._limits)
         return Emit(None, document)
 
-    def _values(self, document: Document, names: Names) -> Iterator[tuple[str, Any]]:
+    def _values(self, document: Document, names: Names) -> Iterator[tuple[str, Any, str]]:
         for name, expression in self._assignments:
-            yield name, expression.values(document, names).get(name, NOTHING)
+            values, types = expression.typed(document, names)
+            yield name, values.get(name, NOTHING), types.get(name, "")

@@ -9,6 +9,7 @@ from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
+from molecule.data.types import typed_objects
 from molecule.formats.reported_rows import ROW_PROPERTY, UNREAD_PROPERTY
 from molecule.model.document import Document
 
@@ -75,8 +76,7 @@ class DescribeError(CoreCapabilities):
             if name in fields:
                 is_taken = name in _OWN_FIELDS or name.startswith("row.")
                 row[f"row.{name}" if is_taken else name] = fields[name]
-        properties = dict(document.properties)
-        properties.pop(UNREAD_PROPERTY, None)
+        properties = typed_objects.updated(document.properties, {}, without=(UNREAD_PROPERTY,))
         return Emit(None, Document(document.id, row, properties=properties))
 
     def _origin(self, document: Document, context: StepContext) -> dict[str, Any]:

@@ -14,14 +14,14 @@ from molecule.config import Limits
 from molecule.data.batches.contract import RowsOutcome
 from molecule.data.codec import lossless_json
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import completed, nest, unnest
+from molecule.data.types.field_types import binary_part, completed, nest, unnest
+from molecule.data.types.typed_values import may_hold_types, plain, untagged
 from molecule.data.types.value_matching import inherited_types
 from molecule.expression.backend import ExpressionError
 from molecule.expression.json_text import to_exact_text, to_text
 from molecule.expression.names import Names
 from molecule.expression.precision import long_numbers
 from molecule.expression.script_function import JAVASCRIPT, SandboxedCode, SandboxLost, ScriptError
-from molecule.model.binary_properties import property_types, visible_properties
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
@@ -100,14 +100,14 @@ class Script(Capabilities):
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with the value that the script returns."""
-        inputs = [document.value, visible_properties(document.properties)]
+        inputs = [document.value, document.properties]
         output = document.with_value(self._evaluate(inputs, context.names))
         return Emit(None, _with_types_of_properties(output))
 
     def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome:
         """Run many rows per sandbox call. A row that fails runs again alone, for its error."""
         own = [pair[1] for pair in rows.own.values] if rows.own else [rows.properties] * len(rows)
-        inputs = list(map(list, zip(rows.values(), map(visible_properties, own), strict=True)))
+        inputs = list(map(list, zip(rows.values(), own, strict=True)))
         texts = list(map(_plain_json, inputs))
         results = self._run_many(list(filter(None, texts)), context.names)
         values, errors = [], {}
@@ -121,7 +121,7 @@ class Script(Capabilities):
                 errors[index] = error
         kept = rows.where([index not in errors for index in range(len(rows))])
         kept = kept.with_values(values)
-        if any(map(property_types, own if rows.own else own[:1])):
+        if any(map(may_hold_types, own if rows.own else own[:1])):
             types = [_with_types_of_properties(one).types for one in kept.documents()]
             kept = kept.with_typed_values(values, types)
         return RowsOutcome(kept, errors)
@@ -167,9 +167,9 @@ class Script(Capabilities):
 
 def _with_types_of_properties(output: Document) -> Document:
     """Declare the fields that the script copied from binary properties."""
-    if not (declared := property_types(output.properties)):
+    if not (declared := unnest(binary_part(untagged(output.properties)[1]))):
         return output
-    added = inherited_types(output.properties, declared, output.value)
+    added = inherited_types(plain(output.properties), declared, output.value)
     return output.with_value(output.value, unnest(completed(nest(output.types), nest(added))))
 
 

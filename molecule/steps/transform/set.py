@@ -2,7 +2,6 @@
 
 from dataclasses import replace
 from itertools import repeat
-from typing import Any
 
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
@@ -15,8 +14,7 @@ from molecule.data.batches.contract import RowsOutcome
 from molecule.data.batches.mapping import map_rows
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import FieldTypes
-from molecule.model.binary_properties import with_property_types
+from molecule.data.types import typed_objects
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
@@ -62,8 +60,7 @@ class Set(CoreCapabilities):
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with its new properties."""
         written, types = self._set.typed(document, context.names)
-        properties = self._merged(document.properties, written, types)
-        return Emit(None, replace(document, properties=properties))
+        return Emit(None, document.with_properties(written, types, without=self._names))
 
     def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome | None:
         """Set the properties of a batch, and decode only the columns that they depend on."""
@@ -80,13 +77,7 @@ class Set(CoreCapabilities):
         before = rows.own.values if rows.own else repeat((rows.media_type, rows.properties))
         each = zip(before, written.rows.values(), written.rows.row_types(), strict=False)
         own = [
-            [media_type, self._merged(properties, values, types)]
+            [media_type, typed_objects.updated(properties, values, types, without=self._names)]
             for (media_type, properties), values, types in each
         ]
         return RowsOutcome(replace(rows, properties={}, own=Column(own)), written.errors)
-
-    def _merged(
-        self, properties: dict[str, Any], written: dict[str, Any], types: FieldTypes
-    ) -> dict[str, Any]:
-        kept = {name: value for name, value in properties.items() if name not in self._names}
-        return with_property_types(kept | written, self._names, types)

@@ -127,7 +127,7 @@ class Validate(CoreCapabilities):
             "reasons": [{"rule": one.rule, "message": one.message} for one in violations],
             **summary,
         }
-        return Emit(REJECTED, replace(document, properties={**document.properties, "error": error}))
+        return Emit(REJECTED, document.with_properties({"error": error}))
 
     def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome | None:
         """Find the valid rows by column, and let `process` explain the others."""

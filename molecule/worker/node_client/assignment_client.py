@@ -224,7 +224,9 @@ class AssignmentClient:
         await self._send_commands(commands, report=commands[-1])
 
     async def _result_payload(self, documents: Sequence[Document]) -> c.Payload:
-        content = payload.encode_documents(documents)
+        content = payload.fitted(
+            payload.encode_documents(documents), self._limits.document_bytes_max
+        )
         if len(content) > self._limits.document_bytes_max:
             if part_ids.parent_of(self._execution) is not None:
                 error = LimitExceeded(

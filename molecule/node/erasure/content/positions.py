@@ -3,7 +3,7 @@
 import re
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json
+from molecule.data.codec import lossless_json, payload
 from molecule.model.runtime import error_details
 
 _FIELDS: Final = frozenset({"line", "file_line", "record", "column", "offset", "partition", "item"})
@@ -30,6 +30,7 @@ def json_without(content: str) -> str:
     for entry in value if isinstance(value, list) else [value]:
         if isinstance(entry, dict) and entry.keys() >= {"id", "media_type", "value"}:
             entry["id"] = ""
+            entry.pop(payload.TAGS, None)
             _clear(entry.get(error_details.FIELD))
             if isinstance(properties := entry.get("properties"), dict):
                 _clear(properties.get("trigger"))

@@ -15,6 +15,7 @@ from typing import Any, Final
 from molecule.data.codec import lossless_json, payload
 from molecule.data.rows import row_batches
 from molecule.data.rows.row_batches import Rows
+from molecule.data.types.typed_objects import tagged_like
 from molecule.model.document import Batch, Document, DocumentRef, Stored
 from molecule.model.naming.ids import Digest
 from molecule.model.records.id_lists import IdList
@@ -71,7 +72,7 @@ class Removal:
         """Return encoded documents without the person's records."""
         kept, is_changed, types, written = [], False, None, None
         for text in _entry_texts(content.decode()):
-            entry = payload.decode_value(text)
+            entry = payload.decode_entry(text)
             if "types" in entry:
                 types = entry["types"] = types if entry["types"] is True else entry["types"]
             new = self.entry(entry)
@@ -79,7 +80,7 @@ class Removal:
             if new is not GONE:
                 # The entry that spelled out the types may be gone.
                 is_same = new is entry and entry.get("types", written) is written
-                kept.append(text if is_same else payload.encode_value(new, in_order=True))
+                kept.append(text if is_same else payload.encode_entry(new))
                 written = entry.get("types", written)
         if not is_changed:
             return content
@@ -174,7 +175,8 @@ class Removal:
                 )
             }
             if len(kept) < len(values):
-                old = old | {_VARIABLES: packed | {"values": kept}}
+                packed = packed | {"values": tagged_like(values, kept)}
+                old = tagged_like(old, old | {_VARIABLES: packed})
         return self.fields(old)
 
     def value(self, value: Any) -> Any:
@@ -205,7 +207,7 @@ class Removal:
                 new[name] = decide(new[name])
         if all(new[name] is item for name, item in value.items()):
             return value
-        return {name: item for name, item in new.items() if item is not GONE}
+        return tagged_like(value, {name: item for name, item in new.items() if item is not GONE})
 
     def _list(self, items: list[Any]) -> list[Any]:
         subject = self._subject
@@ -218,7 +220,7 @@ class Removal:
         new = [self._take(item) if at in own else self.value(item) for at, item in enumerate(items)]
         if all(one is other for one, other in zip(new, items, strict=True)):
             return items
-        return [item for item in new if item is not GONE]
+        return tagged_like(items, [item for item in new if item is not GONE])
 
     def _are_own(self, count: int) -> bool:
         """Decide on so many records that have the value in a field of another name."""
