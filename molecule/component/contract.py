@@ -442,6 +442,8 @@ class KeyAnswer:
 
     answer: str
     value: str = ""
+    tags: str = field(default="", kw_only=True, compare=False, repr=False)
+    """The types in the row's value, in an internal encoding."""
 
 
 @dataclass(frozen=True, slots=True)

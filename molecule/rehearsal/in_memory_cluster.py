@@ -187,7 +187,10 @@ class InMemoryCluster:
         facts = outcome.facts
         if isinstance(outcome, Applied):
             return w.WordOutcome(
-                applied=True, answer=str(facts.get("answer", "")), value=str(facts.get("value", ""))
+                applied=True,
+                answer=str(facts.get("answer", "")),
+                value=str(facts.get("value", "")),
+                tags=str(facts.get("tags", "")),
             )
         message = ", ".join(f"{name}={value}" for name, value in facts.items())
         return w.WordOutcome(code=outcome.reason, message=message)

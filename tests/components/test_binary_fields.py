@@ -8,6 +8,7 @@ import pytest
 
 from molecule.connectors.sql.dialects.typed_parameters import wanted_placeholders
 from molecule.connectors.sql.statement import Statement
+from molecule.data.codec import shared_values
 from molecule.model.errors import StepError
 from molecule.sdk.testing import contract, make_step
 from tests.components.builders import REGISTRY, a_context, a_document
@@ -41,7 +42,9 @@ def test_every_example_takes_a_binary_field():
 def test_a_queue_item_keeps_its_bytes():
     step = make_step("{type: queue.put, queue: q}").component
     request = step.prepare(a_document({"photo": b"\xff\xd8"}), a_context())
-    assert (request.body["value"], request.types) == ('{"photo":"/9g="}', {"photo": "bytea"})
+    text = request.body["value"]
+    item = shared_values.decode_item(text, shared_values.tags_in(text))
+    assert item == ({"photo": "/9g="}, {"photo": "bytea"})
 
 
 PHOTO = b"\xff\xd8\xff"

@@ -61,8 +61,8 @@ class KeyedExecution(Execution):
         outcome = self.replica.commit(command).outcomes[0]
         facts = outcome.facts
         if isinstance(outcome, Applied):
-            values = {name: str(facts.get(name, "")) for name in ("answer", "value")}
-            # both are strings
+            values = {name: str(facts.get(name, "")) for name in ("answer", "value", "tags")}
+            # all are strings
             return w.WordOutcome(applied=True, **values)  # type: ignore[arg-type]
         message = ", ".join(f"{name}={value}" for name, value in facts.items())
         current = int(facts.get("current", 0))

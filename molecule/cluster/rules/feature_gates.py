@@ -123,6 +123,11 @@ FIELDS: Final[dict[str, int]] = {
     "EraseData.rewritten_letters": 9,
     "EraseData.seen_index": 9,
     "Payload.uploads": 9,
+    "TableChange.tags": 10,
+    "PutItem.tags": 10,
+    "SendSiteEvent.tags": 10,
+    "SiteEvent.tags": 10,
+    "CollectDocument.tags": 10,
 }
 """The rules version that added each field to an existing protobuf message, keyed by
 `Message.field`. A test detects omissions.

@@ -3,6 +3,8 @@
 Loading a row also updates its indexes.
 """
 
+from sys import intern
+
 from molecule.cluster.rules.data import key_claims, key_sets, key_table_changes
 from molecule.cluster.state import row_codec
 from molecule.cluster.state.cluster_state import ClusterState
@@ -30,6 +32,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
         table=table,
         key=row_key,
         value=row.value,
+        tags=row.tags,
         unique=row_codec.encode_labels(row.unique),
         changed_at_ms=row.changed_at_ms,
     ).SerializeToString(deterministic=True)
@@ -39,7 +42,7 @@ def restore(state: ClusterState, _key: str, value: bytes) -> None:
     """Load a row of a key table."""
     row = state_pb2.TableRow.FromString(value)
     unique = tuple((pair.name, pair.value) for pair in row.unique)
-    key_row = KeyRow(row.value, unique, row.changed_at_ms)
+    key_row = KeyRow(row.value, unique, row.changed_at_ms, intern(row.tags))
     key_table_changes.put(state, TableName(row.environment, row.table), row.key, key_row)
 
 

@@ -1,5 +1,7 @@
 """Encode and decode the snapshot rows of queue items and collections."""
 
+from sys import intern
+
 from molecule.cluster.rules.data import item_queues
 from molecule.cluster.state import collection_timers, row_codec
 from molecule.cluster.state.cluster_state import ClusterState
@@ -30,6 +32,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
         queue=queue,
         serial=item.serial,
         value=item.value,
+        tags=item.tags,
         key=item.key,
         put_at_ms=item.put_at_ms,
         due_at_ms=item.due_at_ms,
@@ -49,6 +52,7 @@ def restore(state: ClusterState, _key: str, value: bytes) -> None:
     item = Item(
         serial=row.serial,
         value=row.value,
+        tags=intern(row.tags),
         key=row.key,
         put_at_ms=row.put_at_ms,
         due_at_ms=row.due_at_ms,

@@ -7,8 +7,7 @@ from typing import Any
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.queue_item import Item, ItemQueue, QueueName
 from molecule.cluster.views import override_views
-from molecule.data.codec import lossless_json
-from molecule.model.encoding import queue_items
+from molecule.data.codec import shared_values
 
 View = Mapping[str, Any]
 
@@ -58,7 +57,7 @@ def item_view(item: Item) -> View:
     """Return the view of one item, including its value."""
     return {
         "item": item.serial,
-        "value": queue_items.unpack(lossless_json.loads_stored(item.value))[0],
+        "value": shared_values.decode_item(item.value)[0],
         "key": item.key,
         "put_at_ms": item.put_at_ms,
         "due_at_ms": item.due_at_ms,

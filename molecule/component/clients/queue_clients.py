@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from molecule.component.contract import Reply
-from molecule.data.types.field_types import NO_TYPES, FieldTypes
+from molecule.data.types.field_types import FieldTypes
 from molecule.model.document import Document, DocumentRef
 from molecule.model.encoding.sent_changes import Changes
 from molecule.model.naming.ids import EffectKey
@@ -81,7 +81,6 @@ class Queues(Protocol):
         key: str,
         delay_ms: int,
         effect_key: EffectKey,
-        types: FieldTypes = NO_TYPES,
     ) -> None:
         """Append a JSON-encoded value to a queue. It becomes available after `delay_ms`."""
         ...

@@ -60,6 +60,11 @@ def _restore(value: Any, node: Any) -> Any:
     return tagged(value, node[0])
 
 
+def of_type(declared: str) -> str:
+    """Return the tags of a value of this type that has none inside it."""
+    return declared and orjson.dumps(declared).decode()
+
+
 def of_field(name: str, tags: str) -> str:
     """Return the tags of an object in which only this field has any."""
     return tags and f'["",{orjson.dumps(name).decode()},{tags}]'

@@ -7,7 +7,8 @@ from typing import Any, Final, Protocol
 from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import NO_TYPES, NOT_NULL, FieldTypes
+from molecule.data.types.field_types import NO_TYPES, NOT_NULL, FieldTypes, document_types
+from molecule.data.types.typed_values import Typed, untagged
 from molecule.model.document import Batch
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
@@ -80,9 +81,13 @@ class ListBuilder:
         self._added(1, size_bytes)
 
     def extend(self, values: Iterable[Any], types: FieldTypes = NO_TYPES) -> None:
-        """Add several values."""
+        """Add several values. A tagged one has its own types."""
         for value in values:
-            self.add(value, 0, types)
+            if isinstance(value, Typed):
+                bare, declared = untagged(value)
+                self.add(bare, 0, document_types(declared))
+            else:
+                self.add(value, 0, types)
 
     def add_columns(self, columns: Mapping[str, Column], count: int, size_bytes: int) -> None:
         """Add `count` objects, given by column.

@@ -9,6 +9,7 @@ Invariant: saving starts only when the execution would otherwise complete.
 from collections.abc import Iterable
 
 from molecule.data.types import typed_objects
+from molecule.data.types.typed_values import unwrapped
 from molecule.engine.flow import compensation, redriven_variables, undelivered_rows
 from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.execution_variables import ExecutionVariables, Phase
@@ -32,7 +33,8 @@ def finish_loading(run: Run, variables: ExecutionVariables) -> None:
     """Take the loaded values. A variable without one keeps its initial value."""
     for name, row in zip(variables.definition.persistent, run.roots[0].documents, strict=True):
         if row.value is not None:
-            variables.current.update({name: row.value}, {name: row.declared})
+            value, declared = unwrapped(row.value)
+            variables.current.update({name: value}, {name: declared})
     variables.phase = Phase.RUNNING
 
 

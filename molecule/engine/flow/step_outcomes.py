@@ -72,6 +72,9 @@ def with_values(
         case OutputMode.INTO:
             return _store_into(node, document, *as_one(values, types))
         case OutputMode.REPLACE:
+            if run.variables is not None and run.variables.storage_steps:
+                # The value becomes a variable, whose JSON or array type only its tag can hold.
+                return [document.child(0, value) for value in values]
             if not values and node.when_empty is WhenEmpty.HAND_ON:
                 return [document]
             # otherwise each result would carry the whole list as its parent

@@ -22,6 +22,8 @@ class SiteEvent(LinkMessage):
     number: _Number
     key: str = Field("", repr=False)
     value: str = Field(repr=False)
+    tags: str = Field("", repr=False)
+    """The types in `value`. Release 0.5.0 ignores them."""
 
 
 class EventBatch(LinkMessage):

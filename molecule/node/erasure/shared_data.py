@@ -7,8 +7,7 @@ from typing import Any, Final, TypeVar
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.records.queue_item import QueueName
-from molecule.data.codec import lossless_json, payload
-from molecule.model.encoding import queue_items
+from molecule.data.codec import payload, shared_values
 from molecule.node.erasure.findings import Finding, Kind, Obstacle, policy_obstacle
 from molecule.node.erasure.forwarded_items import ForwardedItems
 from molecule.node.erasure.sources import Sources
@@ -67,7 +66,7 @@ def _queue_location(state: ClusterState, name: QueueName) -> str:
 def _item_value(text: str, *, is_document: bool) -> Any:
     if is_document:
         return payload.decode_value(text.encode())["value"]
-    return queue_items.unpack(lossless_json.loads_stored(text))[0]
+    return shared_values.decode_item(text)[0]
 
 
 async def _queue_items(

@@ -174,7 +174,11 @@ class WorkerStateReader:
         )
         waiting = [
             w.WaitingItem(
-                serial=item.serial, value=item.value, key=item.key, put_at_ms=item.put_at_ms
+                serial=item.serial,
+                value=item.value,
+                key=item.key,
+                put_at_ms=item.put_at_ms,
+                tags=item.tags,
             )
             for item in available
         ]
@@ -404,8 +408,8 @@ def _ends_assignment(outcome: Outcome) -> bool:
 
 def _to_worker_outcome(outcome: Outcome) -> w.WordOutcome:
     if isinstance(outcome, Applied):
-        answer, value = (str(outcome.facts.get(name, "")) for name in ("answer", "value"))
-        return w.WordOutcome(applied=True, answer=answer, value=value)
+        answer, value, tags = (str(outcome.facts.get(at, "")) for at in ("answer", "value", "tags"))
+        return w.WordOutcome(applied=True, answer=answer, value=value, tags=tags)
     current = int(outcome.facts.get("current", 0))
     facts = ", ".join(f"{name}={value}" for name, value in sorted(outcome.facts.items()))
     return w.WordOutcome(applied=False, code=outcome.reason, message=facts, current=current)

@@ -8,6 +8,7 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import SENDS
 from molecule.expression.expression import data_error
+from molecule.expression.template import typed_content
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
@@ -93,8 +94,8 @@ class SiteSend(CoreCapabilities):
             body[field] = template.text(document, names)
             if not site_addresses.NAME.fullmatch(body[field]):
                 raise data_error(_invalid_name(field, body[field]), field=field)
-        value = self._value.value(document, names) if self._value else document.value
-        body["value"] = canonical_json(value, "value")
+        value, declared = typed_content(self._value, document, names)
+        body["value"] = canonical_json(value, "value", declared)
         body["key"] = self._key.text(document, names) if self._key else ""
         process = "/".join(filter(None, (body["environment"], body["process"])))
         return Request(f"send to {process} at {body['site']}", body)

@@ -6,7 +6,6 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.steps.state.cache_put import TYPES_FIELD
 
 
 @operation(
@@ -54,6 +53,4 @@ class CacheGet:
         """Return the cached value, or null."""
         call.before_send()
         is_hit, value = client.get(**request.body)
-        if type(value) is dict and TYPES_FIELD in value:
-            return Reply((value["value"],), request.target, types=value[TYPES_FIELD])
         return Reply((value,), request.target if is_hit else f"{request.target}: cache miss")

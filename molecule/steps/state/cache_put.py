@@ -1,17 +1,13 @@
 """The `cache.put` step: write a value to this worker's cache."""
 
-from typing import Final
-
 from molecule.component.config import Config
 from molecule.component.contract import Cache, CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.batches.binary_fields import content_with_types
+from molecule.data.types.typed_values import tagged
+from molecule.expression.template import typed_content
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-
-TYPES_FIELD: Final = "$types"
-"""Marks a cache entry that holds a value together with its field types."""
 
 
 @operation(
@@ -64,18 +60,14 @@ class CachePut:
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request with the cache name, the key and the value."""
         key = self._key.text(document, context.names)
-        value, types = content_with_types(self._value, document, context.names)
+        value = tagged(*typed_content(self._value, document, context.names))
         return Request(
             f"put {key} of {self._cache}",
             {"name": self._cache, "key": key, "value": value, "for_ms": self._for_ms},
-            types=types,
         )
 
     async def perform(self, client: Cache, request: Request, call: CallContext) -> Reply:
         """Store the value in the cache."""
         call.before_send()
-        entry = request.body["value"]
-        if request.types or (type(entry) is dict and TYPES_FIELD in entry):
-            entry = {TYPES_FIELD: dict(request.types), "value": entry}
-        client.put(**request.body | {"value": entry})
+        client.put(**request.body)
         return Reply((), request.target)

@@ -7,9 +7,8 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import SENDS
-from molecule.data.batches.binary_fields import content_with_types
-from molecule.data.codec.lossless_json import as_base64
 from molecule.expression.expression import data_error
+from molecule.expression.template import typed_content
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.naming import queue_names
@@ -81,24 +80,21 @@ class QueuePut(CoreCapabilities):
         """Build a request that holds the complete item."""
         names = context.names
         queue = self._queue.text(document, names)
-        value, types = content_with_types(self._value, document, names)
-        if type(value) is dict and bytes in map(type, value.values()):  # They keep a binary type.
-            value = {at: as_base64(one) if type(one) is bytes else one for at, one in value.items()}
+        value, declared = typed_content(self._value, document, names)
         return Request(
             f"put into {queue}",
             {
                 "queue": validate_queue_name(queue),
-                "value": canonical_json(value, "value"),
+                "value": canonical_json(value, "value", declared),
                 "key": self._key.text(document, names) if self._key else "",
                 "delay_ms": self._delay_ms,
             },
-            types=types,
         )
 
     async def perform(self, client: Queues, request: Request, call: CallContext) -> Reply:
         """Enqueue the item, unless a previous owner already did."""
         call.before_send()
-        await client.put_item(**request.body, effect_key=call.effect_key, types=request.types)
+        await client.put_item(**request.body, effect_key=call.effect_key)
         return Reply((), request.target)
 
 

@@ -16,7 +16,7 @@ from molecule.component.contract import (
 )
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.codec import lossless_json
+from molecule.data.codec import shared_values
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
@@ -104,5 +104,5 @@ class TableGet(Capabilities):
 
     def _values(self, result: KeyAnswer) -> tuple[Any] | None:
         if result.answer == "done":
-            return (lossless_json.loads_stored(result.value),)
+            return (shared_values.decode(result.value, result.tags),)
         return (None,) if self._missing == "null" else None

@@ -15,9 +15,10 @@ from molecule.component.contract import (
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import Writes, named_by
-from molecule.data.codec import lossless_json
+from molecule.data.codec import shared_values
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
+from molecule.expression.template import typed_content
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.errors import InvalidConfig, StepError
@@ -121,7 +122,7 @@ class TablePut(CoreCapabilities):
         """Build a request with the key, the value, the unique keys and the condition."""
         names = context.names
         key = self._key.text(document, names)
-        value = self._value.value(document, names) if self._value else document.value
+        value, declared = typed_content(self._value, document, names)
         condition, expected = self._condition(document, names)
         unique = {name: item.text(document, names) for name, item in self._unique.items.items()}
         return Request(
@@ -130,7 +131,7 @@ class TablePut(CoreCapabilities):
                 "table": self._table,
                 "key": key,
                 "action": "put",
-                "value": canonical_json(value, "value"),
+                "value": canonical_json(value, "value", declared),
                 "unique": unique,
                 "condition": condition,
                 "expected": expected,
@@ -179,14 +180,14 @@ async def _write_ahead(client: ClusterKeys, call: CallContext) -> int:
     return (await client.write_rows(writes, effect_key=call.upcoming_keys)).count
 
 
-def canonical_json(value: object, field: str) -> str:
+def canonical_json(value: object, field: str, declared: str = "") -> str:
     """Serialize a value as canonical JSON, with sorted keys and 2.0 written as 2.
 
     Expressions write numbers in this form. Without it, a value read by `table.get` might not equal
     the stored value.
     """
     try:
-        return lossless_json.canonical_json(value)
+        return shared_values.encode(value, declared)
     except orjson.JSONEncodeError as error:
         fix = "; a `map` step converts bytes to base64" if "bytes" in str(error) else ""
         raise data_error(f"{field}: cannot be stored as JSON: {error}{fix}", field=field) from None

@@ -20,6 +20,7 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
+from molecule.data.types.field_types import FieldTypes
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
@@ -50,6 +51,10 @@ class ItemTrigger(ABC):
     def value(self, item: QueuedItem) -> Any:
         """Return the document value for an item."""
         return item.value
+
+    def types(self, item: QueuedItem) -> FieldTypes:
+        """Return the field types of the document for an item."""
+        return item.types
 
     @abstractmethod
     def facts(self, item: QueuedItem) -> Mapping[str, Any]:
@@ -83,7 +88,7 @@ class ItemTrigger(ABC):
         key = f"queue/{context.environment}/{queue}/{item.serial}"
         properties = {TRIGGER_PROPERTY: self.facts(item)}
         document = Document(
-            DocumentId("0"), self.value(item), properties=properties, types=item.types
+            DocumentId("0"), self.value(item), properties=properties, types=self.types(item)
         )
         try:
             stamp = context.stamper.stamp((document,), now_ms=context.now_ms())

@@ -10,6 +10,7 @@ from molecule.component.config import Config
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
+from molecule.data.types.field_types import FieldTypes, document_types
 from molecule.model import instants
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming import site_addresses
@@ -68,6 +69,10 @@ class Site(ItemTrigger, CoreCapabilities):
     def value(self, item: QueuedItem) -> Any:
         """Return the document that was sent."""
         return item.value["value"]
+
+    def types(self, item: QueuedItem) -> FieldTypes:
+        """Return the field types that the document had at its sender."""
+        return document_types(item.types.get("value", ""))
 
     def facts(self, item: QueuedItem) -> Mapping[str, Any]:
         """Return the sending site and environment, the ordering key and the time of arrival."""

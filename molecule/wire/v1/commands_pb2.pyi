@@ -4755,6 +4755,7 @@ class TableChange(_message.Message):
     UNIQUE_FIELD_NUMBER: _builtins.int
     CONDITION_FIELD_NUMBER: _builtins.int
     EXPECTED_FIELD_NUMBER: _builtins.int
+    TAGS_FIELD_NUMBER: _builtins.int
     table: _builtins.str
     key: _builtins.str
     action: _builtins.str
@@ -4767,6 +4768,8 @@ class TableChange(_message.Message):
     """put, delete: empty | absent | present | equals"""
     expected: _builtins.str
     """For `equals`: the required value, as JSON with sorted keys."""
+    tags: _builtins.str
+    """The types in `value`; see type_tags.py."""
     @_builtins.property
     def unique(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]:
         """put: the row's secondary keys, by unique key name."""
@@ -4782,10 +4785,11 @@ class TableChange(_message.Message):
         unique: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
         condition: _builtins.str = ...,
         expected: _builtins.str = ...,
+        tags: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["action", b"action", "by", b"by", "condition", b"condition", "expected", b"expected", "key", b"key", "table", b"table", "unique", b"unique", "value", b"value"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["action", b"action", "by", b"by", "condition", b"condition", "expected", b"expected", "key", b"key", "table", b"table", "tags", b"tags", "unique", b"unique", "value", b"value"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -5029,6 +5033,7 @@ class PutItem(_message.Message):
     VALUE_FIELD_NUMBER: _builtins.int
     KEY_FIELD_NUMBER: _builtins.int
     DELAY_MS_FIELD_NUMBER: _builtins.int
+    TAGS_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     sequence: _builtins.int
@@ -5041,6 +5046,8 @@ class PutItem(_message.Message):
     """Ordering key: items that share it are delivered one at a time; empty: none."""
     delay_ms: _builtins.int
     """Delay before the item can be delivered."""
+    tags: _builtins.str
+    """The types in `value`; see type_tags.py."""
     def __init__(
         self,
         *,
@@ -5052,10 +5059,11 @@ class PutItem(_message.Message):
         value: _builtins.str = ...,
         key: _builtins.str = ...,
         delay_ms: _builtins.int = ...,
+        tags: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["delay_ms", b"delay_ms", "effect_key", b"effect_key", "execution", b"execution", "key", b"key", "queue", b"queue", "sequence", b"sequence", "token", b"token", "value", b"value"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["delay_ms", b"delay_ms", "effect_key", b"effect_key", "execution", b"execution", "key", b"key", "queue", b"queue", "sequence", b"sequence", "tags", b"tags", "token", b"token", "value", b"value"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -5076,6 +5084,7 @@ class SendSiteEvent(_message.Message):
     PROCESS_FIELD_NUMBER: _builtins.int
     VALUE_FIELD_NUMBER: _builtins.int
     KEY_FIELD_NUMBER: _builtins.int
+    TAGS_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     sequence: _builtins.int
@@ -5089,6 +5098,8 @@ class SendSiteEvent(_message.Message):
     """JSON"""
     key: _builtins.str
     """Ordering key at the receiver; empty: none."""
+    tags: _builtins.str
+    """The types in `value`; see type_tags.py."""
     def __init__(
         self,
         *,
@@ -5101,10 +5112,11 @@ class SendSiteEvent(_message.Message):
         process: _builtins.str = ...,
         value: _builtins.str = ...,
         key: _builtins.str = ...,
+        tags: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "environment", b"environment", "execution", b"execution", "key", b"key", "process", b"process", "sequence", b"sequence", "site", b"site", "token", b"token", "value", b"value"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "environment", b"environment", "execution", b"execution", "key", b"key", "process", b"process", "sequence", b"sequence", "site", b"site", "tags", b"tags", "token", b"token", "value", b"value"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -5117,21 +5129,25 @@ class SiteEvent(_message.Message):
     NUMBER_FIELD_NUMBER: _builtins.int
     KEY_FIELD_NUMBER: _builtins.int
     VALUE_FIELD_NUMBER: _builtins.int
+    TAGS_FIELD_NUMBER: _builtins.int
     number: _builtins.int
     """Increases within a stream."""
     key: _builtins.str
     value: _builtins.str
     """JSON"""
+    tags: _builtins.str
+    """The types in `value`; see type_tags.py."""
     def __init__(
         self,
         *,
         number: _builtins.int = ...,
         key: _builtins.str = ...,
         value: _builtins.str = ...,
+        tags: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "number", b"number", "value", b"value"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "number", b"number", "tags", b"tags", "value", b"value"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -5316,6 +5332,7 @@ class CollectDocument(_message.Message):
     LAST_FIELD_NUMBER: _builtins.int
     TIMEOUT_MS_FIELD_NUMBER: _builtins.int
     REFERS_TO_FIELD_NUMBER: _builtins.int
+    TAGS_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     sequence: _builtins.int
@@ -5331,6 +5348,8 @@ class CollectDocument(_message.Message):
     """This document completes the list, regardless of the count."""
     timeout_ms: _builtins.int
     """The list is completed this long after its first document."""
+    tags: _builtins.str
+    """The types in `document`; see type_tags.py."""
     @_builtins.property
     def refers_to(self) -> _containers.RepeatedCompositeFieldContainer[Global___DocumentRef]:
         """The parts of a `large` document."""
@@ -5349,10 +5368,11 @@ class CollectDocument(_message.Message):
         last: _builtins.bool = ...,
         timeout_ms: _builtins.int = ...,
         refers_to: _abc.Iterable[Global___DocumentRef] | None = ...,
+        tags: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["count", b"count", "document", b"document", "effect_key", b"effect_key", "execution", b"execution", "key", b"key", "last", b"last", "refers_to", b"refers_to", "sequence", b"sequence", "step", b"step", "timeout_ms", b"timeout_ms", "token", b"token"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["count", b"count", "document", b"document", "effect_key", b"effect_key", "execution", b"execution", "key", b"key", "last", b"last", "refers_to", b"refers_to", "sequence", b"sequence", "step", b"step", "tags", b"tags", "timeout_ms", b"timeout_ms", "token", b"token"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

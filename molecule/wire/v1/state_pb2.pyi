@@ -2280,11 +2280,14 @@ class TableRow(_message.Message):
     VALUE_FIELD_NUMBER: _builtins.int
     UNIQUE_FIELD_NUMBER: _builtins.int
     CHANGED_AT_MS_FIELD_NUMBER: _builtins.int
+    TAGS_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     table: _builtins.str
     key: _builtins.str
     value: _builtins.str
     changed_at_ms: _builtins.int
+    tags: _builtins.str
+    """The types in `value`; see type_tags.py."""
     @_builtins.property
     def unique(self) -> _containers.RepeatedCompositeFieldContainer[Global___Pair]: ...
     def __init__(
@@ -2296,10 +2299,11 @@ class TableRow(_message.Message):
         value: _builtins.str = ...,
         unique: _abc.Iterable[Global___Pair] | None = ...,
         changed_at_ms: _builtins.int = ...,
+        tags: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["changed_at_ms", b"changed_at_ms", "environment", b"environment", "key", b"key", "table", b"table", "unique", b"unique", "value", b"value"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["changed_at_ms", b"changed_at_ms", "environment", b"environment", "key", b"key", "table", b"table", "tags", b"tags", "unique", b"unique", "value", b"value"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2356,6 +2360,7 @@ class ItemRow(_message.Message):
     DEPTH_FIELD_NUMBER: _builtins.int
     DIGESTS_FIELD_NUMBER: _builtins.int
     LINK_FIELD_NUMBER: _builtins.int
+    TAGS_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     queue: _builtins.str
     serial: _builtins.int
@@ -2376,6 +2381,8 @@ class ItemRow(_message.Message):
     """Chain depth of the execution that a trigger starts for it."""
     link: _builtins.str
     """Identifies the effect that added it, if its process tracks keys."""
+    tags: _builtins.str
+    """The types in `value`; see type_tags.py."""
     @_builtins.property
     def digests(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """The parts of a collected `large` document."""
@@ -2397,10 +2404,11 @@ class ItemRow(_message.Message):
         depth: _builtins.int = ...,
         digests: _abc.Iterable[_builtins.str] | None = ...,
         link: _builtins.str = ...,
+        tags: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["depth", b"depth", "digests", b"digests", "due_at_ms", b"due_at_ms", "effect", b"effect", "environment", b"environment", "holder", b"holder", "key", b"key", "link", b"link", "put_at_ms", b"put_at_ms", "queue", b"queue", "serial", b"serial", "tries", b"tries", "tries_max", b"tries_max", "value", b"value"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["depth", b"depth", "digests", b"digests", "due_at_ms", b"due_at_ms", "effect", b"effect", "environment", b"environment", "holder", b"holder", "key", b"key", "link", b"link", "put_at_ms", b"put_at_ms", "queue", b"queue", "serial", b"serial", "tags", b"tags", "tries", b"tries", "tries_max", b"tries_max", "value", b"value"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -975,6 +975,7 @@ class WordOutcome(_message.Message):
     ANSWER_FIELD_NUMBER: _builtins.int
     VALUE_FIELD_NUMBER: _builtins.int
     CURRENT_FIELD_NUMBER: _builtins.int
+    TAGS_FIELD_NUMBER: _builtins.int
     applied: _builtins.bool
     code: _builtins.str
     message: _builtins.str
@@ -986,6 +987,8 @@ class WordOutcome(_message.Message):
     """A row as JSON, or a detail for display."""
     current: _builtins.int
     """With `stale_sequence`: the sequence to retry with."""
+    tags: _builtins.str
+    """The types in `value`; see type_tags.py."""
     def __init__(
         self,
         *,
@@ -996,10 +999,11 @@ class WordOutcome(_message.Message):
         answer: _builtins.str = ...,
         value: _builtins.str = ...,
         current: _builtins.int = ...,
+        tags: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "applied", b"applied", "code", b"code", "current", b"current", "execution", b"execution", "message", b"message", "value", b"value"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "applied", b"applied", "code", b"code", "current", b"current", "execution", b"execution", "message", b"message", "tags", b"tags", "value", b"value"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -1086,11 +1090,14 @@ class WaitingItem(_message.Message):
     VALUE_FIELD_NUMBER: _builtins.int
     KEY_FIELD_NUMBER: _builtins.int
     PUT_AT_MS_FIELD_NUMBER: _builtins.int
+    TAGS_FIELD_NUMBER: _builtins.int
     serial: _builtins.int
     value: _builtins.str
     """JSON"""
     key: _builtins.str
     put_at_ms: _builtins.int
+    tags: _builtins.str
+    """The types in `value`; see type_tags.py."""
     def __init__(
         self,
         *,
@@ -1098,10 +1105,11 @@ class WaitingItem(_message.Message):
         value: _builtins.str = ...,
         key: _builtins.str = ...,
         put_at_ms: _builtins.int = ...,
+        tags: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "put_at_ms", b"put_at_ms", "serial", b"serial", "value", b"value"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "put_at_ms", b"put_at_ms", "serial", b"serial", "tags", b"tags", "value", b"value"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -14,12 +14,15 @@ from typing import Any, Final
 
 from molecule.component.clients.queue_clients import CollectedDocument, TakenItems
 from molecule.component.contract import KeyAnswer, RowsWritten, TableChange
-from molecule.data.codec import lossless_json, payload
-from molecule.data.types.field_types import NO_TYPES, FieldTypes, nest, shared_type, unnest
+from molecule.data.codec import payload, released_types, shared_values
+from molecule.data.types.field_types import (
+    document_types,
+)
+from molecule.data.types.typed_objects import tag_of
 from molecule.definition.process.model import BaselinePlan
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import key_sets, queue_items
+from molecule.model.encoding import key_sets
 from molecule.model.encoding.uncertain_baselines import is_uncertain
 from molecule.model.errors import LimitExceeded, StepError
 from molecule.model.naming import queue_names
@@ -51,7 +54,7 @@ class ClusterOperations:
         sequence: int,
         *,
         environment: str = "",
-        rules: int = queue_items.RULES,
+        rules: int = payload.TAG_RULES,
     ) -> None:
         self._rules = rules
         self._assignment = assignment
@@ -128,13 +131,16 @@ class ClusterOperations:
         key: str,
         delay_ms: int,
         effect_key: EffectKey,
-        types: FieldTypes = NO_TYPES,
     ) -> None:
         """Put a value into a queue."""
-        if self._rules >= queue_items.RULES:
-            value = queue_items.pack(value, types)
+        tags = shared_values.tags_in(value)
+        if self._rules >= payload.TAG_RULES:
+            value = released_types.write_item(value)
+        elif self._rules >= released_types.WRAPPED_ITEM_RULES:
+            types = document_types(tag_of(shared_values.decode(value, tags)))
+            value = released_types.write_item(value, types)
         command = c.Command(
-            put_item=c.PutItem(queue=queue, value=value, key=key, delay_ms=delay_ms)
+            put_item=c.PutItem(queue=queue, value=value, tags=tags, key=key, delay_ms=delay_ms)
         )
         await self._apply(command, effect_key)
 
@@ -143,7 +149,9 @@ class ClusterOperations:
     ) -> None:
         """Put an event for another cluster into the outbox."""
         command = c.Command(
-            send_site_event=c.SendSiteEvent(**target._asdict(), value=value, key=key)
+            send_site_event=c.SendSiteEvent(
+                **target._asdict(), value=value, tags=shared_values.tags_in(value), key=key
+            )
         )
         outcome = await self._send(command, effect_key)
         if not outcome.applied:
@@ -179,10 +187,8 @@ class ClusterOperations:
         """Take the next items of a queue."""
         command = c.Command(take_items=c.TakeItems(queue=queue, count=count, tries=tries))
         answer = await self._apply(command, effect_key)
-        items = list(map(queue_items.unpack, lossless_json.loads_stored(answer.value)))
-        values = tuple(value for value, _ in items)
-        types = unnest(shared_type([nest(own) for _, own in items], values))
-        return TakenItems(values, is_older=answer.answer == queue_names.TAKEN_OLDER, types=types)
+        values = tuple(shared_values.decode_items(answer.value, answer.tags))
+        return TakenItems(values, is_older=answer.answer == queue_names.TAKEN_OLDER)
 
     async def collect(self, added: CollectedDocument, *, effect_key: EffectKey) -> str:
         """Add a document to the list that a `collect` step gathers across executions."""
@@ -190,7 +196,8 @@ class ClusterOperations:
         # keys.
         unique_id = DocumentId(f"{self._execution}-{added.document.id.replace('.', '-')}")
         # The cluster concatenates these fragments into a list without parsing them.
-        text = payload.encode_documents([replace(added.document, id=unique_id)])[1:-1].decode()
+        (entry,) = payload.to_entries([replace(added.document, id=unique_id)])
+        tags = entry.pop(payload.TAGS, "")
         value = added.document.value
         refers_to = [
             c.DocumentRef(digest=part.digest, size_bytes=part.size_bytes)
@@ -201,7 +208,8 @@ class ClusterOperations:
             collect_document=c.CollectDocument(
                 step=added.step,
                 key=added.key,
-                document=text,
+                document=payload.encode_value(entry).decode(),
+                tags=tags,
                 count=added.count,
                 last=added.is_last,
                 timeout_ms=added.timeout_ms,
@@ -317,7 +325,7 @@ class ClusterOperations:
         outcome = await self._send(command, effect_key)
         if not outcome.applied:
             raise _rejection_error(outcome.code, outcome.message)
-        return KeyAnswer(outcome.answer, outcome.value)
+        return KeyAnswer(outcome.answer, outcome.value, tags=outcome.tags)
 
     async def _send(self, template: c.Command, effect_key: EffectKey) -> w.WordOutcome:
         """Send a command, adding the fields that identify this attempt and effect."""

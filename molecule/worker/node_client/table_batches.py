@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
 from molecule.component.contract import KeyAnswer, RowsWritten, TableChange
+from molecule.data.codec import shared_values
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
@@ -35,9 +36,11 @@ class TableBatches:
         while len(answers) < len(reads):
             result = await self._send(reads[len(answers) :], EffectKey(""))
             if result.answer == "rows":
+                values = json.loads(result.value)
+                tags = json.loads(result.tags) if result.tags else [""] * len(values)
                 answers += (
-                    KeyAnswer("missing") if value is None else KeyAnswer("done", value)
-                    for value in json.loads(result.value)
+                    KeyAnswer("missing") if value is None else KeyAnswer("done", value, tags=own)
+                    for value, own in zip(values, tags, strict=True)
                 )
             else:
                 answers.append(result)
@@ -101,6 +104,7 @@ def change_to_wire(change: TableChange) -> c.TableChange:
         action=change.action,
         by=change.by,
         value=change.value,
+        tags=shared_values.tags_in(change.value),
         unique=dict(change.unique),
         condition=change.condition,
         expected=change.expected,

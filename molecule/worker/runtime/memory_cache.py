@@ -10,6 +10,7 @@ import time
 from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass
+from sys import intern
 from typing import Any
 
 from molecule.config import Limits
@@ -21,6 +22,7 @@ _Key = tuple[str, str, str]
 @dataclass(frozen=True, slots=True)
 class _Entry:
     content: bytes
+    tags: str
     until_s: float
 
 
@@ -53,15 +55,15 @@ class Caches:
             self.remove(key)
             return False, None
         self._entries.move_to_end(key)
-        return True, payload.decode_value(entry.content)
+        return True, payload.decode_typed(entry.content, entry.tags)
 
     def put(self, key: _Key, value: Any, *, for_ms: int) -> None:
         """Store a copy of the value, evicting the least recently used entries if necessary."""
         self.remove(key)
-        content = payload.encode_value(value)
+        content, tags = payload.encode_typed(value)
         if len(content) > self._limits.cache_bytes_max:
             return
-        self._entries[key] = _Entry(content, self._now_s() + for_ms / 1_000)
+        self._entries[key] = _Entry(content, intern(tags), self._now_s() + for_ms / 1_000)
         self._bytes += len(content)
         while (
             len(self._entries) > self._limits.cache_entries_max

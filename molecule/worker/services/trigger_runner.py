@@ -29,14 +29,14 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
-from molecule.data.codec import lossless_json, payload
+from molecule.data.codec import payload, shared_values
 from molecule.definition import network_dependencies
 from molecule.definition.resources.build_results import ProcessStamper
 from molecule.engine.protocol.failures import escape_invalid, from_error
 from molecule.model import error_text, instants
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding import queue_items, trace_context
+from molecule.model.encoding import trace_context
 from molecule.model.errors import (
     InvalidConfig,
     LimitExceeded,
@@ -421,7 +421,7 @@ class TriggerRunner(TriggerContext):
         answer = await self._call_with_retry(w.FromWorker(group_get=request))
         items = []
         for one in answer.group.items:
-            value, types = queue_items.unpack(lossless_json.loads_stored(one.value))
+            value, types = shared_values.decode_item(one.value, one.tags)
             items.append(QueuedItem(one.serial, value, one.key, one.put_at_ms, types))
         return items
 
@@ -479,9 +479,9 @@ class TriggerRunner(TriggerContext):
 
     async def _encode(self, submission: TriggerSubmission, group: str) -> _EncodedSubmission:
         content = payload.encode_documents(submission.documents, in_order=self._keeps_field_order)
-        compared = submission.content.encode() or content
+        compared = submission.content.encode() or payload.without_tags(content)
         if self._keeps_field_order and not submission.content:
-            compared = payload.encode_documents(submission.documents)
+            compared = payload.without_tags(payload.encode_documents(submission.documents))
         parent_trace = trace_context.parse_header(submission.traceparent)
         body = f"{self.environment}\n{self.process}\n".encode() + compared
         command = c.SubmitExecution(
@@ -492,7 +492,7 @@ class TriggerRunner(TriggerContext):
             # Pin the version that read the event, because the node's view of deployments may be
             # stale.
             version=self._order.version,
-            input=await self._payload(content),
+            input=await self._payload(payload.fitted(content, self._limits.document_bytes_max)),
             concurrency_key=submission.stamp.concurrency_key,
             track=dict(submission.stamp.track),
             group=group,

@@ -26,6 +26,7 @@ from molecule.cluster.state.records.collection import Collection
 from molecule.cluster.state.records.queue_item import QueueName
 from molecule.cluster.state.replicated_limits import clamp_duration, clamp_instant
 from molecule.cluster.state.row_codec import join_row_key
+from molecule.data.codec.payload import entry_with_tags
 from molecule.model.naming import execution_ids
 from molecule.model.naming.ids import Digest, ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire
@@ -72,7 +73,7 @@ def collect_document(
     put_at_ms = data_loss_window.put_at_ms(state, execution)
     link = record_journals.link(state, execution, command.effect_key)
     if is_complete:
-        last = (command.document, put_at_ms)
+        last = (entry_with_tags(command.document, command.tags), put_at_ms)
         outcome = _submit_list(state, name, collection, changes, last, refers_to=command.refers_to)
         if isinstance(outcome, Rejected):
             return outcome
@@ -85,6 +86,7 @@ def collect_document(
             name,
             changes,
             value=command.document,
+            tags=command.tags,
             key=effect,
             link=link,
             put_at_ms=put_at_ms,
@@ -164,7 +166,10 @@ def _submit_list(
     """
     queue = state.item_queues.get(name)
     queued = list(queue.items.values()) if queue is not None else []
-    entries = [*((item.value, item.put_at_ms) for item in queued), *last]
+    entries = [
+        *((entry_with_tags(item.value, item.tags), item.put_at_ms) for item in queued),
+        *last,
+    ]
     documents = ",".join(document for document, _ in entries)
     parts = [
         wire.DocumentRef(digest=digest, size_bytes=state.documents[Digest(digest)].size_bytes)

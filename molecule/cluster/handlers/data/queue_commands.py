@@ -6,7 +6,6 @@ Invariant: a repeated command adds its item only once. A step that takes items a
 effect key gets the same items, until its execution has finished.
 """
 
-from collections.abc import Iterable
 from typing import Final
 
 from molecule.cluster.rules.data import item_queues
@@ -23,6 +22,7 @@ from molecule.cluster.state.execution import CachedResult, Execution, ensure_pro
 from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.records.queue_item import Item, QueueName
 from molecule.cluster.state.replicated_limits import clamp_duration
+from molecule.data.codec import type_tags
 from molecule.model.naming import queue_names
 from molecule.model.naming.ids import ExecutionId, ProcessName
 from molecule.wire.v1 import commands_pb2 as wire
@@ -65,6 +65,7 @@ def put_item(state: ClusterState, command: wire.PutItem, changes: Changes) -> Ou
         name,
         changes,
         value=command.value,
+        tags=command.tags,
         key=command.key,
         delay_ms=delay_ms,
         link=record_journals.link(state, execution, command.effect_key),
@@ -128,8 +129,9 @@ def set_item_aside(state: ClusterState, command: wire.SetItemAside, changes: Cha
     return Applied()
 
 
-def _taken_outcome(execution: Execution, taken: Iterable[Item]) -> Applied:
+def _taken_outcome(execution: Execution, taken: list[Item]) -> Applied:
     values = ",".join(item.value for item in taken)
     needs_verification = execution.progress is not None and execution.progress.assume
     answer = queue_names.TAKEN_OLDER if needs_verification else queue_names.TAKEN
-    return Applied(0, {"answer": answer, "value": f"[{values}]"})
+    tags = type_tags.of_items([item.tags for item in taken])
+    return Applied(0, {"answer": answer, "value": f"[{values}]"} | ({"tags": tags} if tags else {}))

@@ -26,6 +26,7 @@ from molecule.cluster.state.execution import CachedResult
 from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.records.access import AccessRecord
 from molecule.cluster.state.records.queue_item import ItemQueue, QueueName
+from molecule.data.codec import type_tags
 from molecule.model.naming import site_addresses
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.naming.site_addresses import Target
@@ -65,7 +66,9 @@ def send_event(state: ClusterState, command: wire.SendSiteEvent, changes: Change
     number = max(position.last_number + 1, state.time_ms * NUMBERS_PER_MS)
     value = site_event_streams.encode_outgoing(Event(position.stream, number, command.value))
     link = record_journals.link(state, execution, command.effect_key)
-    item_queues.add(state, outbox.queue, changes, value=value, key=command.key, link=link)
+    item_queues.add(
+        state, outbox.queue, changes, value=value, tags=command.tags, key=command.key, link=link
+    )
     position = replace(position, last_number=number)
     _store(state, site_event_streams.SENT_KIND, outbox.name, position, changes)
     return state_effect_results.cache_result(
@@ -78,7 +81,7 @@ def _validate_send(
 ) -> Rejected | None:
     if not command.value or not all(map(site_addresses.NAME.fullmatch, outbox.target)):
         return Rejected("invalid", {"field": "target" if command.value else "value"})
-    if site_event_streams.is_too_large(state, command.value, command.key):
+    if site_event_streams.is_too_large(state, command.value, command.key, command.tags):
         return Rejected("event_too_large", {"allowed": site_event_streams.event_bytes_max(state)})
     policy = site_event_streams.send_policy(state)
     if policy is None:
@@ -137,7 +140,7 @@ def receive_events(
     for event in command.events:
         if event.number <= number:
             continue
-        if site_event_streams.is_too_large(state, event.value, event.key):
+        if site_event_streams.is_too_large(state, event.value, event.key, event.tags):
             refusal = "too_large"
             break
         if site_event_streams.is_full(state, inbox):
@@ -147,7 +150,10 @@ def receive_events(
             command.sender, command.sender_environment, event.value
         )
         put_at_ms = data_loss_window.received_at_ms(state, event.number // NUMBERS_PER_MS)
-        item_queues.add(state, inbox, changes, value=value, key=event.key, put_at_ms=put_at_ms)
+        tags = type_tags.of_field("value", event.tags)
+        item_queues.add(
+            state, inbox, changes, value=value, tags=tags, key=event.key, put_at_ms=put_at_ms
+        )
         number, count = event.number, count + 1
 
     position = replace(position, number=number, count=count)

@@ -64,7 +64,7 @@ def use_table(state: ClusterState, command: wire.UseTable, changes: Changes) -> 
 def _read_rows(state: ClusterState, execution: Execution, command: wire.UseTable) -> Outcome:
     """Return the values of a prefix of the rows as a JSON list, with null for a missing row."""
     values: list[str | None] = []
-    length = 0
+    tags, length = [], 0
     for change in (command.change, *command.more):
         name = TableName(execution.environment, change.table)
         refusal = key_table_changes.validate(state, name, change, may_read=True)
@@ -72,8 +72,10 @@ def _read_rows(state: ClusterState, execution: Execution, command: wire.UseTable
             break
         row = key_table_changes.lookup(state, name, change)
         values.append(row.value if row else None)
-        length += len(row.value) if row else 0
-    return Applied(0, {"answer": "rows", "value": json.dumps(values, ensure_ascii=False)})
+        tags.append(row.tags if row else "")
+        length += len(row.value) + len(row.tags) if row else 0
+    facts = {"answer": "rows", "value": json.dumps(values, ensure_ascii=False)}
+    return Applied(0, facts | ({"tags": json.dumps(tags, ensure_ascii=False)} if any(tags) else {}))
 
 
 def _write_more(

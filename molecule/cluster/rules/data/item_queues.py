@@ -8,6 +8,7 @@ that execution completes, and returned to its position otherwise.
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from sys import intern
 from typing import Final
 
 from molecule.cluster.rules.data import document_refs
@@ -82,6 +83,7 @@ def add(
     changes: Changes,
     *,
     value: str,
+    tags: str = "",
     key: str = "",
     delay_ms: int = 0,
     depth: int = 0,
@@ -97,7 +99,15 @@ def add(
         document_refs.add_reference(state, changes, digest=part.digest, size_bytes=part.size_bytes)
     digests = tuple(part.digest for part in refers_to)
     item = Item(
-        state.serial_last, value, key, put_at_ms, due_at_ms, depth=depth, digests=digests, link=link
+        state.serial_last,
+        value,
+        key,
+        put_at_ms,
+        due_at_ms,
+        depth=depth,
+        digests=digests,
+        link=link,
+        tags=intern(tags),
     )
     _mark_dirty(changes, name, item.serial)
     put(state, name, item)
@@ -134,6 +144,7 @@ def available(
     if queue is None or name in state.controls.queues:
         return []
     due_items: list[Item] = []
+    tag_bytes_max = bytes_max
     for due_at_ms, serial in queue.ready:
         if due_at_ms > state.time_ms or len(due_items) == count:
             break
@@ -141,7 +152,8 @@ def available(
         if is_key_busy(state, name, item, trigger=trigger):
             continue
         bytes_max -= item.size_bytes
-        if due_items and bytes_max < 0:
+        tag_bytes_max -= len(item.tags)
+        if due_items and min(bytes_max, tag_bytes_max) < 0:
             break
         due_items.append(item)
     return due_items
@@ -258,6 +270,7 @@ def move_to_failed(state: ClusterState, name: QueueName, item: Item, changes: Ch
         failed_queue,
         changes,
         value=item.value,
+        tags=item.tags,
         key=item.key,
         depth=item.depth,
         link=item.link,

@@ -7,6 +7,7 @@ sizes stay within their limits.
 """
 
 from collections.abc import Mapping
+from sys import intern
 from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
@@ -119,7 +120,7 @@ def lookup_facts(row: KeyRow | None) -> Mapping[str, str]:
     """Return the result fields of a key table `get`: the result code and the row's value."""
     if row is None:
         return {"answer": MISSING}
-    return {"answer": DONE, "value": row.value}
+    return {"answer": DONE, "value": row.value} | ({"tags": row.tags} if row.tags else {})
 
 
 def _remove_row(state: ClusterState, name: TableName, table: KeyTable, key: str) -> None:
@@ -134,4 +135,6 @@ def _remove_row(state: ClusterState, name: TableName, table: KeyTable, key: str)
 
 
 def _new_row(state: ClusterState, change: wire.TableChange) -> KeyRow:
-    return KeyRow(change.value, tuple(sorted(change.unique.items())), state.time_ms)
+    return KeyRow(
+        change.value, tuple(sorted(change.unique.items())), state.time_ms, intern(change.tags)
+    )

@@ -158,9 +158,10 @@ def _wrap(header: dict[str, str | int], value: str) -> str:
     return f"{orjson.dumps(header).decode()[:-1]}{_VALUE_FIELD}{value}}}"
 
 
-def is_too_large(state: ClusterState, value: str, key: str) -> bool:
+def is_too_large(state: ClusterState, value: str, key: str, tags: str = "") -> bool:
     """Return whether an event exceeds this cluster's size limit."""
-    return len(value.encode()) + len(key.encode()) > event_bytes_max(state)
+    size_bytes = len(value.encode()) + len(key.encode())
+    return size_bytes > event_bytes_max(state) or len(tags.encode()) > EVENT_BYTES_MAX
 
 
 def event_bytes_max(state: ClusterState) -> int:

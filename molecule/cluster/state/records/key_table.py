@@ -26,6 +26,8 @@ class KeyRow:
     value: str
     unique: tuple[tuple[str, str], ...] = ()
     changed_at_ms: int = 0
+    tags: str = ""
+    """The types in `value`. They are interned, and do not count against size limits."""
 
     def size_bytes(self, key: str) -> int:
         """Return the size counted against the table limits when stored under `key`."""

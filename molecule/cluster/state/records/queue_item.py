@@ -57,6 +57,8 @@ class Item:
     """The stored documents that the value refers to: the parts of a collected `large` file."""
     link: str = ""
     """Identifies the effect that added the item, if its process tracks business keys."""
+    tags: str = ""
+    """The types in `value`. They are interned, and do not count against size limits."""
 
     @property
     def size_bytes(self) -> int:

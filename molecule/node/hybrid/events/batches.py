@@ -8,7 +8,7 @@ from molecule.cluster.rules.data import site_event_streams
 from molecule.cluster.rules.data.site_event_streams import Outbox
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied
-from molecule.data.codec import lossless_json
+from molecule.data.codec import lossless_json, type_tags
 from molecule.model.errors import InvalidInput
 from molecule.model.hybrid.events import EncryptedBatch, EventBatch, EventReceipt, SiteEvent
 from molecule.wire.v1 import commands_pb2 as c
@@ -33,8 +33,10 @@ def next_batch(state: ClusterState, outbox: Outbox, count: int = EVENTS_MAX) -> 
         event = site_event_streams.decode_outgoing(item)
         if event.stream != stream or size_bytes >= _BYTES_MAX:
             break
-        events.append(SiteEvent(number=event.number, key=item.key, value=event.value))
-        size_bytes += item.size_bytes
+        events.append(
+            SiteEvent(number=event.number, key=item.key, value=event.value, tags=item.tags)
+        )
+        size_bytes += item.size_bytes + len(item.tags)
     position = site_event_streams.sender_position(state, outbox)
     is_continued = position.acknowledged_stream == stream
     return EventBatch(
@@ -63,6 +65,7 @@ def check_size(batch: EventBatch | EncryptedBatch) -> None:
         size, size_max = len(batch.body), _ENCRYPTED_BYTES_MAX
     else:
         size = sum(len(event.value) + len(event.key) for event in batch.events)
+        size = max(size, sum(len(event.tags) for event in batch.events))
         size_max = _RECEIVED_LENGTH_MAX
     if size > size_max:
         raise InvalidInput("the batch of events is too large")
@@ -73,6 +76,8 @@ def receive_command(batch: EventBatch) -> c.Command:
     check_size(batch)
     if not all(_is_one_json_value(event.value) for event in batch.events):
         raise InvalidInput("the batch has an event that is not valid JSON")
+    if not all(map(type_tags.are_valid, {event.tags for event in batch.events})):
+        raise InvalidInput("the batch has an event whose type tags are not valid")
     body = c.ReceiveSiteEvents(
         sender=batch.sender,
         sender_environment=batch.sender_environment,
@@ -82,7 +87,7 @@ def receive_command(batch: EventBatch) -> c.Command:
         after=batch.after,
         after_count=batch.after_count,
         events=[
-            c.SiteEvent(number=event.number, key=event.key, value=event.value)
+            c.SiteEvent(number=event.number, key=event.key, value=event.value, tags=event.tags)
             for event in batch.events
         ],
     )

@@ -1,0 +1,55 @@
+"""Encode the values that executions share through key tables, queues and sites.
+
+Their JSON is canonical, because the cluster compares it, and has bytes as base64 strings, because
+the API shows it. The text carries the value's encoded tags until a command takes them.
+"""
+
+from typing import Any
+
+from molecule.data.codec import lossless_json, released_types, type_tags
+from molecule.data.types.field_types import BINARY, FieldTypes, document_types
+from molecule.data.types.typed_objects import tag_of
+from molecule.data.types.typed_values import may_hold_types, tagged, untagged, unwrapped
+
+
+def encode(value: Any, declared: str = "") -> str:
+    """Return the JSON of a value of this type. Raises `orjson.JSONEncodeError`."""
+    value, declared = unwrapped(value, declared)
+    if type(value) is not bytes and may_hold_types(value):
+        value, declared = untagged(_with_base64(value), declared)
+        tags = type_tags.extract(tagged(value, declared))
+    else:
+        tags = type_tags.of_type(declared)
+    text: str = tagged(lossless_json.canonical_json(value), tags)
+    return text
+
+
+def tags_in(text: str) -> str:
+    """Return the encoded tags that a result of `encode` carries, or "" for any other JSON."""
+    return tag_of(text)
+
+
+def decode(text: str, tags: str) -> Any:
+    """Return a stored value with its tags."""
+    return type_tags.restore(lossless_json.loads_stored(text), tags)
+
+
+def decode_items(text: str, tags: str) -> list[Any]:
+    """Like `decode`, for each queue item of a JSON array."""
+    items = list(map(released_types.read_item, lossless_json.loads_stored(text)))
+    return list(type_tags.restore(items, tags))
+
+
+def decode_item(text: str, tags: str = "") -> tuple[Any, FieldTypes]:
+    """Return the value and the field types of one queue item."""
+    item = type_tags.restore(released_types.read_item(lossless_json.loads_stored(text)), tags)
+    value, declared = untagged(item) if tags else unwrapped(item)
+    return value, document_types(declared)
+
+
+def _with_base64(value: Any) -> Any:
+    if isinstance(value, dict):
+        return tagged({name: _with_base64(cell) for name, cell in value.items()}, tag_of(value))
+    if isinstance(value, list):
+        return tagged(list(map(_with_base64, value)), tag_of(value))
+    return tagged(lossless_json.as_base64(value), BINARY) if type(value) is bytes else value
