@@ -13,13 +13,13 @@ from molecule.data.types import typed_objects
 from molecule.data.types.field_types import (
     NO_TYPES,
     FieldTypes,
-    document_types,
     merged_types,
     nest,
+    own_types,
     shared_type,
     value_type,
 )
-from molecule.data.types.typed_values import untagged
+from molecule.data.types.typed_values import list_of, untagged
 from molecule.data.types.value_matching import inherited_types
 from molecule.model.naming.ids import Digest, DocumentId
 
@@ -155,8 +155,8 @@ class Document:
     def with_typed(self, value: Any, declared: str = "") -> "Document":
         """Return a copy with a value of this type. Tags in the value become field types."""
         value, declared = untagged(value, declared)
-        types = document_types(declared) if type(value) is not bytes else NO_TYPES
-        return Document(self.id, value, self.media_type, self.properties, types or {})
+        types = own_types(value, declared)
+        return Document(self.id, value, self.media_type, self.properties, types)
 
     def with_fields(self, fields: dict[str, Any], types: FieldTypes) -> "Document":
         """Return a copy in which these fields, with these types, are added or replaced."""
@@ -193,7 +193,9 @@ class Document:
         """
         if not isinstance(self.value, Stored) or isinstance(self.value, Batch):
             return self
-        return self.with_value({"name": self.value.name, "size_bytes": self.value.size_bytes})
+        return self.with_value(
+            {"name": self.value.name, "size_bytes": self.value.size_bytes}, NO_TYPES
+        )
 
     def told(self) -> "Document":
         """Return `summarized()`. This former name of the method is kept for compatibility."""
@@ -203,6 +205,20 @@ class Document:
 def nested_type(documents: Sequence[Document]) -> str:
     """Return the declared type of a field that holds the values of these documents."""
     return shared_type([nest(one.types) for one in documents], [one.value for one in documents])
+
+
+def as_list(documents: Sequence[Document]) -> tuple[list[Any], str]:
+    """Return the values of documents as one list, and its type."""
+    if not any(one.types for one in documents):
+        return [one.value for one in documents], ""
+    return list_of([(one.value, one.declared) for one in documents])
+
+
+def as_result(documents: Sequence[Document]) -> tuple[Any, str]:
+    """Return the only value, a list of several values or null, with its type."""
+    if len(documents) == 1:
+        return documents[0].value, documents[0].declared
+    return as_list(documents) if documents else (None, "")
 
 
 def is_batch(document: Document) -> bool:

@@ -10,7 +10,12 @@ from molecule.data.batches.contract import RowsOutcome
 from molecule.data.batches.result_types import typed_results
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import BINARY, document_types, list_type, merged_types
+from molecule.data.types.field_types import (
+    BINARY,
+    list_type,
+    merged_types,
+    own_types,
+)
 from molecule.expression.compiled.values import Reader, Use
 from molecule.expression.expression import NOTHING, Expression, Expressions
 from molecule.expression.names import Names
@@ -137,7 +142,7 @@ def map_whole_rows(expression: Expression, rows: Rows, names: Names) -> RowsOutc
         column = column.select(
             lambda cells: [one for at, one in enumerate(cells) if at not in errors]
         )
-    types = list(map(document_types, column.value_types()))
+    types = list(map(own_types, column.values, column.value_types()))
     return RowsOutcome(without_failed(rows, errors).with_typed_values(column.values, types), errors)
 
 

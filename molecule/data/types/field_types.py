@@ -166,6 +166,13 @@ def document_types(declared: str) -> FieldTypes:
     return {_SCALARS: scalar}
 
 
+def own_types(value: Any, declared: str) -> FieldTypes:
+    """Like `document_types`, for a known value. A scalar also keeps a JSON or unknown type."""
+    if isinstance(value, dict | list) or declared.endswith(("}", "]")):
+        return document_types(declared)
+    return {_SCALARS: declared} if declared and type(value) is not bytes else NO_TYPES
+
+
 def value_type(value: Any, types: FieldTypes) -> str:
     """Reverse `document_types`."""
     if isinstance(value, dict) or _SCALARS not in types:

@@ -1,12 +1,14 @@
-"""Decide which fields of a step's output keep a type of its input.
+"""Find types by comparing values, for code whose copies cannot be traced.
 
-A field keeps its type if the input has a field with the same name and value, at any depth. A
-decimal, time, UUID or binary value also keeps its type under another name. Bytes count as unchanged
-in their base64 form, which is how expressions and scripts return them.
+Scripts, JavaScript functions, extensions, an operator's corrections and `sql.transform` with
+`types: values` return plain values. No other step may use this module.
+
+A field keeps its type if the input has a field with the same name and value, at any depth. Bytes
+count as unchanged in their base64 form.
 """
 
 import base64
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Final
 
 import orjson
@@ -16,129 +18,250 @@ from molecule.data.types.field_types import (
     NO_TYPES,
     Family,
     FieldTypes,
+    completed,
     document_types,
     is_binary,
+    item_type,
+    list_type,
     nest,
     parse,
-    shared_type,
     unnest,
+    value_type,
     widest,
 )
-from molecule.data.types.typed_values import untagged
+from molecule.data.types.typed_values import list_of, may_hold_types, object_of, unwrapped
 
 _ABSENT: Final = object()
 _DISTINCTIVE_LENGTH: Final = 4
-"""Shorter strings, such as "0", are too often equal by chance."""
+"""Shorter strings without a decimal point, such as "0", are too often equal by chance."""
 _DEPTH_MAX: Final = 32
 _PLAIN: Final = frozenset({Family.UNKNOWN, Family.TEXT, Family.JSON})
+_SHOWN_BY_VALUES: Final = _PLAIN | {Family.BOOLEAN, Family.INTEGER, Family.FLOAT}
+_SAMPLE_PER_PART: Final = 32
+_NESTED_COLUMNS_MAX: Final = 256
+"""Bounds the work for objects whose keys are data."""
+
+_Path = tuple[str | None, ...]
+"""Field names, with None for the items of a list."""
 
 
 def has_types(value: Any, types: FieldTypes) -> bool:
     """Return whether anything can be inherited from a value."""
-    return bool(types) or (type(value) is not bytes and may_hold_bytes(value))
-
-
-def may_hold_bytes(value: Any) -> bool:
-    """Return False only if a value has no bytes at any depth."""
-    if type(value) is not dict and type(value) is not list:
-        return type(value) is bytes
-    classes = set(map(type, value.values() if type(value) is dict else value))
-    if bytes in classes or classes.isdisjoint((dict, list)):
-        return bytes in classes
-    try:
-        orjson.dumps(value)  # It rejects bytes, and is much faster than a walk.
-    except TypeError:
-        return True
-    return False
+    return bool(types) or (type(value) is not bytes and may_hold_types(value))
 
 
 class TypeSource:
-    """A value with its types, from which any number of outputs inherit."""
+    """Values with their types, from which any number of outputs inherit.
 
-    __slots__ = ("_by_array", "_by_field", "_by_text", "_is_indexed", "_types", "_value")
+    With `by_name`, only binary and JSON strings keep their types under another name, and no other
+    field prevents that. Otherwise any distinctive string does, unless fields of two types hold it.
+    """
 
-    def __init__(self, value: Any, types: FieldTypes) -> None:
-        self._value, self._types = value, types
+    def __init__(self, *inputs: tuple[Any, str], by_name: bool = False) -> None:
+        self._inputs, self._by_name = inputs, by_name
         self._by_field: dict[tuple[str, type, Any], str] = {}
         self._by_text: dict[str, str] = {}
         self._by_array: dict[tuple[str, str], str] = {}
+        self._untyped: set[tuple[str, str]] = set()
         self._is_indexed = False
 
-    def types_of(self, output: Any) -> FieldTypes:
-        """Return the types of an output's fields."""
-        if output is self._value:
-            return self._types
-        if type(output) is not dict or type(self._value) is not dict:
-            return unnest(self.type_of("", output))
-        inherited, before, types = {}, self._value, self._types
+    def typed_document(self, output: Any) -> tuple[Any, FieldTypes]:
+        """Return the value that replaces the first input, with its `Document.types`."""
+        before, declared = self._inputs[0]
+        if output is before:
+            return output, document_types(declared)
+        if type(output) is not dict or type(before) is not dict:
+            output, declared = self.typed("", output)
+            return output, document_types(declared)
+        fields, inherited, types = dict(output), {}, unnest(declared)
         for name, cell in output.items():
             old = before.get(name, _ABSENT)
-            is_same = old is cell or (old == cell and (type(old) is bool) == (type(cell) is bool))
-            if declared := types.get(name) if is_same else self.type_of(name, cell):
-                inherited[name] = declared
-        return types if inherited == types else inherited
+            is_same = old == cell and (type(old) is bool) == (type(cell) is bool)
+            if old is cell or (is_same and not may_hold_types(old)):
+                own = types.get(name, "")
+            else:
+                fields[name], own = self.typed(name, cell)
+            if own:
+                inherited[name] = own
+        return fields, types if inherited == types else inherited
 
-    def type_of(self, name: str, cell: Any, depth: int = 0) -> str:
-        """Return the type of one field of an output."""
+    def typed(self, name: str, cell: Any, depth: int = 0) -> tuple[Any, str]:
+        """Return one field of an output with its type."""
         if not self._is_indexed:
-            self.add(self._value, self._types)
             self._is_indexed = True
+            for value, declared in self._inputs:
+                self._index("", value, declared)
         if isinstance(cell, str):
-            return self._by_field.get((name, str, cell)) or self._by_text.get(cell, "")
+            renamed = "" if (name, cell) in self._untyped else self._by_text.get(cell, "")
+            return cell, self._by_field.get((name, str, cell)) or renamed
         if cell is None or isinstance(cell, int | float):
-            return self._by_field.get((name, type(cell), cell), "")
+            return cell, self._by_field.get((name, type(cell), cell), "")
         is_array = self._by_array and type(cell) is list
-        if is_array and (declared := self._by_array.get((name, array_key(cell)))):
-            return declared
+        if is_array and (declared := self._by_array.get((name, _array_key(cell)), "")):
+            return cell, declared
         if depth < _DEPTH_MAX and type(cell) is dict:
-            fields = ((key, self.type_of(key, item, depth + 1)) for key, item in cell.items())
-            return nest({key: declared for key, declared in fields if declared})
+            return object_of({key: self.typed(key, item, depth + 1) for key, item in cell.items()})
         if depth < _DEPTH_MAX and type(cell) is list:
-            if self._is_binary_list(cell):
-                return f"{BINARY}[]"
-            objects = [item for item in cell if type(item) in (dict, list)]
-            return shared_type([self.type_of("", item, depth + 1) for item in objects], objects)
-        return ""
+            return list_of([self.typed(f"{name}[]", item, depth + 1) for item in cell])
+        return cell, ""
 
-    def _is_binary_list(self, items: list[Any]) -> bool:
-        texts = (item for item in items if item not in (None, ""))
-        return any(items) and all(
-            type(text) is str and is_binary(self._by_text.get(text, "")) for text in texts
-        )
-
-    def add(self, value: Any, types: FieldTypes) -> None:
-        """Let `type_of` inherit from another value too."""
-        for item in value if type(value) is list else (value,):
-            if type(item) is dict:
-                for name, cell in item.items():
-                    self._index_field(name, cell, types.get(name, ""))
-            elif type(item) is list:
-                self.add(item, types)
-            elif type(item) is bytes:
-                self._index_field("", item, BINARY)
-
-    def _index_field(self, name: str, cell: Any, declared: str) -> None:
+    def _index(self, name: str, cell: Any, declared: str) -> None:
+        cell, declared = unwrapped(cell, declared)
         if type(cell) is bytes:
-            self._add_text(name, base64.b64encode(cell).decode(), BINARY)
-        elif type(cell) is list and declared.endswith("[]"):
-            _add(self._by_array, (name, array_key(cell)), declared)
-            for item in cell if is_binary(declared.rstrip("[]")) else ():
-                self._index_field("", item, declared if type(item) is list else BINARY)
-        elif type(cell) in (dict, list):
-            if (inner := unnest(declared)) or may_hold_bytes(cell):
-                self.add(cell, inner)
-        elif declared and isinstance(cell, str):
-            self._add_text(name, cell, declared)
+            self._index_text(name, base64.b64encode(cell).decode(), BINARY)
+        elif isinstance(cell, str):
+            self._index_text(name, cell, declared)
+        elif type(cell) is dict:
+            if (types := unnest(declared)) or may_hold_types(cell):
+                for key, item in cell.items():
+                    self._index(key, item, types.get(key, ""))
+        elif type(cell) is list:
+            shared = item_type(declared)
+            if declared.endswith("[]"):
+                _add(self._by_array, (name, _array_key(cell)), declared)
+                shared = shared if is_binary(shared) else ""
+            for item in cell if shared or may_hold_types(cell) else ():
+                self._index(f"{name}[]", item, shared)
         elif declared and (cell is None or isinstance(cell, int | float)):
             _add(self._by_field, (name, type(cell), cell), declared)
 
-    def _add_text(self, name: str, text: str, declared: str) -> None:
-        _add(self._by_field, (name, str, text), declared)
+    def _index_text(self, name: str, text: str, declared: str) -> None:
         family = parse(declared).family
-        if family is Family.JSON and _is_json(text):
-            _add(self._by_text, text, declared)  # Without its type, a writer would parse it.
-        elif len(text) >= _DISTINCTIVE_LENGTH:
+        if declared:
+            _add(self._by_field, (name, str, text), declared)
+        else:
+            self._untyped.add((name, text))
+        is_json = family is Family.JSON and _is_json(text)  # A writer would otherwise parse it.
+        if self._by_name:
+            if text and (family is Family.BINARY or (is_json and text not in self._by_text)):
+                self._by_text[text] = declared
+        elif is_json:
+            _add(self._by_text, text, declared)
+        elif declared if len(text) >= _DISTINCTIVE_LENGTH else "." in text:
             _add(self._by_text, text, "" if family in _PLAIN else declared)
+
+
+def inherited_types(value: Any, types: FieldTypes, output: Any) -> FieldTypes:
+    """Return the types of an output that was made from a value with `types`."""
+    if output is value:
+        return types
+    if not has_types(value, types):
+        return NO_TYPES
+    return TypeSource((value, value_type(value, types))).typed_document(output)[1]
+
+
+def matcher(
+    inputs: Iterable[tuple[Any, str]], *, by_name: bool = False
+) -> Callable[[str, Any], str]:
+    """Return a function that finds the type of a named value among these values with types.
+
+    A value without a name takes that of an input's only field.
+    """
+    listed = list(inputs)
+    source = TypeSource(*listed, by_name=by_name)
+    only = [
+        at for value, _ in listed if isinstance(value, dict) and len(value) == 1 for at in value
+    ]
+    return lambda name, cell: source.typed(name or "".join(only[-1:]), cell)[1]
+
+
+class ColumnMatcher:
+    """Samples each part of a statement's result, and then looks for the samples in the input."""
+
+    def __init__(self) -> None:
+        self._computed: dict[str, str] = {}
+        self._samples: dict[_Path, set[int]] = {}
+
+    def add(self, name: str, values: list[Any], sql_type: str) -> None:
+        """Sample a part of a column that has this type in the database."""
+        # Every sum of integers is a HUGEINT, however small it is.
+        if _is_hidden(sql_type) and sql_type != "HUGEINT":
+            self._computed[name] = sql_type
+            return
+        for path, inner, _ in _with_nested(name, values, ""):
+            self._samples.setdefault(path, set()).update(_sample(inner))
+
+    def resolve(self, inputs: Iterable[tuple[str, list[Any], str]]) -> FieldTypes:
+        """Return the result's types, given the name, values and type of each input column."""
+        wanted = set[int]().union(*self._samples.values())
+        seen: dict[_Path, set[int]] = {}
+        declared: dict[_Path, set[str]] = {}
+        for field, values, kind in (one for each in inputs for one in _typed_columns(*each)):
+            if field in self._samples or _is_hidden(kind):
+                hashes = map(hash, _comparable(values))
+                seen.setdefault(field, set()).update(wanted.intersection(hashes))
+                declared.setdefault(field, set()).add(kind)
+        types = nest(self._computed)
+        for path, sample in self._samples.items():
+            origins = [field for field, hashes in seen.items() if sample <= hashes]
+            found = {kind for field in origins for kind in declared[field] if sample}
+            kind = widest(declared[path] if path in origins else set(filter(_is_hidden, found)))
+            for step in reversed(path):
+                kind = kind and (list_type(kind) if step is None else nest({step: kind}))
+            types = completed(types, kind)
+        return unnest(types)
+
+
+def _typed_columns(
+    name: str, values: list[Any], declared: str
+) -> Iterator[tuple[_Path, list[Any], str]]:
+    for path, inner, kind in _with_nested(name, values, declared):
+        if kind and not unnest(kind):
+            yield path, inner, kind
+        elif content := [one for one in inner if type(one) is bytes]:
+            yield path, content, BINARY
+
+
+def _with_nested(
+    name: str, values: list[Any], declared: str
+) -> Iterator[tuple[_Path, list[Any], str]]:
+    """Yield a column, and then the columns of the fields and items inside its values."""
+    pending: list[tuple[_Path, list[Any], str]] = [((name,), values, declared)]
+    for path, outer, kind in pending:
+        yield path, outer, kind
+        if {dict, list}.isdisjoint(map(type, outer)):
+            continue
+        if items := [item for one in outer if type(one) is list for item in one]:
+            pending.append(((*path, None), items, kind.rstrip("[]")))
+        objects = [one for one in outer if type(one) is dict]
+        keys = list(dict.fromkeys(key for one in objects for key in one))
+        pending.extend(
+            ((*path, key), [one.get(key) for one in objects], unnest(kind).get(key, ""))
+            for key in keys[: max(_NESTED_COLUMNS_MAX - len(pending), 0)]
+        )
+
+
+def _sample(values: list[Any]) -> Iterable[int]:
+    """Hash the first values, the extremes and one of each length, where a stray value shows."""
+    keys = _comparable(values)
+    by_length = dict(zip(map(len, keys), keys, strict=True))
+    numbers = list(filter(None, values)) if set(map(type, values)) <= {int, type(None)} else []
+    extremes = [_key(pick(numbers or keys)) for pick in (min, max) if keys]
+    return map(hash, (*keys[:_SAMPLE_PER_PART], *by_length.values(), *extremes))
+
+
+def _is_hidden(declared: str) -> bool:
+    return parse(declared).family not in _SHOWN_BY_VALUES
+
+
+def _comparable(values: list[Any]) -> list[str]:
+    return [one if type(one) is str else _key(one) for one in values if one is not None]
+
+
+def _key(value: Any) -> str:
+    """Return the same key for a value, whichever other values its batch has."""
+    if type(value) is list:
+        return _array_key(value)
+    if type(value) is bytes:
+        return base64.b64encode(value).decode()
+    return value if isinstance(value, str) else f"\0{value!r}"
+
+
+def _array_key(value: Any) -> str:
+    """Return a string that equal arrays share, whether their bytes are base64 or not."""
+    if type(value) is list:
+        return f"[{','.join(map(_array_key, value))}]"
+    return repr(base64.b64encode(value).decode() if type(value) is bytes else value)
 
 
 def _is_json(text: str) -> bool:
@@ -149,34 +272,7 @@ def _is_json(text: str) -> bool:
     return True
 
 
-def array_key(value: Any) -> str:
-    """Return a string that equal arrays share, whether their bytes are base64 or not."""
-    if type(value) is list:
-        return f"[{','.join(map(array_key, value))}]"
-    return repr(base64.b64encode(value).decode() if type(value) is bytes else value)
-
-
 def _add(index: dict[Any, str], key: Any, declared: str) -> None:
     earlier = index.setdefault(key, declared)
     if earlier != declared:
         index[key] = widest((earlier, declared))
-
-
-def inherited_types(value: Any, types: FieldTypes, output: Any) -> FieldTypes:
-    """Return the types of an output that was made from a value with `types`."""
-    return TypeSource(value, types).types_of(output) if has_types(value, types) else NO_TYPES
-
-
-def matcher(inputs: Iterable[tuple[Any, str]]) -> Callable[[str, Any], str]:
-    """Return a function that finds the type of a named value among these values with types."""
-    source, pending = TypeSource(None, NO_TYPES), list(inputs)
-
-    def type_of(name: str, cell: Any) -> str:
-        while pending:
-            value, declared = untagged(*pending.pop())
-            source.add(value, document_types(declared))
-            if not name and type(value) is dict and len(value) == 1:
-                (name,) = value
-        return source.type_of(name, cell)
-
-    return type_of

@@ -86,6 +86,26 @@ def _may_check_response(step: YamlNode) -> bool:
     return _text(step, "type") != "http.request" or _text(step, "method") in ("", "GET")
 
 
+def _may_take_binary_document(step: YamlNode) -> bool:
+    """Return whether the step may use the whole document where both text and bytes are valid."""
+    fields, type_ = step.items, _text(step, "type")
+    if type_ == "mail.send":
+        files = fields.get("attachments")
+        return files is not None and any(
+            "from" not in one.items for one in files.elements or [files]
+        )
+    if type_.startswith(("data.", "pgp.")):
+        return "from" not in fields
+    content = fields.get("content") or fields.get("body")
+    if content is not None and not re.search(r"\$(?![\w{.])", str(content.plain())):
+        return False
+    if (headers := fields.get("headers")) is not None:
+        types = [one.text for at, one in headers.items.items() if at.lower() == "content-type"]
+        if headers.kind != "map" or any(not one.endswith(("json", "xml")) for one in types):
+            return True
+    return type_ == "as2.send" or _text(step, "format") == "auto"
+
+
 def _steps_in(node: YamlNode) -> Iterator[YamlNode]:
     if node.items.keys() >= {"id", "type"}:
         yield node
@@ -195,6 +215,26 @@ DEFAULTS: Final[tuple[Default, ...]] = (
         effect="With `bytes`, the step reads the bytes of a mapped binary field instead of their "
         "base64 text.",
         applies=lambda step: "from" in step.items,
+    ),
+    Default(
+        owner="step",
+        path="binary_document",
+        version_1="base64",
+        version_2="bytes",
+        release_0_5="base64",
+        effect="With `bytes`, a document that is one copied binary value is written as its bytes "
+        "instead of their base64 text.",
+        applies=_may_take_binary_document,
+    ),
+    Default(
+        owner="step",
+        types=("script",),
+        path="keep_types",
+        version_1="by_value",
+        version_2="by_name",
+        release_0_5="by_value",
+        effect="With `by_name`, copied bytes always stay binary, and a renamed decimal or time "
+        "never keeps its type.",
     ),
     Default(
         owner="step",

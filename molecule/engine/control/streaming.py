@@ -95,7 +95,7 @@ def on_batch_read(run: Run, block: Streamed, event: PartsRead) -> None:
         return
     run.count_output(block.node, len(batch.documents) + len(batch.bad))
     step_accounting.on_streamed(run, block, batch.documents)
-    unread = [bad.document.with_value(bad.fields or bad.document.value) for bad in batch.bad]
+    unread = [bad.document.with_typed(bad.fields or bad.document.value) for bad in batch.bad]
     failure_accounting.on_bad_records(run, block.node, unread, Kind.REJECTED, BAD_RECORD)
     for bad in batch.bad:
         failure = Failure(

@@ -7,15 +7,13 @@ an object is rejected before anything in the block starts.
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from molecule.data.types.field_types import (
-    nest,
-)
+from molecule.data.types.typed_values import object_of
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.document_lists import DocumentList, ancestor
 from molecule.engine.state.frames import Try
 from molecule.engine.state.run_state import Run
-from molecule.model.document import Document, nested_type
+from molecule.model.document import Document, as_result
 from molecule.model.effect import ErrorClass
 
 
@@ -40,9 +38,7 @@ def with_result(run: Run, block: Try, remaining: DocumentList) -> DocumentList:
     lists = run.lists
     passing = lists.select(block.outputs, lambda name: block.inputs.find_ancestor(name) is None)
     pairs = zip(lists.documents(remaining), _by_input(run, remaining, block.outputs), strict=True)
-    filled = (
-        _with_field(block.node, item, _result_value(own), nested_type(own)) for item, own in pairs
-    )
+    filled = (_with_field(block.node, item, *as_result(own)) for item, own in pairs)
     return DocumentList([*passing, *lists.collect(filled)])
 
 
@@ -56,10 +52,8 @@ def with_path_results(
     paths = {name: _by_input(run, inputs, outputs[name]) for name in node.paths if name in outputs}
 
     def filled(item: Document) -> Document:
-        groups = {name: next(grouped) for name, grouped in paths.items()}
-        types = {name: declared for name, own in groups.items() if (declared := nested_type(own))}
-        results = {name: _result_value(own) for name, own in groups.items()}
-        return _with_field(node, item, results, nest(types))
+        results = {name: as_result(next(grouped)) for name, grouped in paths.items()}
+        return _with_field(node, item, *object_of(results))
 
     return run.lists.collect(map(filled, run.lists.documents(inputs)))
 
@@ -76,11 +70,6 @@ def _by_input(run: Run, inputs: DocumentList, outputs: DocumentList) -> Iterator
             own.append(following)
             following = next(ordered, None)
         yield own
-
-
-def _result_value(outputs: list[Document]) -> Any:
-    values = [document.value for document in outputs]
-    return values[0] if len(values) == 1 else values or None
 
 
 def _with_field(node: StepNode, document: Document, result: Any, declared: str) -> Document:

@@ -18,7 +18,6 @@ from molecule.data.types.field_types import (
     FieldTypes,
 )
 from molecule.data.types.typed_values import Typed, as_one
-from molecule.data.types.value_matching import TypeSource, has_types
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.flow import (
@@ -36,7 +35,7 @@ from molecule.engine.protocol.failures import MAY_NOT_RECUR, OUTPUT_ERROR_CODE, 
 from molecule.engine.state.frames import Effects, Foreach, Paths, Scope, Sequence
 from molecule.engine.state.run_state import Run
 from molecule.formats.reported_rows import LocatedReply
-from molecule.model.document import Batch, Document, Stored, nested_type
+from molecule.model.document import Batch, Document, Stored, as_result
 from molecule.model.effect import ErrorClass
 from molecule.model.naming.ids import DocumentId
 from molecule.model.records.journal import Kind
@@ -129,14 +128,7 @@ def with_documents(
         case OutputMode.KEEP:
             return [document]
         case OutputMode.INTO:
-            values = [item.value for item in emitted]
-            result = values[0] if len(values) == 1 else values or None
-            declared = nested_type(emitted)
-            # A scalar has no fields that could have carried its type.
-            is_scalar = not declared and isinstance(result, str | list)
-            if is_scalar and has_types(document.value, document.types):
-                declared = TypeSource(document.value, document.types).type_of("", result)
-            return _store_into(node, document, result, declared)
+            return _store_into(node, document, *as_result(emitted))
         case OutputMode.REPLACE:
             if len({item.id for item in emitted}) == len(emitted):
                 return emitted

@@ -146,7 +146,7 @@ def on_child_started(run: Run, frame: Effects, reply: ExecutionStarted) -> None:
     sequence, awaited = frame.sequence, Awaited(dispatched.completion_signal(reply.execution))
     paused = Paused(sequence, frame.node, {0: Pending(0, awaited)})
     # The cluster now stores the child's documents, so the position no longer needs them.
-    sequence.documents = DocumentList([sequence.documents[0].with_value(None)])
+    sequence.documents = DocumentList([sequence.documents[0].with_typed(None)])
     sequence.inner = paused
     wait(run, paused)
 

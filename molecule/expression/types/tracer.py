@@ -96,7 +96,7 @@ class Tracer:
         inputs = self.inputs(document, names)
         if result is NOTHING or not (inputs or self.reads_typed_caches(names)):
             return result, ""
-        by_value = matcher(inputs.values())
+        by_value = matcher(inputs.values(), by_name=self.engine.language_version > 1)
         if SANDBOX in self.origins or self._twin is None:
             return result, by_value("", result)
         gaps: list[str] = []

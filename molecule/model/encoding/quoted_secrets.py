@@ -26,7 +26,9 @@ def redact_part(content: bytes) -> bytes:
         return content
     documents = payload.decode_documents(content)
     matcher = _matcher(documents[0].value)
-    return payload.encode_documents([one.with_value(matcher.value(one.value)) for one in documents])
+    return payload.encode_documents(
+        [one.with_value(matcher.value(one.value), one.types) for one in documents]
+    )
 
 
 def _matcher(tree: Mapping[str, Any]) -> SecretMatcher:

@@ -6,7 +6,7 @@ from typing import Any, Final
 from molecule.component.contract import Emit
 from molecule.component.spec import Field
 from molecule.data.batches.binary_fields import with_bytes
-from molecule.data.types.field_types import nest, unnest
+from molecule.data.types.field_types import NO_TYPES, unnest
 from molecule.expression.expression import data_error, format_value
 from molecule.model.document import Document, Stored
 
@@ -46,7 +46,7 @@ def input_bytes(document: Document, names: tuple[str, ...]) -> bytes:
 def emit_result(document: Document, result: str | bytes | Stored) -> Emit:
     """Emit `result` as the document's value. The step's `output` may move it elsewhere."""
     media_type = "text/plain" if isinstance(result, str) else "application/octet-stream"
-    return Emit(None, replace(document, value=result, media_type=media_type))
+    return Emit(None, replace(document, value=result, media_type=media_type, types=NO_TYPES))
 
 
 def input_value(document: Document, names: tuple[str, ...]) -> Any:
@@ -59,7 +59,7 @@ def input_value(document: Document, names: tuple[str, ...]) -> Any:
             "`combine`",
             field="from",
         )
-    declared = nest(document.types)
+    declared = document.declared
     for depth, name in enumerate(names):
         if not isinstance(value, dict) or name not in value:
             path = " / ".join(names[: depth + 1])

@@ -15,7 +15,7 @@ from molecule.data.batches.mapping import names_for, without_failed
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import Family, list_type, parse, unnest, widest
-from molecule.data.types.value_matching import inherited_types
+from molecule.data.types.typed_values import list_of
 from molecule.expression.expression import NOTHING
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE
@@ -27,7 +27,12 @@ from molecule.steps.lists.aggregate_inputs import (
     Settings,
     operand_column,
 )
-from molecule.steps.lists.long_list_grouping import Groups, group_types, with_media_type
+from molecule.steps.lists.long_list_grouping import (
+    Groups,
+    group_lists,
+    group_types,
+    with_media_type,
+)
 from molecule.support.pipelining import packing, pipelined
 
 
@@ -199,19 +204,18 @@ class Aggregate(BatchListStep):
     def _with_to(
         self, rows: Rows, groups: Groups, members: Column, errors: dict[int, StepError]
     ) -> Rows:
-        documents, types = rows.documents(), group_types(members, groups.offsets)
-        for at, (start, stop) in enumerate(pairwise(groups.offsets)):
-            document, values = documents[at], members.values[start:stop]
+        documents, lists = rows.documents(), group_lists(members, groups.offsets)
+        for at, (values, declared) in enumerate(
+            zip(lists.values, lists.value_types(), strict=True)
+        ):
+            document = documents[at]
+            group = document.with_value(values, unnest(declared))
             try:
-                added = self._to.of(
-                    values, document.properties, names_for(document, rows, groups.names)
-                )
+                added = self._to.typed(group, names_for(document, rows, groups.names))
             except StepError as error:
                 errors.setdefault(at, error.with_traceback(None))
             else:
-                documents[at] = document.with_fields(
-                    added, inherited_types(values, unnest(types[at]), added)
-                )
+                documents[at] = document.with_fields(*added)
         return rows.with_typed_values(
             [one.value for one in documents], [one.types for one in documents]
         )
@@ -227,6 +231,11 @@ def _fold(
     """Apply a function to each group."""
     if operand.function == "list" and with_gaps is None and column.mixed is None:
         return column.in_lists(offsets, _result_type(operand, column.declared))
+    if operand.function == "list" and column.mixed:
+        items = list(zip(with_gaps or column.values, column.mixed, strict=True))
+        groups = (items[start:stop] for start, stop in pairwise(offsets))
+        lists = [list_of([one for one in group if one[0] is not NOTHING]) for group in groups]
+        return Column.of_typed([one for one, _ in lists], [declared for _, declared in lists])
     values, create, results = with_gaps or column.values, FUNCTIONS[operand.function], []
     for at, (start, stop) in enumerate(pairwise(offsets)):
         accumulator = create()

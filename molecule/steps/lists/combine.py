@@ -13,7 +13,6 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import LongList
 from molecule.data.batches.list_step import BatchListStep, reject_rows
 from molecule.data.batches.mapping import keys_and_errors, without_failed
-from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.formats.layouts import read_layout
 from molecule.formats.records import CHARSETS, FORMATS, MEDIA_TYPES
@@ -28,7 +27,7 @@ from molecule.steps.lists.long_list_grouping import (
     Grouping,
     Groups,
     KeyedRows,
-    group_types,
+    group_lists,
     with_media_type,
 )
 
@@ -230,10 +229,7 @@ def _heads(rows: Rows) -> Rows:
 
 def _lists(groups: Groups) -> Rows:
     groups = groups.in_memory("combine: a list needs", "set `size` or a `format`")
-    members = groups.members.as_column()
-    lists = Column.of_typed(
-        members.in_lists(groups.offsets, "").values, group_types(members, groups.offsets)
-    )
+    lists = group_lists(groups.members.as_column(), groups.offsets)
     return with_media_type(replace(groups.heads, whole=lists), "application/json")
 
 

@@ -16,7 +16,8 @@ from molecule.data.batches.contract import LongList
 from molecule.data.lists import external_sort
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import shared_type
+from molecule.data.types.field_types import document_types, nest, shared_type, unnest, value_type
+from molecule.data.types.typed_values import list_of
 from molecule.expression.names import Names
 from molecule.formats.reading import MEMORY_LIMIT
 from molecule.model.effect import ErrorClass
@@ -80,6 +81,19 @@ def group_types(members: Column, offsets: Sequence[int]) -> list[str]:
         return [members.declared] * (len(offsets) - 1)
     spans = (slice(*pair) for pair in pairwise(offsets))
     return [shared_type(members.mixed[span], members.values[span]) for span in spans]
+
+
+def group_lists(members: Column, offsets: Sequence[int]) -> Column:
+    """Return the list of each group's whole documents, with its type."""
+    lists = members.in_lists(offsets, members.declared)
+    if members.mixed is None:
+        return lists
+    pairs = zip(members.values, members.mixed, strict=True)
+    items = [(value, value_type(value, unnest(own))) for value, own in pairs]
+    typed = [list_of(items[start:stop]) for start, stop in pairwise(offsets)]
+    return Column.of_typed(
+        [one for one, _ in typed], [nest(document_types(own)) for _, own in typed]
+    )
 
 
 def with_media_type(rows: Rows, media_type: str) -> Rows:

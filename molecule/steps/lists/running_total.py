@@ -1,6 +1,6 @@
 """The `running_total` step: give each document the sum so far, or its number."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any
@@ -14,6 +14,7 @@ from molecule.data.batches.contract import LongList
 from molecule.data.batches.list_step import BatchListStep
 from molecule.data.batches.mapping import names_for
 from molecule.data.codec import payload
+from molecule.data.types.field_types import NO_TYPES, Family, parse
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.expression.names import Names
 from molecule.model.document import Document
@@ -115,20 +116,19 @@ class RunningTotal(BatchListStep, Capabilities):
             names = source.context(rows).names
             for document in rows.documents():
                 try:
-                    value = self._add(totals, document, names_for(document, rows, names))
+                    output = self._add(totals, document, names_for(document, rows, names))
                 except StepError as error:
                     source.reject(document, error)
                 else:
-                    yield document.with_value(value)
+                    yield output
 
-    def _add(self, totals: _Totals, document: Document, names: Names) -> Mapping[str, Any]:
-        fields = document.fields
-        if fields is None:
+    def _add(self, totals: _Totals, document: Document, names: Names) -> Document:
+        if document.fields is None:
             raise data_error("into: the document is not an object; parse it first", field="into")
         key = self._by.text(document, names) if self._by else ""
         reset_key = self._reset.value(document, names) if self._reset else None
         total = totals.get(key, reset_key)
-        amount = self._of.value(document, names) if self._of else 1
+        amount, declared = self._of.typed(document, names) if self._of else (1, "")
         if amount not in (NOTHING, None, ""):
             if (number := decimal_of(amount)) is None:
                 message = f"of: must return a number, but returned {format_value(amount)}"
@@ -136,4 +136,8 @@ class RunningTotal(BatchListStep, Capabilities):
             total.sum = exact_sum((total.sum, number))
             total.is_text |= type(amount) is str
         totals.current[key] = total
-        return {**fields, self._into: document_value(total.sum, as_text=total.is_text)}
+        is_decimal = total.is_text and parse(declared).family is Family.DECIMAL
+        return document.with_fields(
+            {self._into: document_value(total.sum, as_text=total.is_text)},
+            {self._into: Family.DECIMAL.value} if is_decimal else NO_TYPES,
+        )

@@ -12,7 +12,12 @@ from molecule.component.contract import Emit, FailedRecord, StepContext
 from molecule.component.failed_records import BAD_RECORD
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.types.field_types import FieldTypes, document_types, item_type
+from molecule.data.types.field_types import (
+    NO_TYPES,
+    FieldTypes,
+    item_type,
+    own_types,
+)
 from molecule.data.types.typed_values import may_hold_types, untagged
 from molecule.expression.expression import NOTHING, data_error
 from molecule.formats.layouts import read_layout
@@ -194,11 +199,9 @@ class Split(Capabilities):
         value = self._path.value(document, context.names) if self._path else NOTHING
         if self._path is None or value is NOTHING:
             return iter(())
-        items = value if isinstance(value, list) else [value]
-        if self._schema is None:
-            value, declared = self._path.with_type(value, document, context.names)
-            return _typed_items(value if isinstance(value, list) else [value], item_type(declared))
-        return _conformed(items, self.record_schema, context)
+        value, declared = self._path.with_type(value, document, context.names)
+        items = _typed_items(value, declared)
+        return items if self._schema is None else _conformed(items, self.record_schema, context)
 
     def _records(self, document: Document, context: StepContext) -> Iterator[_Part | FailedRecord]:
         for name, content in select_contents(document, self._from, self._files):
@@ -241,21 +244,20 @@ class Split(Capabilities):
         return ("\n".join(header + lines[start : start + self._size]) for start in starts)
 
 
-def _typed_items(items: list[Any], declared: str) -> Iterator[_Part]:
-    if may_hold_types(items):
-        typed = (untagged(item, declared) for item in items)
-        return ((item, document_types(own) or {}) for item, own in typed)
-    types = document_types(declared) or {}
-    return ((item, types) for item in items)
+def _typed_items(value: Any, declared: str) -> Iterator[_Part]:
+    items, shared = (value, item_type(declared)) if isinstance(value, list) else ([value], declared)
+    has_tags = may_hold_types(items)
+    typed = (untagged(item, shared) if has_tags else (item, shared) for item in items)
+    return ((item, own_types(item, own) if own else NO_TYPES) for item, own in typed)
 
 
 def _conformed(
-    items: list[Any], schema: Schema, context: StepContext
+    items: Iterable[_Part], schema: Schema, context: StepContext
 ) -> Iterator[_Part | FailedRecord]:
-    for at, item in enumerate(items):
+    for at, (item, types) in enumerate(items):
         value, mismatches = schema.attempt(item)
         if not mismatches:
-            yield value, schema.types(value)
+            yield value, {**types, **schema.types(value)} if types else schema.types(value)
             continue
         located = [one._replace(location=(at, *one.location)) for one in mismatches]
         error = mismatch_error(located, schema.name)

@@ -8,7 +8,12 @@ from molecule.component.http_response import Answer
 from molecule.component.listener_protocols import HEADER_LENGTH_MAX, HEADER_NAME, RESERVED_HEADERS
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.batches.binary_fields import content_of, is_binary_media
+from molecule.data.batches.binary_fields import (
+    BINARY_DOCUMENT,
+    BinaryDocument,
+    content_of,
+    is_binary_media,
+)
 from molecule.data.codec import lossless_json
 from molecule.expression.expression import format_value
 from molecule.model.document import Document
@@ -34,6 +39,7 @@ _WITHOUT_BODY: Final = (204, 304)
                 "Response headers, as names mapped to strings.", required=False
             ),
             "body": Field.template("Response body. Default: the document's value.", required=False),
+            "binary_document": BINARY_DOCUMENT,
         },
         of_whole=True,
         errors="`data` (`answer`): the status, a header or the body cannot be sent.",
@@ -59,6 +65,7 @@ class Respond:
     def __init__(self, config: Config) -> None:
         self._status = config.template("status")
         self._headers = config.optional_template("headers")
+        self._binary = BinaryDocument(config)
         self._body = config.optional_template("body")
 
     @property
@@ -83,7 +90,9 @@ class Respond:
         raw_headers = self._headers.value(document, names) if self._headers is not None else {}
         headers = _parse_headers(raw_headers)
         takes_bytes = is_binary_media(dict(headers).get("content-type", ""))
-        body = content_of(self._body, document, names, takes_bytes=takes_bytes)
+        body = content_of(
+            self._body, self._binary.as_read(document), names, takes_bytes=takes_bytes
+        )
         media_type, content = _encode_body(body)
         if status in _WITHOUT_BODY:
             content = b""

@@ -98,7 +98,7 @@ class CacheFind(_SelectingStep):
         key = _key(self._by, document, context.names)
         # Types that are shared with the input would count as inherited, so they are copied.
         return [
-            Emit(None, replace(match, id=document.child(position, None).id, types={**match.types}))
+            Emit(None, replace(match, id=document.child(position, None).id))
             for position, match in enumerate(
                 context.names.state.find(self._cache, self._index, key)
             )

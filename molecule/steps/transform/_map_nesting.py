@@ -8,7 +8,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from molecule.data.codec import lossless_json
-from molecule.data.types.field_types import FieldTypes, list_type, nest, shared_type, unnest
+from molecule.data.types.field_types import FieldTypes, nest, unnest
+from molecule.data.types.typed_values import list_of
 from molecule.expression import tokenizer
 from molecule.expression.expression import (
     NOTHING,
@@ -128,9 +129,7 @@ def _list(field: _Field, rows: list[Document], names: Names) -> tuple[Any, str]:
         if row.value and not is_unmatched:
             groups.setdefault(_key(field.key, row, names) if field.key else index, []).append(row)
     items = [_single(field, group, names) for group in groups.values()]
-    values = [value for value, _ in items if value is not NOTHING]
-    types = [declared for value, declared in items if value is not NOTHING]
-    return values, list_type(shared_type(types, values))
+    return list_of([item for item in items if item[0] is not NOTHING])
 
 
 def _key(key: Expression, row: Document, names: Names) -> bytes:

@@ -64,7 +64,7 @@ class DescribeError(CoreCapabilities):
         self._file = config.optional_template("file")
 
     def process(self, document: Document, context: StepContext) -> Emit:
-        """Emit the report's row. Its values are untyped, because they may not fit their types."""
+        """Emit the report's row."""
         # After `on_error: continue`, only some documents have an error.
         error = context.names.error if isinstance(context.names.error, Mapping) else {}
         fields = document.value if isinstance(document.value, dict) else {"value": document.value}
@@ -72,12 +72,16 @@ class DescribeError(CoreCapabilities):
         row = self._origin(document, context)
         row["column"] = error.get("column") or _column_in(message, fields)
         row["reason"] = error.get("reason") or message
+        types = {}
         for name in (*self._columns, *fields):
             if name in fields:
                 is_taken = name in _OWN_FIELDS or name.startswith("row.")
-                row[f"row.{name}" if is_taken else name] = fields[name]
+                column = f"row.{name}" if is_taken else name
+                row[column] = fields[name]
+                if name in document.types:
+                    types[column] = document.types[name]
         properties = typed_objects.updated(document.properties, {}, without=(UNREAD_PROPERTY,))
-        return Emit(None, Document(document.id, row, properties=properties))
+        return Emit(None, Document(document.id, row, properties=properties, types=types))
 
     def _origin(self, document: Document, context: StepContext) -> dict[str, Any]:
         """Return the file, and the document's row in it or its position in a step's output."""

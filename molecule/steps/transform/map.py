@@ -13,7 +13,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import RowsOutcome
 from molecule.data.batches.mapping import map_rows, map_whole_rows, merge_rows, without_failed
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import FieldTypes, document_types
+from molecule.data.types.field_types import FieldTypes, item_type, nest, own_types, unnest
 from molecule.expression.expression import NOTHING, data_error
 from molecule.formats.streaming_split import part_of
 from molecule.model.document import Document
@@ -134,7 +134,10 @@ class Map(CoreCapabilities):
         if len(rows) > _FLAT_ROWS_MAX:
             message = f"flatten: more than {_FLAT_ROWS_MAX} rows; split the document first"
             raise StepError(message, error_class=ErrorClass.LIMIT, field="flatten")
-        parts = (part_of(document, at, row, document.types) for at, row in enumerate(rows))
+        declared = _flat_type(document.declared, self._flatten)
+        parts = (
+            part_of(document, at, row).with_typed(row, declared) for at, row in enumerate(rows)
+        )
         return [self._emit(self._map(part, context)) for part in parts]
 
     def _emit(self, document: Document) -> Emit:
@@ -158,7 +161,7 @@ class Map(CoreCapabilities):
             )
             if value is NOTHING:
                 raise data_error("to: the expression returned no value", field="to")
-            types = document_types(declared) or {}
+            types = own_types(value, declared)
         else:
             value, types = self._fields.typed(document, context.names)
         if not self._merge:
@@ -210,6 +213,14 @@ class Map(CoreCapabilities):
         fitting = rows.where([index not in errors for index in indexes])
         values, declared = [value for value, _ in results], [types for _, types in results]
         return RowsOutcome(fitting.with_typed_values(values, declared), errors)
+
+
+def _flat_type(declared: str, path: Sequence[str]) -> str:
+    """Return the type of the rows of `_flat_rows`, in which an item replaces each list."""
+    types = unnest(declared)
+    if not path or path[0] not in types:
+        return item_type(declared) or declared
+    return nest({**types, path[0]: _flat_type(types[path[0]], path[1:])})
 
 
 def _flat_rows(value: Any, path: Sequence[str], *, keep_empty: bool) -> Iterator[Any]:

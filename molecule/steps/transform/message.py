@@ -6,7 +6,7 @@ from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.types.field_types import document_types
+from molecule.data.types.field_types import own_types
 from molecule.model.document import Document
 
 
@@ -50,5 +50,5 @@ class Message:
         value, declared = self._value.typed(document, context.names)
         default_type = "text/plain" if isinstance(value, str) else "application/json"
         media_type = self._media_type or default_type
-        types = document_types(declared) or {}
+        types = own_types(value, declared)
         return Emit(None, replace(document, value=value, media_type=media_type, types=types))

@@ -14,9 +14,9 @@ from molecule.config import Limits
 from molecule.data.batches.contract import RowsOutcome
 from molecule.data.codec import lossless_json
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import binary_part, completed, nest, unnest
-from molecule.data.types.typed_values import may_hold_types, plain, untagged
-from molecule.data.types.value_matching import inherited_types
+from molecule.data.types.field_types import NO_TYPES, FieldTypes, binary_part
+from molecule.data.types.typed_values import may_hold_types, untagged
+from molecule.data.types.value_matching import TypeSource, has_types
 from molecule.expression.backend import ExpressionError
 from molecule.expression.json_text import to_exact_text, to_text
 from molecule.expression.names import Names
@@ -50,6 +50,13 @@ _SHRINKING: Final = 8
             "code": Field.code(
                 "Code that reads `document` and `properties` and returns the new value."
             ),
+            "keep_types": Field.choice(
+                "Which returned fields keep their types. `by_name`: those with the same name and "
+                "value, and every copy of a binary or JSON string. `by_value`: also a renamed "
+                "decimal or time, if its value identifies it.",
+                ("by_name", "by_value"),
+                default="by_name",
+            ),
         },
         slow=True,
         errors=(
@@ -77,6 +84,7 @@ class Script(Capabilities):
 
     def __init__(self, config: Config) -> None:
         code, limits = config.text("code"), config.limits
+        self._by_name = config.text("keep_types") == "by_name"
         self._code: SandboxedCode
         if config.text("language") == JAVASCRIPT:
             self._code, self._no_value = JavaScript(code, limits), "null or undefined"
@@ -101,8 +109,8 @@ class Script(Capabilities):
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with the value that the script returns."""
         inputs = [document.value, document.properties]
-        output = document.with_value(self._evaluate(inputs, context.names))
-        return Emit(None, _with_types_of_properties(output))
+        value = self._evaluate(inputs, context.names)
+        return Emit(None, document.with_value(*self._typed(value, document)))
 
     def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome:
         """Run many rows per sandbox call. A row that fails runs again alone, for its error."""
@@ -120,11 +128,25 @@ class Script(Capabilities):
             except StepError as error:
                 errors[index] = error
         kept = rows.where([index not in errors for index in range(len(rows))])
-        kept = kept.with_values(values)
-        if any(map(may_hold_types, own if rows.own else own[:1])):
-            types = [_with_types_of_properties(one).types for one in kept.documents()]
-            kept = kept.with_typed_values(values, types)
+        properties = own if rows.own else own[:1]
+        columns = [kept.whole] if kept.whole else kept.fields().values()
+        if not may_hold_types(properties) and not any(
+            one.has_types or one.has_bytes for one in columns
+        ):
+            return RowsOutcome(kept.with_values(values, NO_TYPES), errors)
+        typed = list(map(self._typed, values, kept.documents()))
+        kept = kept.with_typed_values([value for value, _ in typed], [types for _, types in typed])
         return RowsOutcome(kept, errors)
+
+    def _typed(self, value: Any, document: Document) -> tuple[Any, FieldTypes]:
+        """Return a result with the types that it inherits from the document and binary properties."""
+        properties, declared = untagged(document.properties)
+        binary = binary_part(declared)
+        is_binary = self._by_name and type(document.value) is bytes
+        if not (is_binary or has_types(document.value, document.types) or binary):
+            return value, NO_TYPES
+        inputs = (document.value, document.declared), (properties, binary)
+        return TypeSource(*inputs, by_name=self._by_name).typed_document(value)
 
     def _run_many(self, texts: list[str], names: Names) -> Iterator[str | None]:
         """Yield each result, and send fewer rows at once if together they exceed a limit."""
@@ -163,14 +185,6 @@ class Script(Capabilities):
         if result_json == _NULL:
             raise _code_error(f"the script returned {self._no_value}; return the new value")
         return value
-
-
-def _with_types_of_properties(output: Document) -> Document:
-    """Declare the fields that the script copied from binary properties."""
-    if not (declared := unnest(binary_part(untagged(output.properties)[1]))):
-        return output
-    added = inherited_types(plain(output.properties), declared, output.value)
-    return output.with_value(output.value, unnest(completed(nest(output.types), nest(added))))
 
 
 def _plain_json(inputs: list[Any]) -> str:

@@ -33,12 +33,12 @@ from molecule.data.lists.list_builder import Spilled
 from molecule.data.rows.columns import Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.inference import Values, classify
+from molecule.data.types.value_matching import ColumnMatcher
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError, invariant
 from molecule.steps.transform import sql_database, sql_subprocess
-from molecule.steps.transform.sql_result_types import ResultTypes
 
 _DOCUMENTS: Final = "documents"
 _VALUE: Final = "value"
@@ -214,12 +214,13 @@ def _result_rows(
     parts: Iterable[Mapping[str, Any]], first: Document, source: LongList
 ) -> Iterator[Rows]:
     """Yield the rows with ids from their contents, so that effect keys do not depend on order."""
-    result_types = ResultTypes()
+    result_types = ColumnMatcher()
     digests, repeats = ExternalSort(source.spill), ExternalSort(source.spill)
     kept, start = deque[Spilled](), 0
     for response in parts:
         part = response["rows"]
-        result_types.add(Rows.of_values(part), response["types"])
+        for name, kind in response["types"].items():
+            result_types.add(name, [row[name] for row in part], kind)
         names = list(map(_digest, part))
         digests.add(zip(names, range(start, start + len(part)), strict=True), 0)
         kept.append(source.spill(encode_value([names, part], in_order=True)))
@@ -230,7 +231,12 @@ def _result_rows(
                 repeats.add(((position, count),), 0)
     remaining, start = iter(repeats), 0
     repeat = next(remaining, None)
-    types = result_types.resolve(source.batches())
+    types = result_types.resolve(
+        (name, column.values, column.declared)
+        for rows in source.batches()
+        for name, column in rows.fields().items()
+        if column.declared or column.has_bytes
+    )
     while kept:
         names, part = decode_value(kept.popleft().read())
         while repeat is not None and repeat[0] < start + len(part):

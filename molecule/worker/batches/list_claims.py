@@ -103,7 +103,7 @@ class ListClaims:
         }
 
     def _with_result(self, document: Document, holder: str) -> list[Document]:
-        result = document.with_value({"duplicate": bool(holder), "execution": holder})
+        result = document.with_typed({"duplicate": bool(holder), "execution": holder})
         outputs = step_outcomes.with_documents(self._step, document, [result])
         if not isinstance(outputs, Failure):
             return outputs

@@ -25,7 +25,7 @@ from molecule.component.contract import (
     Request,
     StepContext,
 )
-from molecule.component.output_types import with_list_types, with_types
+from molecule.component.extension_types import with_list_types, with_types
 from molecule.component.paging import perform_all
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import StepNode
@@ -62,7 +62,7 @@ def run_step(instruction: RunStep, stop_at: float = math.inf) -> tuple[Outcome, 
         )
         outcome = _outcome(step, result)
         if isinstance(outcome, tuple):
-            outcome = with_list_types(instruction.documents, outcome)
+            outcome = with_list_types(step.component, instruction.documents, outcome)
         return (outcome,)
     if len(instruction.documents) > 1 and step.capabilities.runs_scripts_ahead:
         step.component.run_scripts_ahead(instruction.documents, instruction.contexts)
@@ -70,7 +70,9 @@ def run_step(instruction: RunStep, stop_at: float = math.inf) -> tuple[Outcome, 
     process = partial(_change_state, step) if step.spec.changes_state else step.component.process
     for document, context in zip(instruction.documents, instruction.contexts, strict=True):
         outcome = _outcome(step, _guarded(step, partial(process, document, context)))
-        outcomes.append(with_types(document, outcome) if isinstance(outcome, tuple) else outcome)
+        outcomes.append(
+            with_types(step.component, document, outcome) if isinstance(outcome, tuple) else outcome
+        )
         if time.perf_counter() > stop_at:
             break
     return tuple(outcomes)

@@ -540,8 +540,8 @@ class TriggerRunner(TriggerContext):
         content, bytes_max = payload.encode_documents([document]), self._limits.document_bytes_max
         if len(content) > bytes_max and isinstance(bad.content, bytes):
             # A record that cannot be stored whole must not block the records after it.
-            content = payload.encode_documents([document.with_value(bad.content[: bytes_max // 2])])
-        keys, record = b"", document.with_value(dict(bad.fields)) if bad.fields else document
+            content = payload.encode_documents([document.with_typed(bad.content[: bytes_max // 2])])
+        keys, record = b"", document.with_typed(dict(bad.fields)) if bad.fields else document
         if self._process_stamper is not None:
             keys = self._process_stamper.readable_keys(record, now_ms=self.now_ms())
         return c.DeadLetter(

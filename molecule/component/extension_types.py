@@ -1,36 +1,41 @@
-"""Give a step's output the field types that it inherits, so that no step has to pass them on.
+"""Give the output of an extension's step the types that it inherits from its input.
 
-An output for which the step has chosen other types than those of its input keeps them.
+The released interface does not require a step to pass types on. An output for which the step has
+chosen other types than those of its input keeps them. Built-in steps always set their own.
 """
 
 from collections.abc import Sequence
 from dataclasses import replace
 
 from molecule.component.contract import Emit
+from molecule.component.registry import BUILT_IN
 from molecule.data.types.field_types import (
     NO_TYPES,
     FieldTypes,
-    unnest,
 )
 from molecule.data.types.value_matching import TypeSource, has_types
-from molecule.model.document import Document, nested_type
+from molecule.model.document import Document, as_list
 
 
-def with_types(document: Document, emits: tuple[Emit, ...]) -> tuple[Emit, ...]:
+def with_types(step: object, document: Document, emits: tuple[Emit, ...]) -> tuple[Emit, ...]:
     """Return what a step emitted for one document, with inherited types."""
+    if _is_built_in(step):
+        return emits
     is_unchanged = all(emit.document.value is document.value for emit in emits)
     if not document.types and (is_unchanged or not has_types(document.value, NO_TYPES)):
         return emits
-    source = TypeSource(document.value, document.types)
+    source = TypeSource((document.value, document.declared))
     return tuple(_inheriting(emit, source, document.types) for emit in emits)
 
 
-def with_list_types(documents: Sequence[Document], emits: tuple[Emit, ...]) -> tuple[Emit, ...]:
+def with_list_types(
+    step: object, documents: Sequence[Document], emits: tuple[Emit, ...]
+) -> tuple[Emit, ...]:
     """Return what a step emitted for a whole list, with inherited types."""
-    if not any(document.types for document in documents):
+    if _is_built_in(step) or not any(document.types for document in documents):
         return emits
     by_id = {document.id: document for document in documents}
-    source = TypeSource([one.value for one in documents], unnest(nested_type(documents)))
+    source = TypeSource(as_list(documents))
     typed = []
     for emit in emits:
         before = by_id.get(emit.document.id, documents[0])
@@ -41,10 +46,14 @@ def with_list_types(documents: Sequence[Document], emits: tuple[Emit, ...]) -> t
     return tuple(typed)
 
 
+def _is_built_in(step: object) -> bool:
+    return type(step).__module__.startswith(BUILT_IN)
+
+
 def _inheriting(emit: Emit, source: TypeSource, input_types: FieldTypes) -> Emit:
     output = emit.document
     is_chosen = output.types is not NO_TYPES and output.types is not input_types
-    return emit if is_chosen else _with(emit, source.types_of(output.value))
+    return emit if is_chosen else _with(emit, source.typed_document(output.value)[1])
 
 
 def _with(emit: Emit, types: FieldTypes) -> Emit:
