@@ -10,6 +10,18 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 
 MOVED: dict[str, str] = {
+    "engine.batches.writes": "engine.operations.batch_writes",
+    "engine.batches.lookups": "engine.operations.batch_lookups",
+    "engine.batches": "engine.windowing",
+    "engine.state.document_lists": "data.lists.document_lists",
+    "engine.state.list_operations": "data.lists.list_operations",
+    "component.document_lists": "data.lists.packed_lists",
+    "worker.batches.batch_store": "worker.spilling.batch_store",
+    "worker.batches.spill": "worker.spilling.spill",
+    "worker.batches": "worker.steps",
+    "worker.runtime.component_calls": "worker.steps.component_calls",
+    "worker.runtime.step_executor": "worker.steps.step_executor",
+    "worker.runtime.record_reader": "worker.steps.record_reader",
     "model.field_types": "data.types.field_types",
     "model.shapes": "data.types.shapes",
     "model.exact_equality": "data.types.exact_equality",

@@ -29,7 +29,7 @@ from molecule.rehearsal.mock_approvers import MockApprovers
 from molecule.rehearsal.mock_targets import MissingAnswer, MockTargets, example_answers
 from molecule.rehearsal.simulated_execution import SimulatedExecution
 from molecule.rehearsal.simulation_dependencies import EXECUTION_ID, LocalExecutor, Surroundings
-from molecule.worker.runtime import component_calls
+from molecule.worker.steps import component_calls
 
 TIME_S_MAX: Final = 10
 

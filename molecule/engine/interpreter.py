@@ -15,9 +15,8 @@ from typing import assert_never
 from molecule.component.child_execution import PART
 from molecule.component.clients.dispatch_client import ExecutionStarted as Began
 from molecule.config import Limits
+from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.resources.build_results import RunnableProcess
-from molecule.engine.batches import progress, windows
-from molecule.engine.batches.continuations import Suspension
 from molecule.engine.checkpoints import commits, environment_values, positions
 from molecule.engine.checkpoints.commits import Committer
 from molecule.engine.control import (
@@ -64,7 +63,6 @@ from molecule.engine.protocol.events import (
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Instruction, StartTimer
 from molecule.engine.recovery import row_identity
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.execution_variables import ExecutionVariables, Phase
 from molecule.engine.state.frames import (
     Batched,
@@ -82,6 +80,8 @@ from molecule.engine.state.frames import (
     walk,
 )
 from molecule.engine.state.run_state import ExecutionFacts, Run, StepObserver
+from molecule.engine.windowing import progress, windows
+from molecule.engine.windowing.continuations import Suspension
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import DocumentId

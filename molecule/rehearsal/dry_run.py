@@ -46,12 +46,12 @@ from molecule.rehearsal.simulated_execution import EndlessExecution, RunResult, 
 from molecule.rehearsal.simulation_dependencies import EXECUTION_ID, Surroundings
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import Services
-from molecule.worker.batches.long_lists import LongLists
 from molecule.worker.node_client import assignment_client
 from molecule.worker.node_client.kernel_lease import Fenced
-from molecule.worker.runtime import component_calls
 from molecule.worker.runtime.opened_process import OpenedProcess
 from molecule.worker.security.redaction import Redactor
+from molecule.worker.steps import component_calls
+from molecule.worker.steps.long_lists import LongLists
 
 _PAUSE_MS_MAX: Final = 1_000
 """The longest real delay between two tries of a failed request; all other time is simulated."""

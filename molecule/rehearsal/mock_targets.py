@@ -18,16 +18,16 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey,
 
 from molecule.component.contract import CallContext, Reply, Request
 from molecule.data.codec import lossless_json
+from molecule.data.lists.document_lists import lineage
 from molecule.definition.imported import examples, file_writer
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest, PlannedIntent
-from molecule.engine.state.document_lists import lineage
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId, EffectKey
-from molecule.worker.runtime import component_calls
+from molecule.worker.steps import component_calls
 
 _VERIFY_FIELDS: Final = {"done", "not_done"}
 _ERROR: Final = {"error", "code", "message"}

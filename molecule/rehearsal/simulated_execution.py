@@ -13,12 +13,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, assert_never
 
-from molecule.component import document_lists
 from molecule.component.contract import CallContext, StepContext
 from molecule.component.http_response import Answer
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.config import Limits, Timing
 from molecule.data.codec import payload
+from molecule.data.lists import packed_lists
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.checkpoints import positions
 from molecule.engine.interpreter import Interpreter
@@ -64,10 +64,10 @@ from molecule.model.runtime.execution_states import ExecutionState
 from molecule.rehearsal.case_files import Case, Crash
 from molecule.rehearsal.mock_targets import RecordedEffect, Responses
 from molecule.rehearsal.simulation_dependencies import EXECUTION_ID, Surroundings
-from molecule.worker.batches.spill import Spill, SpilledBytes
-from molecule.worker.runtime import component_calls
 from molecule.worker.runtime.memory_cache import Caches
-from molecule.worker.runtime.record_reader import RecordReader
+from molecule.worker.spilling.spill import Spill, SpilledBytes
+from molecule.worker.steps import component_calls
+from molecule.worker.steps.record_reader import RecordReader
 
 _Work = Call | Commit
 _SEED: Final = 7
@@ -412,7 +412,7 @@ class SimulatedExecution:
         rows = [row for row in await self._lists.documents(item.documents) if row.id not in failed]
         if not rows:
             return
-        joined = Document(rows[0].id, document_lists.pack_documents(rows))
+        joined = Document(rows[0].id, packed_lists.pack_documents(rows))
         prepare = PrepareRequests(item.call, item.step, (joined,), (item.context,))
         (request,) = await self._local.prepare(prepare)
         if not isinstance(request, Failure):
@@ -503,7 +503,7 @@ def _diff_baselines(
     shared = SharedState(dict(state.initial)) if state is not None else None
     for path, values in last.items():
         documents = [Document(DocumentId(str(at)), value) for at, value in enumerate(values)]
-        joined = Document(DocumentId("0"), document_lists.pack_documents(documents))
+        joined = Document(DocumentId("0"), packed_lists.pack_documents(documents))
         context = StepContext(
             path, Names(environment=process.environment.expression_value, shared=shared)
         )

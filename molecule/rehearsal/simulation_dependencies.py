@@ -15,9 +15,9 @@ from molecule.rehearsal.case_files import Case
 from molecule.rehearsal.in_memory_cluster import InMemoryCluster
 from molecule.rehearsal.mock_approvers import MockApprovers
 from molecule.rehearsal.mock_targets import MockTargets, Responses
-from molecule.worker.batches.in_memory import InMemoryLists
-from molecule.worker.batches.long_lists import LongLists
-from molecule.worker.runtime import component_calls
+from molecule.worker.steps import component_calls
+from molecule.worker.steps.in_memory import InMemoryLists
+from molecule.worker.steps.long_lists import LongLists
 
 EXECUTION_ID: Final = ExecutionId("rehearsal")
 """The id of every simulated execution, fixed so that two runs can be compared."""

@@ -46,13 +46,13 @@ from molecule.worker.node_client.kernel_lease import Lease
 from molecule.worker.node_client.node_stream import NodeStream
 from molecule.worker.runtime.memory_cache import Caches
 from molecule.worker.runtime.process_cache import ProcessCache
-from molecule.worker.runtime.step_executor import StepExecutor
 from molecule.worker.security.credential_store import Credentials
 from molecule.worker.security.node_secrets import NodeSecrets
 from molecule.worker.security.pending_tokens import PendingTokens
 from molecule.worker.security.redaction import RedactedStream, Redactor
 from molecule.worker.security.shared_tokens import SharedTokens
 from molecule.worker.services.node_requests import Design
+from molecule.worker.steps.step_executor import StepExecutor
 
 _log = structlog.get_logger()
 

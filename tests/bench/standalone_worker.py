@@ -31,7 +31,7 @@ from molecule.worker.attempts.runner import ExecutionRunner, Services
 from molecule.worker.node_client.cluster_clock import ClusterClock
 from molecule.worker.node_client.kernel_lease import Lease, boottime_us, resident_bytes
 from molecule.worker.runtime.process_cache import ProcessCache
-from molecule.worker.runtime.step_executor import StepExecutor
+from molecule.worker.steps.step_executor import StepExecutor
 from tests.bench.standalone_task import KILLED, Measurements, Task
 
 _ENVIRONMENT = "bench"

@@ -8,9 +8,9 @@ from molecule.engine.protocol.events import BatchesRan, RequestFailed, RequestPe
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import ContinueWithBatches, RunBatches
 from molecule.model.errors import StepError
-from molecule.worker.batches import step_calls
-from molecule.worker.batches.in_memory import InMemoryDocuments, InMemoryLists, result_of
-from molecule.worker.batches.spill import Spill
+from molecule.worker.spilling.spill import Spill
+from molecule.worker.steps import step_calls
+from molecule.worker.steps.in_memory import InMemoryDocuments, InMemoryLists, result_of
 from tests.fakes.executions import ANSWER_MS, Execution
 from tests.fakes.target import now
 

@@ -61,7 +61,7 @@ from molecule.model.naming.ids import (
     VersionId,
 )
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.worker.runtime import component_calls
+from molecule.worker.steps import component_calls
 from tests.fakes import target as fake_target
 from tests.fakes.stored_documents import StoredParts
 from tests.fakes.target import Target

@@ -26,7 +26,7 @@ from molecule.worker.node_client.cluster_clock import ClusterClock
 from molecule.worker.node_client.kernel_lease import Lease
 from molecule.worker.runtime.opened_process import OpenedProcess
 from molecule.worker.runtime.process_cache import ProcessCache
-from molecule.worker.runtime.step_executor import StepExecutor
+from molecule.worker.steps.step_executor import StepExecutor
 from tests.fakes.target import Target
 
 CONFIRMED = {"sent": "done", "verified_done": "done"}

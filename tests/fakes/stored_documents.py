@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 
+from molecule.data.lists.document_lists import reference_of
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.checkpoints import positions
@@ -9,7 +10,6 @@ from molecule.engine.checkpoints.stream_codec import RecordRange
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import ReadParts
-from molecule.engine.state.document_lists import reference_of
 from molecule.formats.streaming_split import PartReader, Parts
 from molecule.model.document import Document, Stored
 from molecule.model.errors import StepError

@@ -17,9 +17,9 @@ from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import ExecutionRunner, Services
 from molecule.worker.node_client.cluster_clock import ClusterClock
 from molecule.worker.runtime.process_cache import ProcessCache
-from molecule.worker.runtime.step_executor import StepExecutor
 from molecule.worker.services import node_requests
 from molecule.worker.services.trigger_runner import TriggerRunner
+from molecule.worker.steps.step_executor import StepExecutor
 from tests.adapters.node.actions.executions.test_bulk_runner import work
 from tests.adapters.node.deployment_site import REGISTRY, Site
 from tests.adapters.node.gateway_fixture import ADMIN, GatewayFixture

@@ -7,7 +7,7 @@ from molecule.config import Limits
 from molecule.engine.protocol.events import RequestFailed, RequestPerformed
 from molecule.engine.protocol.failures import Failure
 from molecule.model.effect import ErrorClass
-from molecule.worker.batches.in_memory import result_of
+from molecule.worker.steps.in_memory import result_of
 from tests.fakes.batched_execution import BatchedExecution
 from tests.fakes.executions import documents
 from tests.fakes.keyed_execution import KeyedExecution

@@ -9,10 +9,10 @@ from typing import Any
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from molecule.data.lists.document_lists import lineage
 from molecule.definition.process.model import MaxFailed, OnError, StepNode
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.protocol.instructions import FailedDocument, Finish
-from molecule.engine.state.document_lists import lineage
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.naming.ids import DocumentId

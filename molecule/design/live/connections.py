@@ -19,10 +19,11 @@ from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidInput, MoleculeError, StepError
-from molecule.worker.runtime import component_calls, library_loader
+from molecule.worker.runtime import library_loader
 from molecule.worker.security import outbound_check
 from molecule.worker.security.credential_store import Credentials
 from molecule.worker.security.redaction import Redactor
+from molecule.worker.steps import component_calls
 
 TIME_S_MAX: Final = 30
 """The time that a task may take. The node waits for `worker_reply_ms_max`, by default 60 s."""

@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain, compress, repeat
 from operator import not_
 
+from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.row_index import lineage
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import StepFlow, StepNode
 from molecule.engine.accounting import entries
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.run_state import Run
 from molecule.expression.names import Names
 from molecule.model.document import Document

@@ -3,9 +3,9 @@
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Batched, Sequence
 
 

@@ -12,6 +12,7 @@ from fractions import Fraction
 from typing import Final
 
 from molecule.component.contract import Request
+from molecule.data.lists.document_lists import DocumentList, block_of
 from molecule.definition.process.model import MaxFailed, StepNode
 from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.engine.checkpoints import effect_codec, environment_values, positions
@@ -34,7 +35,6 @@ from molecule.engine.protocol.instructions import (
     ResumePoint,
 )
 from molecule.engine.recovery import partial_deliveries, resume_points, version_checks
-from molecule.engine.state.document_lists import DocumentList, block_of
 from molecule.engine.state.execution_variables import Phase
 from molecule.engine.state.frames import Effects, Paused, Sequence
 from molecule.engine.state.run_state import Run, UnsentUpdates

@@ -11,11 +11,11 @@ from typing import Any
 
 from molecule.component.contract import Request
 from molecule.data.codec import payload, type_tags
+from molecule.data.lists.document_lists import Block, DocumentList, block_of
 from molecule.data.types.field_types import nest, unnest
 from molecule.data.types.typed_values import may_hold_types
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
-from molecule.engine.state.document_lists import Block, DocumentList, block_of
 from molecule.engine.state.frames import Batching, Effects, Joint, Pages, Sequence
 from molecule.model.document import is_batch
 from molecule.model.effect import Effect, ErrorClass

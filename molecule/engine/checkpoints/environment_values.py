@@ -6,7 +6,7 @@ idempotent request. An attempt that leaves nothing to repeat omits them from its
 that the next attempt uses the current values.
 """
 
-from molecule.engine.state.document_lists import DocumentList
+from molecule.data.lists.document_lists import DocumentList
 from molecule.engine.state.frames import NO_DOCUMENT, Branches, Effects, Foreach, walk
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document

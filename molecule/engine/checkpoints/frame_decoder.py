@@ -9,12 +9,12 @@ from typing import Any
 
 from molecule.component.contract import Request
 from molecule.data.codec import lossless_json, payload
+from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import StepNode
 from molecule.engine.checkpoints import batch_codec, effect_codec, paused_codec, stream_codec
 from molecule.engine.checkpoints.variable_codec import VariableDecoder
 from molecule.engine.flow import compensation
 from molecule.engine.protocol import failures
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import (
     DELAY,
     UNDO,

@@ -6,11 +6,11 @@ Invariant: timestamps are in cluster time, so they mean the same to every owner.
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import StepNode
 from molecule.engine.checkpoints import approval_codec
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.instructions import Awaited
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Paused, Sequence
 from molecule.engine.state.pending_document import Pending
 

@@ -15,6 +15,7 @@ import orjson
 
 from molecule.component.contract import Request
 from molecule.data.codec import lossless_json
+from molecule.data.lists.document_lists import Block, DocumentList
 from molecule.engine.checkpoints import batch_codec, effect_codec, paused_codec, stream_codec
 from molecule.engine.checkpoints.frame_decoder import FrameDecoder
 from molecule.engine.checkpoints.stream_codec import RecordRange
@@ -23,7 +24,6 @@ from molecule.engine.flow import quoted_secrets as stored_quotes
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import OpenIntent
 from molecule.engine.protocol.instructions import Blob
-from molecule.engine.state.document_lists import Block, DocumentList
 from molecule.engine.state.frames import (
     NO_DOCUMENT,
     Batched,

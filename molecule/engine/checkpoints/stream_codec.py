@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import astuple, dataclass, replace
 from typing import Any
 
-from molecule.engine.state.document_lists import DocumentList
+from molecule.data.lists.document_lists import DocumentList
 from molecule.engine.state.frames import Streamed
 from molecule.formats.resumable_reading import Mark
 from molecule.formats.streaming_split import Cursor

@@ -8,9 +8,9 @@ unchanged one is neither encoded nor stored again.
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
+from molecule.data.lists.document_lists import DocumentList
 from molecule.data.types import typed_objects
 from molecule.data.types.typed_values import tagged
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.execution_variables import ExecutionVariables, Phase
 from molecule.engine.state.frames import NO_DOCUMENT, Batched, Effects, Sequence
 from molecule.expression.nothing import NOTHING

@@ -10,12 +10,15 @@ depends on which child ended first, except in a `foreach` with `ordered: false`.
 from functools import partial
 from itertools import chain, filterfalse
 
+from molecule.data.lists.document_lists import (
+    DocumentList,
+    lineage,
+)
+from molecule.data.lists.list_operations import are_same_batches
 from molecule.definition.process.model import OnError, OutputMode, StepNode
 from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
 from molecule.engine.accounting import failures as failure_accounting
-from molecule.engine.batches import windows
-from molecule.engine.batches.continuations import must_defer
 from molecule.engine.control import parallel_paths, repeat_loop
 from molecule.engine.flow import (
     block_results,
@@ -31,10 +34,6 @@ from molecule.engine.flow import (
 from molecule.engine.operations import child_executions, waits
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.state.document_lists import (
-    DocumentList,
-    lineage,
-)
 from molecule.engine.state.frames import (
     BODY,
     DELAY,
@@ -49,8 +48,9 @@ from molecule.engine.state.frames import (
     Try,
     children,
 )
-from molecule.engine.state.list_operations import are_same_batches
 from molecule.engine.state.run_state import Run
+from molecule.engine.windowing import windows
+from molecule.engine.windowing.continuations import must_defer
 from molecule.model.document import count_documents
 from molecule.model.records.journal import Kind
 

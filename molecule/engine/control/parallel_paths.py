@@ -10,20 +10,20 @@ of its paths are done.
 from collections.abc import Iterable
 from functools import partial
 
+from molecule.data.lists.document_lists import (
+    DocumentList,
+    lineage,
+)
 from molecule.definition.process.model import StepNode
 from molecule.definition.process.sort_order_scope import keeps_order
-from molecule.engine.batches.continuations import must_defer
 from molecule.engine.flow import block_results, compensation, in_doubt_branches, undelivered_rows
 from molecule.engine.flow.incomplete_lists import mark_missing
 from molecule.engine.flow.step_outcomes import mark_lost
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.state.document_lists import (
-    DocumentList,
-    lineage,
-)
 from molecule.engine.state.frames import Block, Branches, Sequence, root_of
 from molecule.engine.state.parents import Parents
 from molecule.engine.state.run_state import Run
+from molecule.engine.windowing.continuations import must_defer
 from molecule.model.document import Document
 
 

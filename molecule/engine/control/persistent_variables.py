@@ -8,10 +8,10 @@ Invariant: saving starts only when the execution would otherwise complete.
 
 from collections.abc import Iterable
 
+from molecule.data.lists.document_lists import DocumentList
 from molecule.data.types import typed_objects
 from molecule.data.types.typed_values import unwrapped
 from molecule.engine.flow import compensation, redriven_variables, undelivered_rows
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.execution_variables import ExecutionVariables, Phase
 from molecule.engine.state.frames import Sequence
 from molecule.engine.state.parents import Parents

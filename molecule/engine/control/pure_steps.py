@@ -8,8 +8,8 @@ from dataclasses import replace
 from itertools import takewhile
 from typing import Literal
 
+from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OnError, StepNode
-from molecule.engine.batches import progress
 from molecule.engine.control import blocks, declared_responses, unpacking
 from molecule.engine.flow import (
     block_results,
@@ -25,9 +25,9 @@ from molecule.engine.protocol.events import SELECTED, BatchesRan, BatchOutcome
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import RunBatches, StepNote
 from molecule.engine.recovery import repeated_changes
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Batched, Branches, Paths, Sequence, Try
 from molecule.engine.state.run_state import Run
+from molecule.engine.windowing import progress
 from molecule.model.document import Document, is_batch
 
 

@@ -9,11 +9,11 @@ iteration has its own effect keys (`flow/step_contexts.py`).
 from collections import Counter
 from dataclasses import replace
 
+from molecule.data.lists.document_lists import DocumentList, ancestor
 from molecule.engine.flow import step_contexts
 from molecule.engine.operations import waits
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.state.document_lists import DocumentList, ancestor
 from molecule.engine.state.frames import DELAY, Paused, Repeat, Sequence
 from molecule.engine.state.parents import Parents
 from molecule.engine.state.pending_document import Pending

@@ -11,10 +11,10 @@ from functools import partial
 
 from molecule.component.contract import Emit, EndExecution, Pause, StepContext
 from molecule.data.lists import date_order
+from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.accounting import entries
-from molecule.engine.batches import windows, writes
 from molecule.engine.control import blocks, declared_responses, pure_steps, streaming, unpacking
 from molecule.engine.flow import (
     block_results,
@@ -33,6 +33,7 @@ from molecule.engine.flow import (
     whole_list_operations,
 )
 from molecule.engine.operations import (
+    batch_writes,
     effects,
     joint_writes,
     request_accounting,
@@ -43,7 +44,6 @@ from molecule.engine.protocol.events import BatchesRan, Outcome, StepRan
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import RunStep, StepNote
 from molecule.engine.recovery import row_identity
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import (
     Batched,
     Branches,
@@ -58,6 +58,7 @@ from molecule.engine.state.frames import (
     Try,
 )
 from molecule.engine.state.run_state import Run
+from molecule.engine.windowing import windows
 from molecule.model.document import Document, is_batch
 from molecule.model.effect import ErrorClass
 
@@ -124,7 +125,7 @@ def advance(run: Run, sequence: Sequence) -> None:
         if node.spec.per == "list" and not _join_list(run, sequence, node):
             return
         sequence.inner = operation = Effects(sequence, node, started_at_ms=run.now_ms)
-        operation.batching = writes.batching_for(run, sequence, node)
+        operation.batching = batch_writes.batching_for(run, sequence, node)
         operation.joint = joint_writes.initial_state(run, node)
         if node.capabilities.needs_date_order and node.when is None and sequence.count > 1:
             parts = partial(entries.parts, run, sequence.documents.items)

@@ -12,11 +12,11 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import Final
 
+from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import StepNode
 from molecule.definition.process.subprocess_calls import PROCESS
 from molecule.engine.flow.block_results import into_field
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import BODY, NO_DOCUMENT, Foreach, Paths, Scope, Sequence, Try
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document

@@ -9,9 +9,9 @@ to the current batch by its cursor, so neither memory nor checkpoints grow with 
 
 from functools import partial
 
+from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.accounting import failures as failure_accounting
-from molecule.engine.batches import windows
 from molecule.engine.flow import (
     body_retries,
     error_catching,
@@ -23,10 +23,10 @@ from molecule.engine.operations import child_executions
 from molecule.engine.protocol.events import PartsRead
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import ReadParts, StepNote
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Sequence, Streamed
 from molecule.engine.state.parents import Parents
 from molecule.engine.state.run_state import Run
+from molecule.engine.windowing import windows
 from molecule.formats.streaming_split import START
 from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass

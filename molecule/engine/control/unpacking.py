@@ -3,12 +3,11 @@
 from itertools import groupby
 
 from molecule.data.batches.contract import LongListStep
+from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OutputMode, StepNode, WhenEmpty
-from molecule.engine.batches import writes
 from molecule.engine.control import streaming
 from molecule.engine.flow import step_contexts
-from molecule.engine.operations import dispatch_results
-from molecule.engine.state.document_lists import DocumentList
+from molecule.engine.operations import batch_writes, dispatch_results
 from molecule.engine.state.frames import Scope, Sequence
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, is_batch
@@ -92,7 +91,7 @@ def _selected(run: Run, sequence: Sequence, node: StepNode, batch: Document) -> 
 def _is_batched_in_rules_8(run: Run, sequence: Sequence, node: StepNode) -> bool:
     """Return whether a worker of rules version 8 could resume the step with batches."""
     if node.kind == "operation" and node.spec.per != "list":
-        return writes.is_supported(run, node)
+        return batch_writes.is_supported(run, node)
     if any(node.paths.values()) or run.process.definition.reads_parent:
         return False
     if node.spec.per != "list":

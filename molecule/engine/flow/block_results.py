@@ -7,10 +7,10 @@ an object is rejected before anything in the block starts.
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from molecule.data.lists.document_lists import DocumentList, ancestor
 from molecule.data.types.typed_values import object_of
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.state.document_lists import DocumentList, ancestor
 from molecule.engine.state.frames import Try
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, as_result

@@ -7,12 +7,12 @@ marked before that step starts, so the checkpoint that holds the step's intent a
 from collections.abc import Iterator
 from typing import Final
 
+from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process import rereads, step_roles
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import error_catching, step_contexts
 from molecule.engine.flow.step_contexts import EMPTY
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import BODY, DELAY, Block, Paused, Sequence, Try
 from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import Run

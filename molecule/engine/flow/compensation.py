@@ -14,12 +14,12 @@ from dataclasses import replace
 from itertools import islice
 from typing import Any, Final, TypeGuard
 
+from molecule.data.lists.document_lists import DocumentList, lineage
 from molecule.data.types.exact_equality import is_identical
 from molecule.data.types.field_types import NO_TYPES, FieldTypes
 from molecule.data.types.typed_values import as_one, tagged
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.state.document_lists import DocumentList, lineage
 from molecule.engine.state.frames import (
     BODY,
     NO_KEY,

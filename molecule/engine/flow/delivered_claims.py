@@ -6,8 +6,8 @@ Invariant: a claim is kept only if its row has passed every write of the process
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
+from molecule.data.lists.document_lists import lineage
 from molecule.engine.flow import step_contexts
-from molecule.engine.state.document_lists import lineage
 from molecule.engine.state.frames import Effects, Foreach, Paths, walk
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document

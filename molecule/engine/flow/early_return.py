@@ -8,11 +8,11 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Final, TypeGuard
 
+from molecule.data.lists.document_lists import COPY, DocumentList, is_copy
 from molecule.definition.process.subprocess_calls import PROCESS
 from molecule.engine.flow import body_retries, step_contexts, undelivered_rows
 from molecule.engine.flow.incomplete_lists import mark_missing
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.state.document_lists import COPY, DocumentList, is_copy
 from molecule.engine.state.frames import Block, Scope, Sequence, Try, children
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document

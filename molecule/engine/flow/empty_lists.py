@@ -10,9 +10,9 @@ same effect keys.
 from typing import Final
 
 from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import StepNode, WhenEmpty
 from molecule.engine.flow import step_contexts
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Sequence
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document

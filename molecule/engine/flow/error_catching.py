@@ -12,13 +12,13 @@ from functools import partial
 from itertools import chain
 from operator import is_
 
+from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.flow import compensation, in_doubt_branches, located_rows
 from molecule.engine.flow.incomplete_lists import mark_missing
 from molecule.engine.flow.step_contexts import EMPTY
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import (
     BODY,
     CATCH,

@@ -3,12 +3,12 @@
 from collections.abc import Callable
 from collections.abc import Sequence as SequenceOf
 
-from molecule.component import document_lists
+from molecule.data.lists import packed_lists
+from molecule.data.lists.document_lists import DocumentList
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import StepFlow, StepNode
 from molecule.engine.accounting import business_keys, entries, list_changes, removals
 from molecule.engine.flow import step_contexts
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Batched, Effects, Foreach, Paths, Sequence, Streamed, walk
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, count_documents
@@ -76,7 +76,7 @@ def on_completed(run: Run, sequence: Sequence, outputs: DocumentList) -> None:
     if node.kind != "operation" or flow.facts.role not in _COUNTED_BY_REQUEST:
         count = sequence.count - sequence.left
         if node.capabilities.compares_baseline and sequence.documents[0].id.endswith(
-            document_lists.packed_id("", node.path)
+            packed_lists.packed_id("", node.path)
         ):
             count = len(sequence.documents[0].value) if count else 0
         if count != outputs.count or flow.via_after is not flow.via:

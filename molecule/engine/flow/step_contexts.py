@@ -9,13 +9,13 @@ from typing import Any, Final
 
 from molecule.component.contract import StepContext
 from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.data.lists.document_lists import DocumentList, lineage
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import StepNode, WhenEmpty
 from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
 from molecule.engine.flow import list_keys, variable_access
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure, as_variable
-from molecule.engine.state.document_lists import DocumentList, lineage
 from molecule.engine.state.frames import (
     CATCH,
     FINALLY,

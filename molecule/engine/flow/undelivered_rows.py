@@ -10,14 +10,14 @@ from collections.abc import Iterable, Iterator
 from itertools import dropwhile, takewhile
 from typing import Final
 
-from molecule.component import document_lists
+from molecule.data.lists import packed_lists
+from molecule.data.lists.document_lists import DocumentList, lineage
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.flow import dead_letter_parents, set_aside_rows, step_contexts
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import StepNote
-from molecule.engine.state.document_lists import DocumentList, lineage
 from molecule.engine.state.frames import (
     BODY,
     Batched,
@@ -66,7 +66,7 @@ def on_error_applied(
 def on_dead_letter(run: Run, node: StepNode, document: Document) -> None:
     """Have the next execution output a change of `diff` again, if that is safe."""
     for path, plan in run.process.definition.progress.baselines.items():
-        _, is_change, rest = document.id.partition(f"{document_lists.packed_id('', path)}.")
+        _, is_change, rest = document.id.partition(f"{packed_lists.packed_id('', path)}.")
         if not (plan.resends and is_change):
             continue
         later = step_roles.after(run.process.definition.steps, path)

@@ -6,11 +6,11 @@ list with a failed or detached document is rejected, because that document would
 
 from typing import Final
 
-from molecule.component import document_lists
+from molecule.data.lists import packed_lists
+from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import step_contexts
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Foreach, Sequence, Streamed
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
@@ -26,13 +26,13 @@ def join(sequence: Sequence, node: StepNode) -> Failure | None:
     """
     documents = sequence.documents
     first = documents[0]
-    if len(documents) == 1 and first.id.endswith(document_lists.packed_id("", node.path)):
+    if len(documents) == 1 and first.id.endswith(packed_lists.packed_id("", node.path)):
         return None
     if failure := incomplete(sequence, node):
         return failure
     is_empty = first.id.endswith(step_contexts.empty_id_suffix(node))
-    value = [] if is_empty else document_lists.pack_documents(documents)
-    name = document_lists.packed_id(first.id, node.path)
+    value = [] if is_empty else packed_lists.pack_documents(documents)
+    name = packed_lists.packed_id(first.id, node.path)
     sequence.documents = DocumentList([Document(name, value, properties=first.properties)])
     return None
 

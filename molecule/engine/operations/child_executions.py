@@ -14,6 +14,7 @@ from typing import Final
 
 from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.data.codec import payload
+from molecule.data.lists.document_lists import DocumentList, lineage
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import early_return, step_contexts, step_outcomes
 from molecule.engine.flow import quoted_secrets as stored_quotes
@@ -23,7 +24,6 @@ from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import StoredSignal
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Awaited
-from molecule.engine.state.document_lists import DocumentList, lineage
 from molecule.engine.state.frames import (
     NO_DOCUMENT,
     Effects,

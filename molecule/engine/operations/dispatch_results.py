@@ -9,13 +9,13 @@ for that document.
 
 from typing import Any, Final
 
+from molecule.data.lists.document_lists import DocumentList, ancestor
 from molecule.data.rows.long_results import SUMMARY_MEDIA_TYPE
 from molecule.data.types.typed_values import tagged
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.events import StoredSignal
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Awaited
-from molecule.engine.state.document_lists import DocumentList, ancestor
 from molecule.engine.state.frames import Effects, Paused
 from molecule.engine.state.pending_document import Pending
 from molecule.model.effect import ErrorClass

@@ -24,7 +24,6 @@ from molecule.data.types.field_types import (
 )
 from molecule.definition.process.model import OnError
 from molecule.engine.accounting import failures as failure_accounting
-from molecule.engine.batches import lookups, progress, windows, writes
 from molecule.engine.flow import (
     compensation,
     dead_letter_parents,
@@ -33,6 +32,8 @@ from molecule.engine.flow import (
     step_outcomes,
 )
 from molecule.engine.operations import (
+    batch_lookups,
+    batch_writes,
     dispatch_results,
     file_path_conflicts,
     in_doubt,
@@ -73,6 +74,7 @@ from molecule.engine.state.frames import (
     Stage,
 )
 from molecule.engine.state.run_state import Run
+from molecule.engine.windowing import progress, windows
 from molecule.formats.reported_rows import LocatedReply
 from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import Effect, ErrorClass
@@ -142,12 +144,12 @@ def _current(frame: Effects) -> Document:
 
 def _start_batch(run: Run, frame: Effects, state: Batching) -> bool:
     """Start a request for several documents; return False if the next document goes alone."""
-    request = writes.next_request(run, frame, state)
+    request = batch_writes.next_request(run, frame, state)
     if request is None:
         return False
-    frame.needs, frame.request = writes.needs(run, state), request
+    frame.needs, frame.request = batch_writes.needs(run, state), request
     frame.key = step_contexts.generated_key(run, frame.sequence, frame.node, _current(frame).id)
-    repeated_changes.on_batch_started(run, frame, writes.current(frame))
+    repeated_changes.on_batch_started(run, frame, batch_writes.current(frame))
     send(run, frame)
     return True
 
@@ -232,7 +234,7 @@ def perform(run: Run, frame: Effects) -> None:
             _resolve_after_restore(run, frame)
             return
     frame.stage, may_repeat = Stage.PERFORMING, _may_repeat(run, frame)
-    write = writes.describe(run, frame) if frame.batching is not None else None
+    write = batch_writes.describe(run, frame) if frame.batching is not None else None
     keys = table_writes.upcoming_keys(run, frame) if table_writes.writes_ahead(frame) else None
     upcoming = operation_progress.upcoming(frame, None if keys is None else len(keys))
     frame.waits_for_target = outages.may_wait(run, frame)
@@ -247,7 +249,7 @@ def perform(run: Run, frame: Effects) -> None:
             frame.tries,
             may_repeat and frame.node.effect is Effect.IDEMPOTENT,
             write,
-            writes.single_key_scope(run, frame, may_repeat=may_repeat),
+            batch_writes.single_key_scope(run, frame, may_repeat=may_repeat),
             operation_progress.unbatched_values(run, frame),
             tuple(later for _, later in upcoming) if upcoming else (),
             is_known_not_done=frame.is_known_not_done,
@@ -413,9 +415,9 @@ def _on_batch_written(run: Run, frame: Effects, state: Batching, event: RequestP
     if frame.node.effect is Effect.ONCE:
         run.confirm(frame.key, "sent")
     request_accounting.on_batch_written(
-        run, frame, writes.current(frame), state.refused, event.reply
+        run, frame, batch_writes.current(frame), state.refused, event.reply
     )
-    writes.on_written(frame, state, event.duration_us)
+    batch_writes.on_written(frame, state, event.duration_us)
     _finish_batch(run, frame, state, event.reply)
 
 
@@ -432,13 +434,13 @@ def _on_batch_failed(run: Run, frame: Effects, state: Batching, failure: Failure
             state.refused = refused
             send(run, frame)
             return
-    writes.on_failed(frame, state, failure)
+    batch_writes.on_failed(frame, state, failure)
     frame.stage, frame.key, frame.request = Stage.IDLE, NO_KEY, None
     proceed(run, frame)
 
 
 def _finish_batch(run: Run, frame: Effects, state: Batching, reply: Reply) -> None:
-    outputs = list(writes.current(frame))
+    outputs = list(batch_writes.current(frame))
     written = count_documents(outputs) - len(state.refused)
     if frame.sequence.dropped and run.failed_sequence is None:
         outputs = []
@@ -448,7 +450,7 @@ def _finish_batch(run: Run, frame: Effects, state: Batching, reply: Reply) -> No
             return
         rows = rejected_rows.load(run, frame)
         if reply.upcoming:
-            rows = lookups.with_results(run, frame, rows, reply)
+            rows = batch_lookups.with_results(run, frame, rows, reply)
         settled = rejected_rows.settle(run, frame, state, rows)
         if settled is None:
             operation_progress.record_in_timeline(run, frame)
@@ -510,7 +512,7 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
     if is_once:
         run.confirm(frame.key, "failed_definitely")
     frame.may_be_done |= failure.error_class is ErrorClass.TRANSIENT_UNKNOWN
-    state = frame.batching if writes.current(frame) else None
+    state = frame.batching if batch_writes.current(frame) else None
     # The documents may be divided differently from now on.
     run.may_repeat |= state is not None and frame.may_be_done
     delay_ms = None
@@ -521,7 +523,7 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
         frame.tries = max(frame.tries, 1)  # `molecule why` shows the error of a failed try.
         requested_ms = min(failure.after_ms, run.limits.retry_after_ms_max)
         delay_ms = max(requested_ms, 0 if event.opened_breaker else run.limits.retry_default_cap_ms)
-    elif state is None or writes.should_retry(failure):
+    elif state is None or batch_writes.should_retry(failure):
         in_doubt.count_failed_try(frame)
         delay_ms = retries.delay_ms(frame.node, failure, tries=frame.tries, limits=run.limits)
     if state is not None and delay_ms is None:
@@ -642,7 +644,7 @@ def _act_on(run: Run, frame: Effects, verdict: EffectOutcome, why: str) -> None:
             operation_progress.count_result(run, frame)
             compensation.register_effect(run, frame, None)
             if frame.batching is not None and frame.batching.span:
-                items, refused = writes.current(frame), frame.batching.refused
+                items, refused = batch_writes.current(frame), frame.batching.refused
                 request_accounting.on_batch_written(run, frame, items, refused, Reply())
                 _finish_batch(run, frame, frame.batching, Reply())
                 return
@@ -723,7 +725,7 @@ def _prepare(run: Run, frame: Effects) -> None:
     if frame.batching is None:
         frame.needs = run.progress.effects if node.effect is Effect.PURE else run.progress.results
     else:
-        frame.needs = writes.needs(run, frame.batching)
+        frame.needs = batch_writes.needs(run, frame.batching)
     if chosen:
         frame.stage = Stage.PREPARING
         contexts_of = step_contexts.for_documents(run, sequence, node, chosen)

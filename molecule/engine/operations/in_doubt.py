@@ -9,11 +9,11 @@ cluster reassigns the execution only when no late request can still be in flight
 from enum import StrEnum
 from typing import Final
 
+from molecule.data.lists.document_lists import DocumentList, ancestor
 from molecule.engine.flow import block_results, compensation, step_contexts
 from molecule.engine.flow.in_doubt_branches import detach, is_needed_by_list_step
 from molecule.engine.flow.incomplete_lists import mark_missing
 from molecule.engine.protocol.events import OpenIntent
-from molecule.engine.state.document_lists import DocumentList, ancestor
 from molecule.engine.state.frames import (
     CATCH,
     FINALLY,

@@ -7,11 +7,10 @@ from itertools import islice
 from typing import Any
 
 from molecule.component.contract import Request
+from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OutputMode
-from molecule.engine.batches import progress, writes
-from molecule.engine.operations import dispatch_results, table_writes, waits
+from molecule.engine.operations import batch_writes, dispatch_results, table_writes, waits
 from molecule.engine.protocol.instructions import StepNote
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import (
     NO_DOCUMENT,
     NO_KEY,
@@ -22,6 +21,7 @@ from molecule.engine.state.frames import (
     enclosing_compensation,
 )
 from molecule.engine.state.run_state import Run
+from molecule.engine.windowing import progress
 from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import Effect
 
@@ -39,7 +39,7 @@ def finish_document(frame: Effects, outputs: list[Document]) -> None:
     else:
         frame.next += 1
         if state is not None:
-            writes.on_single_finished(state)
+            batch_writes.on_single_finished(state)
     if frame.batch:
         frame.batch.popleft()
     frame.stage = Stage.IDLE
@@ -146,7 +146,7 @@ def complete(run: Run, frame: Effects) -> None:
         return
     record_in_timeline(run, frame)
     run.complete(
-        sequence, frame.outputs if frame.batching is None else writes.joined(frame.outputs)
+        sequence, frame.outputs if frame.batching is None else batch_writes.joined(frame.outputs)
     )
 
 

@@ -8,14 +8,13 @@ Invariant: a row is left out only if its failure cannot fail the step or any oth
 
 from molecule.data.batches.contract import REFUSED_ROWS_MAX
 from molecule.data.lists import merging
+from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.list_writer import store_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import OnError
-from molecule.engine.batches import writes
 from molecule.engine.flow import error_catching, step_outcomes
-from molecule.engine.operations import retries
+from molecule.engine.operations import batch_writes, retries
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Batching, Effects
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, is_batch
@@ -30,7 +29,7 @@ def first_to_send_alone(run: Run, frame: Effects, refused: dict[int, Failure]) -
     if not run.facts.batches_in_blocks or frame.sequence.dropped:
         allowed = 0
     must_catch = node.on_error is OnError.FAIL
-    ids = list(run.lists.ids(writes.current(frame))) if must_catch else []
+    ids = list(run.lists.ids(batch_writes.current(frame))) if must_catch else []
     for count, (index, failure) in enumerate(sorted(refused.items())):
         is_retried = retries.delay_ms(node, failure, tries=1, limits=run.limits) is not None
         if count >= allowed or is_retried:
@@ -42,7 +41,7 @@ def first_to_send_alone(run: Run, frame: Effects, refused: dict[int, Failure]) -
 
 def load(run: Run, frame: Effects) -> Rows:
     """Return the rows of the current request."""
-    items = writes.current(frame)
+    items = batch_writes.current(frame)
     return run.lists.store.load(items[0]) if is_batch(items[0]) else Rows.of_documents(items)
 
 
@@ -70,6 +69,6 @@ def settle(run: Run, frame: Effects, state: Batching, rows: Rows) -> list[Docume
     if continuing:
         both = Rows.concat([rows, Rows.of_documents(list(continuing.values()))])
         rows = merging.sorted_by(both, [*kept, *continuing])
-    if is_batch(writes.current(frame)[0]):
+    if is_batch(batch_writes.current(frame)[0]):
         return store_rows(run.lists.store, rows)
     return rows.documents() if rows else []

@@ -13,13 +13,13 @@ from typing import Final
 
 from molecule.component.approval_pause import Question
 from molecule.component.contract import Pause
+from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OutputMode
 from molecule.engine.flow import step_outcomes
 from molecule.engine.operations import approvals, child_executions, dispatch_results, signal_checks
 from molecule.engine.protocol.events import Outcome, StoredSignal
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Awaited, StepNote
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Effects, Local, Paused
 from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import Run

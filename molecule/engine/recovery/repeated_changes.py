@@ -7,7 +7,7 @@ execution learns of it however this one ends.
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
-from molecule.component.document_lists import packed_id
+from molecule.data.lists.packed_lists import packed_id
 from molecule.definition.process.model import ChangeReceiver, StepNode
 from molecule.engine.accounting import entries
 from molecule.engine.accounting import failures as failure_accounting

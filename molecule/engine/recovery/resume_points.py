@@ -12,13 +12,13 @@ from typing import Any, Final
 
 from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.contract import Reply
+from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import step_outcomes
 from molecule.engine.flow.step_contexts import EMPTY
 from molecule.engine.protocol.failures import OUTPUT_ERROR_CODE, Failure
 from molecule.engine.recovery import version_checks
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.execution_variables import Phase
 from molecule.engine.state.frames import (
     NO_KEY,

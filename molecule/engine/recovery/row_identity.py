@@ -2,13 +2,13 @@
 
 import hashlib
 
+from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process import step_roles
 from molecule.engine.flow import step_accounting, step_contexts
 from molecule.engine.protocol.events import BatchesRan
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import MatchRows, StepNote
 from molecule.engine.recovery import resume_points
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Foreach, Local, Sequence
 from molecule.engine.state.run_state import Run
 from molecule.model.naming.ids import EffectKey

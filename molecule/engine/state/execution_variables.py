@@ -7,9 +7,9 @@ from enum import StrEnum
 from typing import Any, Final
 
 from molecule.data.codec import payload
+from molecule.data.lists.document_lists import DocumentList
 from molecule.data.types import typed_objects
 from molecule.definition.process.model import StateDefinition, StepNode
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Sequence
 from molecule.expression.state.shared_state import UNKNOWN, SharedState
 from molecule.model.document import Document

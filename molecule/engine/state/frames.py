@@ -20,14 +20,14 @@ from typing import Any, Final
 
 from molecule.component.child_execution import PART
 from molecule.component.contract import FailedRecord, Request
+from molecule.data.lists.document_lists import Block as EncodedBlock
+from molecule.data.lists.document_lists import DocumentList
 from molecule.data.types.field_types import (
     FieldTypes,
 )
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.child_execution_steps import parent_steps
-from molecule.engine.state.document_lists import Block as EncodedBlock
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.id_set import IdSet
 from molecule.engine.state.parents import Parents
 from molecule.engine.state.pending_document import Pending
@@ -172,7 +172,7 @@ class Pages:
 
 @dataclass(slots=True)
 class Batching:
-    """The state of an operation that writes several documents at once; see `batches/writes.py`."""
+    """The state of an operation that writes several documents at once; see `batch_writes.py`."""
 
     size: int = 1_024
     """The number of documents for the next request."""

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import Final
 
-from molecule.engine.state.document_lists import DocumentList
+from molecule.data.lists.document_lists import DocumentList
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
 

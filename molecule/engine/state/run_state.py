@@ -15,6 +15,8 @@ from molecule.component.contract import Request
 from molecule.component.failed_records import RecordBlock
 from molecule.component.http_response import Answer
 from molecule.config import Limits
+from molecule.data.lists.document_lists import DocumentList
+from molecule.data.lists.list_operations import IN_MEMORY, Lists
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.protocol.events import OpenIntent, StoredSignal
@@ -31,7 +33,6 @@ from molecule.engine.protocol.instructions import (
     StepOutput,
 )
 from molecule.engine.state.child_execution_steps import child_steps
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.execution_variables import ExecutionVariables
 from molecule.engine.state.failure_percentage import FailureShare
 from molecule.engine.state.frames import (
@@ -51,7 +52,6 @@ from molecule.engine.state.frames import (
     enclosing_repeats,
     walk,
 )
-from molecule.engine.state.list_operations import IN_MEMORY, Lists
 from molecule.engine.state.parents import Parents
 from molecule.engine.state.record_ledger import RecordLedger
 from molecule.engine.state.written_files import WrittenFiles

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from molecule.engine.state.document_lists import DocumentList
+from molecule.data.lists.document_lists import DocumentList
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
 

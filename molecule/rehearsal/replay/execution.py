@@ -41,9 +41,9 @@ from molecule.rehearsal.replay.versions import Version
 from molecule.rehearsal.simulated_execution import EndlessExecution, RunResult, SimulatedExecution
 from molecule.rehearsal.simulation_dependencies import Surroundings
 from molecule.wire.v1 import commands_pb2 as c
-from molecule.worker.batches.long_lists import LongLists
-from molecule.worker.batches.write_preparation import PreparedWrite
 from molecule.worker.node_client.cluster_operations import ClusterOperations
+from molecule.worker.steps.long_lists import LongLists
+from molecule.worker.steps.write_preparation import PreparedWrite
 
 _WRITE_OVERHEAD_BYTES: Final = 200
 

@@ -11,10 +11,10 @@ from os.path import commonprefix
 from typing import Any, Final
 
 from molecule.data.codec import lossless_json, payload
+from molecule.data.lists.document_lists import lineage
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import FailedDocument
-from molecule.engine.state.document_lists import lineage
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
@@ -28,9 +28,9 @@ from molecule.rehearsal.replay import differences
 from molecule.rehearsal.replay.differences import ABSENT, Difference, Differences
 from molecule.rehearsal.replay.execution import Replayed, Write
 from molecule.rehearsal.replay.reads import SharedReads
-from molecule.worker.batches import step_calls
-from molecule.worker.batches.batch_store import BatchStore
 from molecule.worker.security.redaction import Redactor
+from molecule.worker.spilling.batch_store import BatchStore
+from molecule.worker.steps import step_calls
 
 _SHOWN_MAX: Final = 300
 _MESSAGE_MAX: Final = 2_000

@@ -23,11 +23,11 @@ from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts import attempt_start
 from molecule.worker.attempts.runner import Services
-from molecule.worker.batches.batch_store import BatchStore
 from molecule.worker.node_client import assignment_client
 from molecule.worker.node_client.kernel_lease import Fenced
 from molecule.worker.runtime.connection_clients import ConnectionClients
 from molecule.worker.runtime.opened_process import OpenedProcess
+from molecule.worker.spilling.batch_store import BatchStore
 
 _PAGE_S: Final = 1.0
 """After this time, a page starts no further execution."""

@@ -27,9 +27,9 @@ from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.request_sender import reads_batches
 from molecule.worker.attempts.runner import Services
-from molecule.worker.batches.list_reading import ListReading
-from molecule.worker.batches.long_lists import LongLists
 from molecule.worker.runtime.opened_process import OpenedProcess
+from molecule.worker.steps.list_reading import ListReading
+from molecule.worker.steps.long_lists import LongLists
 
 READS_PER_S: Final = 10
 BYTES_MAX: Final = 128 * 1024 * 1024

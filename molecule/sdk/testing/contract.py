@@ -10,7 +10,6 @@ from inspect import iscoroutinefunction
 from itertools import cycle, islice
 from typing import Any, Final
 
-from molecule.component import document_lists
 from molecule.component.contract import (
     Emit,
     EndExecution,
@@ -23,6 +22,7 @@ from molecule.component.registry import Component, Kind, Registry
 from molecule.component.spec import ConnectorSpec, Example, FieldKind, Spec
 from molecule.config import Limits
 from molecule.data.codec.payload import decode_value, encode_value
+from molecule.data.lists import packed_lists
 from molecule.definition.process.model import StepNode
 from molecule.definition.process.parser import parse_process
 from molecule.model.document import Document
@@ -169,7 +169,7 @@ def check_example(component: Component, registry: Registry) -> None:
     outputs: list[_Output]
     if component.kind == "operation":
         if step.spec.per == "list":
-            documents = [make_document(document_lists.pack_documents(documents))]
+            documents = [make_document(packed_lists.pack_documents(documents))]
         outputs = [_request(step.component, document, context) for document in documents]
     elif isinstance(step.component, ListStep):
         emitted = step.component.process_list(documents, context)

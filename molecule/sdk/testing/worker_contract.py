@@ -6,10 +6,11 @@ from dataclasses import dataclass, field
 from textwrap import dedent
 from typing import Any, Final
 
-from molecule.component import document_lists, plain_yaml
+from molecule.component import plain_yaml
 from molecule.component.paging import perform_all
 from molecule.component.registry import Component
 from molecule.component.spec import Example, Spec
+from molecule.data.lists import packed_lists
 from molecule.model.effect import Effect
 from molecule.model.errors import StaleToken, StepError
 from molecule.model.runtime.execution_states import ACTIVE
@@ -164,7 +165,7 @@ class _ExampleRunner:
         step = builders.make_step(example.config)
         documents = [builders.make_document(value) for value in example.given or ({},)]
         if step.spec.per == "list":
-            documents = [builders.make_document(document_lists.pack_documents(documents))]
+            documents = [builders.make_document(packed_lists.pack_documents(documents))]
         request = step.component.prepare(documents[0], builders.make_context(tables=example.tables))
         call = builders.make_call(timeout_s=self.within_s, fence=fence)
         client = builders.make_client(self.connector, self.settings, self.secrets)

@@ -8,7 +8,6 @@ from functools import partial
 from itertools import chain, compress, islice, starmap
 from typing import Any, Final, TypeVar
 
-from molecule.component import document_lists
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.queue_clients import ComparedList, Comparer
 from molecule.component.config import Config
@@ -19,6 +18,7 @@ from molecule.data.batches.contract import LongList
 from molecule.data.batches.list_step import reject_rows
 from molecule.data.batches.mapping import evaluate_column, keys_and_errors
 from molecule.data.codec import payload
+from molecule.data.lists import packed_lists
 from molecule.data.lists.external_sort import ExternalSort
 from molecule.data.lists.list_builder import SHORT_LIST_MAX, InMemory
 from molecule.data.rows.row_batches import Rows
@@ -113,7 +113,7 @@ class Diff(CoreCapabilities):
         """Build a request that holds every document of the list with its `by` key."""
         entries: dict[str, list[Any]] = {}
         types: dict[str, str] = {}
-        for item in document_lists.unpack_documents(document):
+        for item in packed_lists.unpack_documents(document):
             key = self._by.text(item, context.names)
             if key in entries:
                 raise _duplicate_key(key)
@@ -158,7 +158,7 @@ class Diff(CoreCapabilities):
                     f"warning: {kept} missing keys do not count as removed yet, because a row with "
                     "an unknown key was set aside; correct that row at its source"
                 )
-        parent, count = document_lists.packed_id(first.id, step_path), 0
+        parent, count = packed_lists.packed_id(first.id, step_path), 0
         repeats = Repeats(source.repeats, self._item)
         for pairs in map(repeats.add, comparison.changes(entries_of(copies), previous())):
             values = list(starmap(diff_entries.change_of, pairs))

@@ -18,7 +18,7 @@ from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client import assignment_client
 from molecule.worker.node_client.assignment_client import AssignmentClient
-from molecule.worker.runtime.record_reader import RecordReader
+from molecule.worker.steps.record_reader import RecordReader
 
 _BATCHES_IN_BLOCKS_RULES: Final = 9
 _KEY_SET_RULES: Final = 9

@@ -55,15 +55,15 @@ from molecule.worker.attempts.connection_gates import (
 from molecule.worker.attempts.internal_clients import InternalClients
 from molecule.worker.attempts.pool_queues import PoolWaiter
 from molecule.worker.attempts.rerouting import Rerouter
-from molecule.worker.batches.list_reading import ListReading
-from molecule.worker.batches.long_lists import LongLists
-from molecule.worker.batches.write_preparation import PreparedWrite
 from molecule.worker.monitoring.metrics import AttemptMetrics
 from molecule.worker.monitoring.running_steps import RunningSteps
 from molecule.worker.node_client.assignment_client import AssignmentClient
 from molecule.worker.node_client.kernel_lease import Lease
-from molecule.worker.runtime import component_calls
 from molecule.worker.runtime.opened_process import OpenedProcess
+from molecule.worker.steps import component_calls
+from molecule.worker.steps.list_reading import ListReading
+from molecule.worker.steps.long_lists import LongLists
+from molecule.worker.steps.write_preparation import PreparedWrite
 
 _NO_INTENT_US: Final = 1
 """A time in the past, so that a `once` request without an intent is never sent."""

@@ -57,8 +57,6 @@ from molecule.worker.attempts.internal_clients import InternalClients
 from molecule.worker.attempts.pool_queues import LongWaits, PoolWaiter
 from molecule.worker.attempts.request_sender import RequestSender, reads_batches
 from molecule.worker.attempts.rerouting import Rerouter
-from molecule.worker.batches.long_lists import LongLists
-from molecule.worker.batches.spill import Spill, SpilledBytes
 from molecule.worker.monitoring.metrics import AttemptMetrics, WorkerMetrics
 from molecule.worker.monitoring.running_steps import ReportStep, RunningSteps
 from molecule.worker.network.connection_monitor import ConnectionMonitor
@@ -70,13 +68,15 @@ from molecule.worker.node_client.assignment_client import (
 from molecule.worker.node_client.cluster_clock import ClusterClock
 from molecule.worker.node_client.cluster_operations import ClusterOperations
 from molecule.worker.node_client.kernel_lease import Fenced, Lease
-from molecule.worker.runtime import component_calls
 from molecule.worker.runtime.memory_cache import Caches
 from molecule.worker.runtime.opened_process import OpenedProcess
 from molecule.worker.runtime.process_cache import ProcessCache
-from molecule.worker.runtime.record_reader import RecordReader
-from molecule.worker.runtime.step_executor import StepExecutor
 from molecule.worker.security import quoted_secrets
+from molecule.worker.spilling.spill import Spill, SpilledBytes
+from molecule.worker.steps import component_calls
+from molecule.worker.steps.long_lists import LongLists
+from molecule.worker.steps.record_reader import RecordReader
+from molecule.worker.steps.step_executor import StepExecutor
 
 _log = structlog.get_logger()
 

@@ -27,7 +27,7 @@ from molecule.worker.attempts import attempt_start
 from molecule.worker.attempts.runner import Services
 from molecule.worker.monitoring.metrics import AttemptMetrics
 from molecule.worker.node_client import assignment_client, journal_encoding
-from molecule.worker.runtime import component_calls
+from molecule.worker.steps import component_calls
 
 _log = structlog.get_logger()
 

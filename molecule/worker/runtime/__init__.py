@@ -1,1 +1,1 @@
-"""Loading processes and calling their components."""
+"""Load processes, and hold their connections and caches."""

@@ -30,8 +30,8 @@ from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.repair_profile import RAN_TO_END, PredictedWrite
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts import attempt_start
-from molecule.worker.runtime import component_calls
-from molecule.worker.runtime.step_executor import StepExecutor
+from molecule.worker.steps import component_calls
+from molecule.worker.steps.step_executor import StepExecutor
 
 _INSTRUCTIONS_MAX: Final = 20_000
 

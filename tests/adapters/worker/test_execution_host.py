@@ -21,7 +21,7 @@ from molecule.worker.node_client.cluster_clock import ClusterClock
 from molecule.worker.node_client.kernel_lease import Lease
 from molecule.worker.node_client.node_stream import NodeStream
 from molecule.worker.runtime.process_cache import ProcessCache
-from molecule.worker.runtime.step_executor import StepExecutor
+from molecule.worker.steps.step_executor import StepExecutor
 from tests.fakes import target as fake_target
 from tests.fakes.executions import documents
 

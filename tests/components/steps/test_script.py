@@ -20,7 +20,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.steps.transform import script, script_sandbox
 from molecule.steps.transform.script_sandbox import SandboxLost, SandboxPool, ScriptError
-from molecule.worker.runtime.step_executor import StepExecutor
+from molecule.worker.steps.step_executor import StepExecutor
 from tests.components.builders import REGISTRY, a_context, a_document, a_step
 from tests.tidy.source import ROOT
 

@@ -10,7 +10,7 @@ import pytest
 from molecule.connectors.file import read as file_read
 from molecule.connectors.file import write
 from molecule.connectors.file.connector import File
-from molecule.engine.state.document_lists import reference_of
+from molecule.data.lists.document_lists import reference_of
 from molecule.formats import reading
 from molecule.model.document import DocumentRef, Stored
 from molecule.model.effect import Effect, ErrorClass

@@ -15,8 +15,8 @@ from molecule.config import Limits
 from molecule.connectors.file import read as file_read
 from molecule.connectors.object import get, range_reader
 from molecule.connectors.object.connector import ObjectClient
+from molecule.data.lists.document_lists import reference_of
 from molecule.definition.process.parser import parse_process
-from molecule.engine.state.document_lists import reference_of
 from molecule.model.document import DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import MoleculeError, StaleToken, StepError

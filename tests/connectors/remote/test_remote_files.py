@@ -14,7 +14,7 @@ from molecule.connectors.remote import read
 from molecule.connectors.remote.connector import RemoteFiles
 from molecule.connectors.support.pools.callers import Caller, acting_as
 from molecule.connectors.support.pools.sessions import IDLE_S
-from molecule.engine.state.document_lists import reference_of
+from molecule.data.lists.document_lists import reference_of
 from molecule.model.document import DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError

@@ -4,8 +4,8 @@ import asyncio
 
 from greenlet import getcurrent, greenlet
 
-from molecule.worker.batches.batch_store import BatchStore
-from molecule.worker.batches.long_lists import LongLists
+from molecule.worker.spilling.batch_store import BatchStore
+from molecule.worker.steps.long_lists import LongLists
 
 
 class _Store(BatchStore):

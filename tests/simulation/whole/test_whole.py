@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from molecule.worker.batches.batch_store import BatchStore
+from molecule.worker.spilling.batch_store import BatchStore
 from tests.simulation import limits
 from tests.simulation.campaign import explain
 from tests.simulation.faults import Fault

@@ -17,7 +17,7 @@ from molecule.worker.node_client.kernel_lease import KernelTimer, Lease
 from molecule.worker.node_client.node_stream import NodeStream
 from molecule.worker.runtime.memory_cache import Caches
 from molecule.worker.runtime.process_cache import ProcessCache
-from molecule.worker.runtime.step_executor import StepExecutor
+from molecule.worker.steps.step_executor import StepExecutor
 from tests.simulation.whole import processes
 from tests.simulation.whole.loop import ProcessLoop
 from tests.simulation.whole.machine import Machine

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import accumulate, pairwise
 
-from molecule.component.document_lists import packed_id
+from molecule.data.lists.packed_lists import packed_id
 from molecule.model.records import journal
 from molecule.model.records.journal import Kind, Mark
 from molecule.model.records.journeys import journeys

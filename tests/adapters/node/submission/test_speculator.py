@@ -37,8 +37,8 @@ from molecule.worker.attempts import speculative_runs
 from molecule.worker.attempts.runner import ExecutionRunner, Services
 from molecule.worker.node_client.cluster_clock import ClusterClock
 from molecule.worker.runtime.process_cache import ProcessCache
-from molecule.worker.runtime.step_executor import StepExecutor
 from molecule.worker.services import node_requests
+from molecule.worker.steps.step_executor import StepExecutor
 from tests.adapters.node.gateway_fixture import ADMIN, GatewayFixture, query_dispatcher
 from tests.adapters.node.one_node import ENVIRONMENT, OneNode, one_node
 from tests.fakes.metric_values import figure

@@ -28,8 +28,8 @@ from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import Services
 from molecule.worker.node_client.cluster_clock import ClusterClock
 from molecule.worker.runtime.opened_process import OpenedProcess
-from molecule.worker.runtime.step_executor import StepExecutor
 from molecule.worker.services import node_requests
+from molecule.worker.steps.step_executor import StepExecutor
 from tests.adapters.node.access.callers import user
 from tests.adapters.node.gateway_fixture import GatewayFixture
 from tests.adapters.node.one_node import PACKAGE, OneNode, one_node

@@ -23,7 +23,7 @@ from molecule.worker.attempts.connection_gates import (
 )
 from molecule.worker.monitoring import metrics
 from molecule.worker.node_client import kernel_lease
-from molecule.worker.runtime import component_calls
+from molecule.worker.steps import component_calls
 from tests.components.builders import a_call
 from tests.fakes.executions import a_process, documents
 from tests.fakes.node_side import NodeSide, Owners

@@ -13,7 +13,7 @@ from molecule.rpc import error_codec
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts import runner
-from molecule.worker.runtime import step_executor
+from molecule.worker.steps import step_executor
 from tests.fakes import node_side
 from tests.fakes.executions import a_process, documents
 from tests.fakes.node_side import NodeSide, OwnerDied, Owners

@@ -9,7 +9,7 @@ from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts import speculative_runs, volatile_executions
 from molecule.worker.attempts.runner import Services
 from molecule.worker.node_client.cluster_clock import ClusterClock
-from molecule.worker.runtime.step_executor import StepExecutor
+from molecule.worker.steps.step_executor import StepExecutor
 from tests.fakes.executions import a_process, documents
 from tests.fakes.node_side import HeldLease, OnePackage
 from tests.fakes.target import Target

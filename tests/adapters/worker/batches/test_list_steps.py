@@ -8,7 +8,7 @@ import pytest
 from molecule.data.lists import external_sort
 from molecule.data.lists.external_sort import ExternalSort
 from molecule.engine.control import unpacking
-from molecule.worker.batches.spill import Spill
+from molecule.worker.spilling.spill import Spill
 from tests.fakes.loads import Load, same_with_and_without_batches
 
 ROWS = 1_100

@@ -5,9 +5,9 @@ import json
 import pytest
 
 from molecule.config import Limits
-from molecule.engine.batches import progress
+from molecule.engine.windowing import progress
 from molecule.model.encoding import load_progress
-from molecule.worker.batches.spill import Spill
+from molecule.worker.spilling.spill import Spill
 from tests.fakes.loads import Load, same_with_and_without_batches
 
 ROWS = 1_300

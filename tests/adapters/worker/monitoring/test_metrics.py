@@ -21,9 +21,9 @@ from molecule.worker.attempts.runner import Services
 from molecule.worker.monitoring.metrics import AttemptMetrics, WorkerMetrics
 from molecule.worker.node_client.cluster_clock import ClusterClock
 from molecule.worker.runtime.process_cache import ProcessCache
-from molecule.worker.runtime.step_executor import StepExecutor
 from molecule.worker.security import secret_expiry
 from molecule.worker.services.trigger_runner import TriggerRunner
+from molecule.worker.steps.step_executor import StepExecutor
 from tests.adapters.worker.attempts.test_volatile_executions import NoCalls
 from tests.components.builders import REGISTRY
 from tests.fakes.executions import documents

@@ -17,8 +17,8 @@ from molecule.worker.node_client.cluster_clock import ClusterClock
 from molecule.worker.runtime import process_cache
 from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.runtime.received_packages import ReceivedPackages
-from molecule.worker.runtime.step_executor import StepExecutor
 from molecule.worker.services.trigger_host import TriggerHost
+from molecule.worker.steps.step_executor import StepExecutor
 from tests.adapters.node.deployment_site import REGISTRY
 from tests.adapters.worker.services.test_trigger_runner import HeldLease
 from tests.fakes.many_processes import SETTINGS, edited, encoded, record_parses, repository

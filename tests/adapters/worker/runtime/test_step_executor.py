@@ -17,8 +17,8 @@ from molecule.engine.protocol.instructions import PrepareRequests, RunStep
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import DocumentId
-from molecule.worker.runtime import step_executor as tried
-from molecule.worker.runtime.step_executor import StepExecutor
+from molecule.worker.steps import step_executor as tried
+from molecule.worker.steps.step_executor import StepExecutor
 from tests.components.builders import a_context, a_document, a_step
 
 

@@ -6,8 +6,8 @@ import pytest
 
 from molecule.config import Limits
 from molecule.data.codec.payload import decode_documents
+from molecule.data.lists.document_lists import BLOCK_BYTES_MAX, Block, DocumentList, reference_of
 from molecule.engine.protocol.instructions import Checkpoint, Commit, Instruction
-from molecule.engine.state.document_lists import BLOCK_BYTES_MAX, Block, DocumentList, reference_of
 from molecule.model.document import Document
 from molecule.model.naming.ids import Digest
 from tests.fakes.executions import Execution, a_process, documents
@@ -55,8 +55,8 @@ def test_a_list_of_large_documents_is_kept_in_pieces_that_a_store_takes() -> Non
 
 def test_blocks_that_become_one_hold_their_own_documents(monkeypatch: pytest.MonkeyPatch) -> None:
     """Some of them were large, so there are more than as many documents would make."""
-    monkeypatch.setattr("molecule.engine.state.document_lists.BLOCK_BYTES_MAX", 10_000)
-    monkeypatch.setattr("molecule.engine.state.document_lists._MERGED_BYTES_MAX", 2_000_000)
+    monkeypatch.setattr("molecule.data.lists.document_lists.BLOCK_BYTES_MAX", 10_000)
+    monkeypatch.setattr("molecule.data.lists.document_lists._MERGED_BYTES_MAX", 2_000_000)
     given = documents(*("x" * (900 if number < 26 else 1) for number in range(16 * 256)))
     blocks = DocumentList(given).blocks()
     for block in blocks:

@@ -4,9 +4,9 @@ import orjson
 import pytest
 
 from molecule.component.contract import Request
+from molecule.data.lists.document_lists import BLOCK_DOCUMENTS, DocumentList
 from molecule.engine.checkpoints import positions
 from molecule.engine.protocol.instructions import Commit, Instruction
-from molecule.engine.state.document_lists import BLOCK_DOCUMENTS, DocumentList
 from molecule.engine.state.run_state import ExecutionFacts, Run
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import DamagedData

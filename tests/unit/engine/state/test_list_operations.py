@@ -4,13 +4,13 @@ import random
 
 import pytest
 
+from molecule.data.lists.document_lists import DocumentList
+from molecule.data.lists.list_operations import IN_MEMORY, Lists
 from molecule.data.lists.row_index import ABSENT
-from molecule.engine.state.document_lists import DocumentList
-from molecule.engine.state.list_operations import IN_MEMORY, Lists
 from molecule.model.document import Document, Stored
 from molecule.model.settings.batch_size import BatchSize
-from molecule.worker.batches.in_memory import InMemoryBatchStore, InMemoryDocuments
-from molecule.worker.batches.spill import Spill
+from molecule.worker.spilling.spill import Spill
+from molecule.worker.steps.in_memory import InMemoryBatchStore, InMemoryDocuments
 
 SHAPES = ["{}", "0.{}", "0.{}.0", "250.{}", "a.0{}", "0.{}.copy:x"]
 

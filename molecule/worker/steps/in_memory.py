@@ -9,9 +9,9 @@ from typing import Any, TypeVar
 
 from molecule.model.errors import MoleculeError
 from molecule.wire.v1 import commands_pb2 as c
-from molecule.worker.batches.batch_store import BatchStore
-from molecule.worker.batches.long_lists import LongLists
-from molecule.worker.batches.spill import SpilledBytes
+from molecule.worker.spilling.batch_store import BatchStore
+from molecule.worker.spilling.spill import SpilledBytes
+from molecule.worker.steps.long_lists import LongLists
 
 _Result = TypeVar("_Result")
 

@@ -10,6 +10,8 @@ from typing import Final
 from molecule.component.contract import Emit, EndExecution, StepContext
 from molecule.data.batches.contract import RowsOutcome, RowsStep
 from molecule.data.lists import merging
+from molecule.data.lists.document_lists import DocumentList
+from molecule.data.lists.list_operations import Lists
 from molecule.data.lists.list_writer import BatchAccess, ListWriter, store_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_equality import ExactKey
@@ -19,11 +21,9 @@ from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import SELECTED, BatchOutcome, FailedRow, Outcome
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import RunBatches, RunStep
-from molecule.engine.state.document_lists import DocumentList
-from molecule.engine.state.list_operations import Lists
 from molecule.model.document import Document
 from molecule.model.errors import StepError
-from molecule.worker.runtime import component_calls
+from molecule.worker.steps import component_calls
 
 _DOCUMENTS_PER_CALL: Final = 1_024
 """Bounds the output that a step such as `split` holds in memory."""

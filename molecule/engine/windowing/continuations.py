@@ -10,11 +10,11 @@ Invariant: while a transition is pending, no event is applied and no checkpoint 
 from collections import deque
 from functools import partial
 
+from molecule.data.lists.list_operations import IN_MEMORY, Lists
 from molecule.data.lists.list_writer import BatchAccess
 from molecule.engine.protocol.events import BatchesRan, Event
 from molecule.engine.protocol.instructions import ContinueWithBatches
 from molecule.engine.state.frames import Branches, Scope, Try, children
-from molecule.engine.state.list_operations import IN_MEMORY, Lists
 from molecule.engine.state.run_state import Run
 
 

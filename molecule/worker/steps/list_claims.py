@@ -21,9 +21,9 @@ from molecule.model.document import Document, DocumentRef
 from molecule.model.encoding import key_sets
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
-from molecule.worker.batches.batch_store import BatchStore
 from molecule.worker.node_client.cluster_operations import ClusterOperations
 from molecule.worker.node_client.key_set_client import Holder, Listing
+from molecule.worker.spilling.batch_store import BatchStore
 
 _CHECKED_AT_ONCE: Final = 4_096
 _CLAIMED: Final = -1

@@ -8,13 +8,12 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import accumulate, chain, filterfalse
 from typing import Final
 
-from molecule.data.lists import merging
+from molecule.data.lists import document_lists, merging
+from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.list_writer import BatchAccess, ListWriter, store_rows
 from molecule.data.lists.merging import SortedRun
 from molecule.data.lists.row_index import ABSENT, RowIndex
 from molecule.data.rows.row_batches import Rows
-from molecule.engine.state import document_lists
-from molecule.engine.state.document_lists import DocumentList
 from molecule.model.document import Document, is_batch
 from molecule.model.errors import BrokenInvariant
 from molecule.model.naming.ids import DocumentId

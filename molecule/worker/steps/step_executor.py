@@ -22,7 +22,7 @@ from molecule.engine.protocol.events import Outcome
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PrepareRequests, RunStep
 from molecule.model.document import Stored
-from molecule.worker.runtime import component_calls
+from molecule.worker.steps import component_calls
 
 _SLICE_DOCUMENTS: Final = 64
 _SLICE_S: Final = 0.005

@@ -19,7 +19,7 @@ from molecule.engine.protocol.rejected_records import JointReply
 from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.worker.batches.batch_store import BatchStore
+from molecule.worker.spilling.batch_store import BatchStore
 
 _REFUSED_MAX: Final = 100_000
 """Their dead letters are all in memory at once."""

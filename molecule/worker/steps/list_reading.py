@@ -10,8 +10,8 @@ from molecule.data.rows.columns import Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.model.document import Batch
 from molecule.support.call_timeouts import RollingTimeouts
-from molecule.worker.batches.batch_store import BatchStore
 from molecule.worker.security.redaction import Redactor
+from molecule.worker.spilling.batch_store import BatchStore
 
 _REPORT_EVERY_S: Final = 2.0
 

@@ -7,8 +7,7 @@ grow with the list. The functions that change a list must run inside `Run.with_b
 from itertools import chain
 from typing import Final
 
-from molecule.engine.batches import progress
-from molecule.engine.state.document_lists import DocumentList
+from molecule.data.lists.document_lists import DocumentList
 from molecule.engine.state.frames import (
     Branches,
     Effects,
@@ -20,6 +19,7 @@ from molecule.engine.state.frames import (
     walk,
 )
 from molecule.engine.state.run_state import Run
+from molecule.engine.windowing import progress
 from molecule.model.document import Document, count_documents, is_batch
 
 _ROWS_MAX: Final = 4_000

@@ -20,9 +20,9 @@ from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import Digest
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE, BatchSize
 from molecule.wire.v1 import commands_pb2 as c
-from molecule.worker.batches.spill import Spill, SpilledBytes
 from molecule.worker.node_client.chunk_upload import DocumentStore
 from molecule.worker.node_client.kernel_lease import Fenced
+from molecule.worker.spilling.spill import Spill, SpilledBytes
 
 _UPLOADS_AT_ONCE: Final = 4
 _Result = TypeVar("_Result")

@@ -11,6 +11,8 @@ from typing import Final
 from molecule.component.contract import StepContext
 from molecule.data.batches.contract import LongList
 from molecule.data.lists import merging
+from molecule.data.lists.document_lists import DocumentList
+from molecule.data.lists.list_operations import Lists
 from molecule.data.lists.list_writer import store_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_equality import ExactKey
@@ -18,19 +20,16 @@ from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import BatchOutcome, FailedRow
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import RunBatches
-from molecule.engine.state.document_lists import DocumentList
-from molecule.engine.state.list_operations import Lists
 from molecule.formats.reading import MEMORY_LIMIT
 from molecule.model.document import Document, DocumentRef, count_documents
 from molecule.model.encoding.sent_changes import Changes
 from molecule.model.errors import MoleculeError, StepError
 from molecule.model.naming.ids import EffectKey
-from molecule.worker.batches import row_steps
-from molecule.worker.batches.batch_store import BatchStore
-from molecule.worker.batches.carried_state import CarriedState
-from molecule.worker.batches.list_claims import ListClaims
 from molecule.worker.node_client.cluster_operations import ClusterOperations
-from molecule.worker.runtime import component_calls
+from molecule.worker.spilling.batch_store import BatchStore
+from molecule.worker.steps import component_calls, row_steps
+from molecule.worker.steps.carried_state import CarriedState
+from molecule.worker.steps.list_claims import ListClaims
 
 Outputs = BatchOutcome | Failure
 _REJECTED_ROW_BYTES: Final = 2_000

@@ -6,12 +6,12 @@ from functools import partial
 from itertools import islice
 from typing import Final
 
+from molecule.data.lists.list_operations import Lists
 from molecule.engine.flow.delivered_claims import DeliveredRows
-from molecule.engine.state.list_operations import Lists
 from molecule.model.encoding import key_sets
 from molecule.model.naming.ids import EffectKey
-from molecule.worker.batches.batch_store import BatchStore
 from molecule.worker.node_client.cluster_operations import ClusterOperations
+from molecule.worker.spilling.batch_store import BatchStore
 
 _EFFECTS_PER_COMMAND: Final = 8_192
 

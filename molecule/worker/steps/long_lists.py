@@ -29,14 +29,14 @@ from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime import document_samples
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE, BatchSize
-from molecule.worker.batches import kept_claims, step_calls, write_preparation
-from molecule.worker.batches.batch_store import BatchStore
-from molecule.worker.batches.joint_source import JointSource
-from molecule.worker.batches.row_matching import RowMatching
-from molecule.worker.batches.spill import Spill, SpilledBytes
-from molecule.worker.batches.write_preparation import PreparedWrite
 from molecule.worker.node_client.chunk_upload import ChunkUploader, DocumentStore
 from molecule.worker.node_client.cluster_operations import ClusterOperations
+from molecule.worker.spilling.batch_store import BatchStore
+from molecule.worker.spilling.spill import Spill, SpilledBytes
+from molecule.worker.steps import kept_claims, step_calls, write_preparation
+from molecule.worker.steps.joint_source import JointSource
+from molecule.worker.steps.row_matching import RowMatching
+from molecule.worker.steps.write_preparation import PreparedWrite
 
 _Result = TypeVar("_Result")
 _Report = TypeVar("_Report", Commit, Finish)

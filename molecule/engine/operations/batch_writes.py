@@ -12,15 +12,15 @@ from typing import Final
 
 from molecule.component.contract import Request
 from molecule.data.batches.contract import NO_BATCHES, REFUSED_ROWS_MAX, BatchOperation
+from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.definition.process.model import OutputMode, StepNode, WhenEmpty
-from molecule.engine.batches import windows
 from molecule.engine.flow import error_catching, step_contexts
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import BatchWrite
-from molecule.engine.state.document_lists import DocumentList
 from molecule.engine.state.frames import Batching, Effects, Sequence
 from molecule.engine.state.run_state import Run
+from molecule.engine.windowing import windows
 from molecule.model.document import Batch, Document, Stored, count_documents, is_batch
 from molecule.model.effect import Effect, ErrorClass
 

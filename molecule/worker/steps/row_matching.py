@@ -16,15 +16,15 @@ from typing import Any, Final
 
 from molecule.data.codec import payload
 from molecule.data.lists.key_partitions import Partitions, Record
+from molecule.data.lists.list_operations import Lists
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import MatchRows
-from molecule.engine.state.list_operations import Lists
 from molecule.model.document import Document, DocumentRef, Stored, count_documents, is_batch
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import key_sets
 from molecule.model.naming.ids import DocumentId
-from molecule.worker.batches.batch_store import BatchStore
 from molecule.worker.node_client.key_set_client import KeySetClient, StoredKeySet
+from molecule.worker.spilling.batch_store import BatchStore
 
 _GENERATION_SIZE: Final = 10**9
 _UNCHANGED: Final = -1

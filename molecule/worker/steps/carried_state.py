@@ -17,8 +17,8 @@ from molecule.engine.protocol.instructions import RunBatches
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.worker.batches.batch_store import BatchStore
 from molecule.worker.node_client.key_set_client import KeySetClient, Listing
+from molecule.worker.spilling.batch_store import BatchStore
 
 _WHOLE_LIST: Final = b"list"
 _PART_BYTES: Final = 1024 * 1024

@@ -17,9 +17,9 @@ from molecule.expression.expression import data_error
 from molecule.model.document import is_batch
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
-from molecule.worker.batches import step_calls
-from molecule.worker.batches.batch_store import BatchStore
-from molecule.worker.batches.row_steps import context_for
+from molecule.worker.spilling.batch_store import BatchStore
+from molecule.worker.steps import step_calls
+from molecule.worker.steps.row_steps import context_for
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,1 +1,0 @@
-"""Run steps on long lists, in which one document with a `Batch` value stands for many."""

@@ -1,1 +1,0 @@
-"""Carry out the engine's instructions for long lists, and keep their batches."""

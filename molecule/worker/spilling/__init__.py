@@ -1,0 +1,1 @@
+"""Store the batches of an attempt: in encrypted temporary files, and then in the cluster."""
