@@ -246,6 +246,8 @@ class Expressions:
         for key, item in self.items.items():
             name = key.removesuffix("[]")
             result = results.get(name, NOTHING)
+            if item.tracer is None or not item.tracer.origins:
+                continue
             if name == key or len(result) > 1:
                 value, declared = item.with_type(result, document, names)
             else:  # The list does not show whether the expression returned one.

@@ -53,6 +53,7 @@ READS = [
     "x", "`x`", "$.x", "$$.x", "inner.x", '$lookup($, "x")', "$lookup($, name)", "$merge([$]).x",
     '$sift(function($v, $k) { $k = "x" }).x', "$parent.x", "$variables.row.x", "$trigger.x",
     "$properties.row.x", '($ ~> |$|{"n": one + 1}, ["decoy"]|).x', "$clone($).x",
+    '"inner"."x"',
     "$merge($each($, function($v, $k) { {$uppercase($k): $v} })).X",
 ]  # fmt: skip
 SCALAR_READS = [
