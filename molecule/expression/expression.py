@@ -125,30 +125,23 @@ class Expression:
         Unlike `of`, this does not validate the whole row. A row that is not JSON, or is nested too
         deeply, may succeed if the offending part is not in the result.
         """
-        if self.reads_properties and rows.own is not None:
-            return self._over_own(rows.values(), rows.own.values, names)
+        own = rows.own.values if self.reads_properties and rows.own is not None else None
         if self.compiled is None:
             values, declined = [NOTHING] * len(rows), list(range(len(rows)))
         else:
-            values, declined = self.compiled.run_over(rows, properties, names)
+            values, declined = self.compiled.run_over(rows, properties, names, own)
         if not declined:
             return Evaluated(values, {})
         result = Evaluated(list(values), {})
         for index, row in zip(declined, rows_at(rows, declined), strict=True):
             try:
-                result.values[index] = self._interpret(row, properties, names)
+                if own is None:
+                    result.values[index] = self._interpret(row, properties, names)
+                else:
+                    mine = own[index][1]
+                    result.values[index] = self.of(row, mine, names.with_properties(mine))
             except StepError as error:
                 result.values[index], result.errors[index] = NOTHING, error
-        return result
-
-    def _over_own(self, values: list[Any], own: list[Any], shared: Names) -> Evaluated:
-        result = Evaluated([NOTHING] * len(values), {})
-        for index, (value, (_, properties)) in enumerate(zip(values, own, strict=True)):
-            try:
-                names = shared.with_properties(properties)
-                result.values[index] = self.of(value, properties, names)
-            except StepError as error:
-                result.errors[index] = error
         return result
 
     def condition_over(

@@ -231,3 +231,24 @@ def test_the_rows_of_a_flat_batch_can_copy_different_fields(source, types):
     values = [{"day": "2026-01-31", "amt": "1", "pick": pick} for pick in ("day", "amt")]
     rows = Rows.of_values(values, {"day": "date", "amt": "numeric"})
     assert map_whole_rows(compile_one(source, ENGINE), rows, Names()).rows.row_types() == types
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "$properties.a",
+        "$trigger.a",
+        "$trigger",
+        '$properties.a & "-" & n',
+        "$trigger.a ?? n",
+        "$error.a",
+    ],
+)
+def test_rows_read_their_own_properties(source):
+    cells = [tagged("9.5", "numeric"), "9.5", 2.0, 2**60, [1], None]
+    owns = [{}, {"trigger": None}, *({"a": cell, "trigger": {"a": cell}} for cell in cells)]
+    documents = [Document(str(n), {"n": n}, properties=own) for n, own in enumerate(owns)]
+    expression = compile_one(source, ENGINE)
+    column, errors = evaluate_column(expression, Rows.of_documents(documents), Names())
+    expected = [expression.typed(one, Names().with_properties(one.properties)) for one in documents]
+    assert (list(zip(column.values, column.value_types(), strict=True)), errors) == (expected, {})

@@ -36,6 +36,7 @@ def typed_results(expression: Expression, rows: Rows, results: list[Any], names:
         return column
     if tracer.path is not None and rows.columns:
         rows = rows.with_columns(sources)
+    has_own &= tracer.path is None or tracer.path.root != "properties"  # It needs no variable.
     typed = [
         expression.with_type(
             result, row, names.with_properties(row.properties) if has_own else names

@@ -34,7 +34,7 @@ from molecule.expression.compiled.values import (
     step_column,
 )
 from molecule.expression.custom_function import Function
-from molecule.expression.names import Names
+from molecule.expression.names import PER_DOCUMENT, Names
 from molecule.expression.nothing import NOTHING
 from molecule.expression.precision.numeric_order import ORDERS
 from molecule.expression.script_function import ScriptCall
@@ -195,17 +195,22 @@ class CompiledProgram:
                 call.run_ahead(calls, names.now_ms, names.seed)
 
     def run_over(
-        self, rows: Columns, properties: Mapping[str, Any], names: Names
+        self,
+        rows: Columns,
+        properties: Mapping[str, Any],
+        names: Names,
+        own: list[Any] | None = None,
     ) -> tuple[list[Any], list[int]]:
         """Return a value for each row, and the indexes of the rows whose values are not valid.
 
-        If no row is declined, the list may be one of the batch's columns.
+        If no row is declined, the list may be one of the batch's columns. `own` has the media type
+        and the properties of each row, if the expression reads them and they differ.
         """
-        if self._script_calls:
+        if self._script_calls and own is None:
             return self._run_with_scripts(rows.values(), properties, names)
-        if self._analysis is not None:
+        if self._analysis is not None and not self._script_calls:
             with suppress(*DECLINING_ERRORS):
-                return self._run_over(self._analysis, rows, properties, names)
+                return self._run_over(self._analysis, rows, properties, names, own)
         return [NOTHING] * len(rows), list(range(len(rows)))
 
     def _run_with_scripts(
@@ -221,7 +226,12 @@ class CompiledProgram:
         return values, [at for at, value in enumerate(values) if value is DECLINED]
 
     def _run_over(
-        self, analysis: _Analysis, rows: Columns, properties: Mapping[str, Any], names: Names
+        self,
+        analysis: _Analysis,
+        rows: Columns,
+        properties: Mapping[str, Any],
+        names: Names,
+        own: list[Any] | None,
     ) -> tuple[list[Any], list[int]]:
         variables = self._variables(analysis, properties, names)
         tree, reader, documents = analysis.tree, analysis.reader, []
@@ -234,14 +244,17 @@ class CompiledProgram:
                 }
         elif (expanded := _expand_document(tree, tuple(sorted(rows.names)))) != tree:
             tree, reader = expanded, self._compiler.reader(syntax.weight(expanded))
-        if not find_inputs(analysis.tree).keys() - analysis.variables or rows.names == ():
+        per_row = _property_columns(analysis.variables, own) if own is not None else {}
+        is_constant = not find_inputs(analysis.tree).keys() - analysis.variables or rows.names == ()
+        if is_constant and not per_row:
             return [analysis.evaluate({}, *variables)] * len(rows), sorted(declined)
 
         constants = dict(zip(analysis.variables, variables, strict=True))
         columns, types = [], {}
         tree, computed = _precompute(tree, rows)
+        computed |= per_row
         for item in find_inputs(tree):
-            if item in constants:
+            if item in constants and item.path not in per_row:
                 column = [constants[item]] * len(rows)
                 types[item] = frozenset({type(constants[item])})
             else:
@@ -331,6 +344,20 @@ class CompiledProgram:
                 value = step(value, key)
             values.append(analysis.reader.for_use(item.use)(value))
         return values
+
+
+def _property_columns(variables: Sequence[Input], own: list[Any]) -> dict[Path, list[Any]]:
+    """Return each row's value of the paths that start in its own properties."""
+    columns = {}
+    for path in {item.path for item in variables if item.path.root in PER_DOCUMENT}:
+        if path.root == "error" or not path.steps or type(path.steps[0]) is not str:
+            raise Unsupported
+        first, *rest = path.steps if path.root == "properties" else (path.root, *path.steps)
+        column = plain([properties.get(first, NOTHING) for _, properties in own])
+        for key in rest:
+            column = step_column(column, key)
+        columns[path] = column
+    return columns
 
 
 def _precompute(tree: Node, rows: Columns) -> tuple[Node, dict[Path, list[Any]]]:
