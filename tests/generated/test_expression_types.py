@@ -78,7 +78,9 @@ COMPUTATIONS = ["$string(@)", '(@ & "")', "(@ ~> $string)", "$map([@], $string)"
 
 @pytest.fixture
 def without_matching(monkeypatch):
-    monkeypatch.setattr(tracer, "matcher", lambda _inputs: lambda _name, _value: "not traced")
+    monkeypatch.setattr(
+        tracer, "matcher", lambda _inputs, **_options: lambda _name, _value: "not traced"
+    )
 
 
 def given(value, declared, decoy_type):
