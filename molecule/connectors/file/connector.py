@@ -17,7 +17,12 @@ from typing import BinaryIO, Final, Protocol
 from molecule.component.config import Config
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
-from molecule.connectors.file.directories import PinnedFolder, open_no_follow
+from molecule.connectors.file.directories import (
+    PinnedFolder,
+    make_root,
+    open_no_follow,
+    sync_parents,
+)
 from molecule.connectors.file.leftovers import SweepSchedule
 from molecule.connectors.support.node_files import NODE
 from molecule.expression.expression import data_error
@@ -89,17 +94,29 @@ class RootFolder:
         node.
         """
         check_name(name)
-        root = Path(os.path.realpath(self.root))
-        path = Path(os.path.realpath(root / name))
-        if root not in path.parents:
+        root = os.path.realpath(self.root).rstrip("/") + "/"
+        path = os.path.realpath(root + name)
+        if path == root or not path.startswith(root):
             raise data_error(f"path: {name} is outside the connection root", field="path")
-        return NODE.checked(path)
+        return NODE.checked(Path(path))
 
     def resolve_entry(self, name: str) -> Path:
         """Return the path of `name`, resolving symlinks in all but its last component."""
         check_name(name)
         folder, _, last = name.rpartition("/")
         return NODE.checked((self.resolve(folder) if folder else self.real_root) / last)
+
+    def create_folder(self, resolved: Path) -> PinnedFolder:
+        """Return the folder of a resolved path. Create it and the root if they are missing."""
+        try:
+            return PinnedFolder(resolved.parent)
+        except FileNotFoundError:
+            make_root(self.real_root)
+            return PinnedFolder(resolved.parent, create=True)
+
+    def sync_entry(self, resolved: Path) -> None:
+        """Make the name of a resolved path durable."""
+        sync_parents(resolved, Path(os.path.realpath(self.root)))
 
 
 @connector(

@@ -5,6 +5,7 @@ import errno
 import os
 import weakref
 from contextlib import suppress
+from functools import cache
 from pathlib import Path
 from typing import Final
 
@@ -61,9 +62,14 @@ def rename_no_replace(source: Path, target: Path) -> None:
     source.unlink()
 
 
+@cache
+def _c_library() -> ctypes.CDLL:
+    return ctypes.CDLL(None, use_errno=True)
+
+
 def _try_renameat2(source: Path, target: Path) -> bool:
     """Rename atomically with `renameat2`; return False if it is unsupported, as on NFS."""
-    rename = getattr(ctypes.CDLL(None, use_errno=True), "renameat2", None)
+    rename = getattr(_c_library(), "renameat2", None)
     if rename is None:
         return False
     names = (_AT_FDCWD, os.fsencode(source), _AT_FDCWD, os.fsencode(target))

@@ -34,13 +34,7 @@ from molecule.connectors.file.connector import (
     check_name,
     stat_regular_file,
 )
-from molecule.connectors.file.directories import (
-    PinnedFolder,
-    make_root,
-    rename_no_replace,
-    sync_folder,
-    sync_parents,
-)
+from molecule.connectors.file.directories import PinnedFolder, rename_no_replace, sync_folder
 from molecule.connectors.file.path_style import PathStyle
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
@@ -157,8 +151,7 @@ class FileMove(BaseMove):
                 # Run on the event loop, so that nothing can intervene between the fencing check and
                 # the rename.
                 self._execute(move, to)
-            await asyncio.to_thread(sync_parents, move.target, client.real_root)
-            await asyncio.to_thread(_sync_source_folder, move.source.parent)
+            await asyncio.to_thread(_make_durable, client, move)
         except OSError as error:
             raise as_step_error(error, name) from None
         outcome = "already moved" if move.is_done else "moved"
@@ -184,8 +177,7 @@ class FileMove(BaseMove):
             return _MovePlan(source, target, is_done=True)
         if target_status is not None and not is_same and not self.replaces:
             raise already_exists_error(to)
-        make_root(client.real_root)
-        PinnedFolder(target.parent, create=True)
+        client.create_folder(target)
         folder = PinnedFolder(source.parent)
         try:
             os.setxattr(folder.path / source.name, _ATTRIBUTE, mark, follow_symlinks=False)
@@ -274,6 +266,7 @@ def _read_marker(path: Path) -> bytes:
         return b""
 
 
-def _sync_source_folder(folder: Path) -> None:
+def _make_durable(client: File, move: _MovePlan) -> None:
+    client.sync_entry(move.target)
     with contextlib.suppress(FileNotFoundError):  # Another program removed the empty folder.
-        sync_folder(folder)
+        sync_folder(move.source.parent)

@@ -23,12 +23,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import Writes, named_by
 from molecule.connectors.file import csv_appends, existing_files, leftovers
 from molecule.connectors.file.connector import File, as_step_error, check_name
-from molecule.connectors.file.directories import (
-    PinnedFolder,
-    make_root,
-    open_no_follow,
-    sync_parents,
-)
+from molecule.connectors.file.directories import PinnedFolder, open_no_follow
 from molecule.connectors.file.outgoing import Outgoing
 from molecule.connectors.file.path_style import PathStyle
 from molecule.data.batches.binary_fields import BINARY_DOCUMENT, BinaryDocument, content_with_types
@@ -193,7 +188,7 @@ class FileWrite(BaseWrite):
             # Run on the event loop, so that nothing can intervene between the fencing check and the
             # rename.
             (folder.path / temporary).replace(folder.path / path.name)
-            await asyncio.to_thread(sync_parents, path, client.real_root)
+            await asyncio.to_thread(client.sync_entry, path)
         except OSError as error:
             # After a timeout the disk may hang. The deletion is fenced, because the next attempt
             # uses the same name.
@@ -214,7 +209,7 @@ class FileWrite(BaseWrite):
                 await asyncio.to_thread(self._append, folder, temporary, name)
             else:
                 name = existing_files.rename_to_free_name(folder, temporary, name, self._if_exists)
-            await asyncio.to_thread(sync_parents, path, client.real_root)
+            await asyncio.to_thread(client.sync_entry, path)
         except (PermissionError, IsADirectoryError):
             raise
         except OSError as error:
@@ -252,9 +247,8 @@ def temporary_name(key: str, name: str) -> str:
 
 def open_destination(client: File, name: str) -> tuple[Path, PinnedFolder]:
     """Return the real path of a file to write and its folder, which is created if it is missing."""
-    make_root(client.real_root)
     path = client.resolve(name)
-    folder = PinnedFolder(path.parent, create=True)
+    folder = client.create_folder(path)
     if client.sweeps.is_due(str(path.parent)):
         leftovers.sweep(folder.path)
     return path, folder

@@ -10,8 +10,10 @@ files next to them are allowed, even in the data directory.
 
 import errno
 import os
+import re
 import sys
 from collections.abc import Iterator
+from itertools import accumulate
 from pathlib import Path
 from typing import Final
 
@@ -31,16 +33,16 @@ IN_DATA: Final = (
 """The node's own entries in its data directory. Users may keep other folders there."""
 _FILE_PREFIX: Final = "file:"
 _DIGEST_SUFFIX: Final = ".sha256"
-_PROC: Final = Path("/proc")
-_PROC_SELF_NAMES: Final = frozenset({"self", "thread-self"})
+_PROCESS_PATH: Final = re.compile(r"/proc/(?:\d+|self|thread-self)(?:/|\Z)")
+"""The paths that expose the secrets of a process. System-wide entries of `/proc` are not secret."""
 
 
 class NodeFiles:
     """The set of paths that belong to a node. Empty until `keep` is called."""
 
     def __init__(self) -> None:
-        self._protected_paths: tuple[Path, ...] = ()
-        self._resolved_paths: frozenset[Path] = frozenset()
+        self._protected_paths: tuple[str, ...] = ()
+        self._resolved_paths: frozenset[str] = frozenset()
 
     def keep(self, config: NodeConfig) -> None:
         """Protect the files of this node and of the peers in the same local cluster."""
@@ -55,7 +57,7 @@ class NodeFiles:
         nodes = {config.id, *(peer.id for peer in config.peers)}
         self._protected_paths = tuple(
             {
-                equivalent
+                str(equivalent)
                 for path in own_paths
                 for equivalent in _equivalent_paths(path, config.id, nodes)
             }
@@ -63,7 +65,7 @@ class NodeFiles:
         self._resolved_paths = frozenset(
             resolved
             for path in self._protected_paths
-            for resolved in (path.absolute(), Path(_real_path(path)))
+            for resolved in (str(Path(path).absolute()), os.path.realpath(path))
         )
 
     def checked(self, path: Path) -> Path:
@@ -72,7 +74,7 @@ class NodeFiles:
         Blocks on file system calls.
         """
         if self._protected_paths and (
-            _is_process_path(path) or self._is_protected(Path(_real_path(path)))
+            _PROCESS_PATH.match(str(path)) or self._is_protected(os.path.realpath(path))
         ):
             raise PermissionError(errno.EACCES, REFUSED, str(path))
         return path
@@ -81,12 +83,14 @@ class NodeFiles:
         """Return the protected names in `folder`, which a listing must omit."""
         if not self._protected_paths:
             return frozenset()
-        real = Path(_real_path(folder))
-        return frozenset(place.name for place in self._resolved_paths if place.parent == real)
+        real = os.path.realpath(folder)
+        places = map(os.path.split, self._resolved_paths)
+        return frozenset(name for parent, name in places if parent == real)
 
-    def _is_protected(self, real: Path) -> bool:
-        ancestors = (real, *real.parents)
-        if not self._resolved_paths.isdisjoint(ancestors) or _is_process_path(real):
+    def _is_protected(self, real: str) -> bool:
+        # This runs for every file, and strings are several times faster than `Path` objects.
+        ancestors = [part or "/" for part in accumulate(real.split("/"), "{}/{}".format)]
+        if not self._resolved_paths.isdisjoint(ancestors) or _PROCESS_PATH.match(real):
             return True
         # Compare inodes to catch hard links, and symlinks whose target changed on key renewal.
         protected_inodes = {inode for path in self._protected_paths if (inode := _inode(path))}
@@ -141,24 +145,9 @@ def _equivalent_paths(path: Path, node: str, nodes: set[str]) -> Iterator[Path]:
             yield Path(*(other if part == node else part for part in path.parts))
 
 
-def _real_path(path: Path) -> str:
-    return os.path.realpath(path)
-
-
-def _inode(path: Path) -> tuple[int, int] | None:
+def _inode(path: str) -> tuple[int, int] | None:
     try:
-        status = path.stat()
+        status = os.stat(path)  # noqa: PTH116
     except OSError:
         return None
     return status.st_dev, status.st_ino
-
-
-def _is_process_path(path: Path) -> bool:
-    """Return whether `path` is under `/proc/<pid>`, which exposes process secrets.
-
-    System-wide entries of `/proc` are not secret.
-    """
-    if _PROC not in path.parents:
-        return False
-    name = path.relative_to(_PROC).parts[0]
-    return name.isdigit() or name in _PROC_SELF_NAMES

@@ -78,6 +78,17 @@ class LineBuffer:
                 return
             size_bytes, measured = size_bytes + sum(map(len, added)), measured + len(added)
 
+    def take_back(self, lines: Iterable[NumberedLine]) -> "LineBuffer":
+        """Return this buffer in place of an iterator that has read ahead in it."""
+        ahead = []
+        for number, line in lines:
+            ahead.append(line)
+            if number == self.number:
+                break
+        self._lines[self._at : self._at] = ahead
+        self.number -= len(ahead)
+        return self
+
     def skip(self, count: int) -> None:
         """Consume lines that `peek` has returned."""
         self._at += count

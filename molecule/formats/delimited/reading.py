@@ -30,6 +30,8 @@ from molecule.formats.records import (
 from molecule.formats.text_input import NumberedLine
 from molecule.formats.totals_rows import ColumnSums, has_totals_label
 
+_BLOCK_SAMPLE_LINES_MIN: Final = 50
+"""Fewer lines are read faster by row."""
 _KEY_LENGTH_MAX: Final = 256
 """The fields of a bad row are kept only to find its business keys."""
 
@@ -58,6 +60,8 @@ def csv_records(
     elif buffer is None:
         lines = numbers.track(lines, has_header=layout.has_header)
     table, below_header = read_table(lines, options, layout)
+    if buffer is not None and buffer.number >= _BLOCK_SAMPLE_LINES_MIN:
+        below_header = buffer.take_back(below_header)  # A small file consists of its sample.
     reader = RowReader(
         resumed or below_header,
         table.dialect,
