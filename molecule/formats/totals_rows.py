@@ -33,6 +33,8 @@ class ColumnSums:
             if (marks or {}).get(at, mark) == mark
         }
         self._pending: list[Sequence[str]] = []
+        self._first_block: tuple[Sequence[Column], int] | None = None
+        """Small files have one block, which is added only if a row looks like their totals."""
         self._pending_bytes = 0
         self._rows = 0
 
@@ -64,6 +66,15 @@ class ColumnSums:
 
     def add_columns(self, columns: Sequence[Column], count: int) -> None:
         """Add the next `count` rows, given by column."""
+        if self._rows or self._first_block:
+            self._add_block(columns, count)
+        else:
+            self._first_block = columns, count
+
+    def _add_block(self, columns: Sequence[Column], count: int) -> None:
+        if first := self._first_block:
+            self._first_block = None
+            self._add_block(*first)
         for at in {at for at, _ in self._sums if at < len(columns)}:
             totals = _column_sums(columns[at], only_point=(at, 1) not in self._sums)
             for notation, total in enumerate(totals):
@@ -74,7 +85,7 @@ class ColumnSums:
 
     def _add_pending(self) -> None:
         columns = list(zip_longest(*self._pending, fillvalue="")) if self._sums else []
-        self.add_columns([Column(list(texts)) for texts in columns], len(self._pending))
+        self._add_block([Column(list(texts)) for texts in columns], len(self._pending))
         self._pending, self._pending_bytes = [], 0
 
 

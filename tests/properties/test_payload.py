@@ -22,10 +22,16 @@ _VALUES = st.recursive(
 def test_a_value_comes_back_as_it_was(value: object) -> None:
     encoded = payload.encode_value(value)
     # What the short way must not differ from.
-    marked = payload._add_tags(value)
+    marked = payload._escaped(value)
     assert encoded == orjson.dumps(marked, option=orjson.OPT_SORT_KEYS)
     assert payload.decode_value(encoded) == value
 
 
 def test_an_escaped_mark_is_a_mark() -> None:
     assert payload.decode_value(b'{"\\u0024bytes":"aGk="}') == b"hi"
+
+
+@given(st.lists(_VALUES, max_size=3), st.booleans())
+def test_values_encode_together_as_they_do_alone(values: list[object], in_order: bool) -> None:
+    alone = [payload.encode_value(value, in_order=in_order) for value in values]
+    assert list(payload.encode_each(values, in_order=in_order)) == alone

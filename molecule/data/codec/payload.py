@@ -17,7 +17,7 @@ the exception: they preserve field order, which can be the column order of a fil
 
 import base64
 import binascii
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 import orjson
@@ -174,6 +174,22 @@ def unpack(packed: bytes) -> Any:
 def encode_value(value: Any, *, in_order: bool = False) -> bytes:
     """Encode any document value as bytes. Keys are sorted unless `in_order` is set."""
     return _encode(value, in_order=in_order)[0]
+
+
+def encode_each(values: Iterable[Any], *, in_order: bool = False) -> Iterator[bytes]:
+    """Yield the result of `encode_value` for each value, with less overhead.
+
+    Do not collect many results, because each keeps a buffer far larger than a small value.
+    """
+    option = orjson.OPT_PASSTHROUGH_SUBCLASS | (0 if in_order else orjson.OPT_SORT_KEYS)
+    dollar = ord("$")
+    for value in values:
+        try:
+            encoded = orjson.dumps(value, lossless_json.serializable, option)
+        except TypeError:  # Bytes need an escape.
+            yield encode_value(value, in_order=in_order)
+        else:
+            yield encode_value(value, in_order=in_order) if dollar in encoded else encoded
 
 
 def _encode(value: Any, *, in_order: bool) -> tuple[bytes, bool]:

@@ -2,6 +2,7 @@
 
 import struct
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from operator import itemgetter
 from typing import Final
 
 from molecule.data.lists.list_builder import Spilled
@@ -40,6 +41,13 @@ class Partitions:
         for piece in self._spilled[index]:
             yield from _RECORD.iter_unpack(piece.read())
         yield from _RECORD.iter_unpack(self._buffers[index])
+
+    def distinct_entries(self, index: int) -> bytes | None:
+        """Return a partition as a part of a key set, or None if it repeats a key."""
+        records = list(self.records(index))
+        if len(set(map(itemgetter(0), records))) < len(records):
+            return None
+        return key_sets.encode(map(itemgetter(0, 1), records))
 
     def stored_entries(
         self, index: int, parts: Sequence[DocumentRef], fetch: Callable[[DocumentRef], bytes]

@@ -222,6 +222,8 @@ class Column:
     def select(self, select: Callable[[list[Any]], list[Any]]) -> "Column":
         """Return the values that a function selects by their position, with their types."""
         if self.mixed is None:
+            if self._values is None and isinstance(select, Selection) and select.span is not None:
+                return _Slice(self, select.span)
             return self.with_values(select(self.values))
         return Column.of_typed(select(self.values), select(self.mixed))
 
@@ -265,6 +267,24 @@ class Column:
             for value, declared in zip(self.values, self.value_types(), strict=True)
         ]
         return Column(values, declared=self.declared)
+
+
+class _Slice(Column):
+    """Consecutive values of an encoded column, which is decoded only if they are needed."""
+
+    __slots__ = ("_source",)
+
+    def __init__(self, whole: Column, span: slice) -> None:
+        kind = whole._kind  # noqa: SLF001
+        super().__init__([], None if kind is Kind.ANY else kind, whole.declared)
+        self._source: tuple[Column, slice] | None = whole, span
+
+    @property
+    def values(self) -> list[Any]:
+        if (source := self._source) is not None:
+            whole, span = source
+            self._values, self._source = whole.values[span], None
+        return super().values
 
 
 def _kind_of(values: list[Any]) -> Kind:

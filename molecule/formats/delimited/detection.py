@@ -329,7 +329,7 @@ def _without_comments(rows: Sequence[Row]) -> list[Row]:
 
 def _fit(rows: Sequence[Row], width: int) -> float:
     rows = _without_comments(rows)
-    fitting = sum(_width(row) <= width <= len(row[2]) for row in rows)
+    fitting = sum(len(row[2]) == width or _width(row) <= width < len(row[2]) for row in rows)
     return fitting / len(rows) if rows else 1.0
 
 

@@ -29,6 +29,15 @@ def digest(content: bytes) -> bytes:
     return hashlib.blake2b(content, digest_size=KEY_BYTES).digest()
 
 
+def digests(contents: Iterable[bytes]) -> Iterator[bytes]:
+    """Yield the `digest` of each content."""
+    empty = hashlib.blake2b(digest_size=KEY_BYTES)
+    for content in contents:
+        state = empty.copy()  # This is faster than creating one.
+        state.update(content)
+        yield state.digest()
+
+
 def claim_key(environment: str, scope: str, key: str) -> bytes:
     """Return the digest of a `dedup` key."""
     return digest(f"{environment}\0{scope}\0{key}".encode())

@@ -5,7 +5,7 @@ import uuid
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from itertools import chain, compress, islice, starmap
+from itertools import chain, compress, islice
 from typing import Any, Final, TypeVar
 
 from molecule.component.capabilities import CoreCapabilities
@@ -32,7 +32,7 @@ from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.steps.lists import diff_entries
 from molecule.steps.lists.diff_comparison import Comparison, entries_of
-from molecule.steps.lists.diff_entries import are_equal, change, to_text
+from molecule.steps.lists.diff_entries import are_equal, change, to_text, to_texts
 from molecule.steps.lists.diff_repeats import Repeats
 
 _Entry = tuple[str, Any, Any]
@@ -161,7 +161,7 @@ class Diff(CoreCapabilities):
         parent, count = packed_lists.packed_id(first.id, step_path), 0
         repeats = Repeats(source.repeats, self._item)
         for pairs in map(repeats.add, comparison.changes(entries_of(copies), previous())):
-            values = list(starmap(diff_entries.change_of, pairs))
+            values = list(diff_entries.changes_of(pairs))
             rows = Rows.of_values(values, _change_types(types))
             yield replace(rows, parent=parent, first=count, properties=first.properties)
             count += len(values)
@@ -215,8 +215,7 @@ class Diff(CoreCapabilities):
             )
             new = sorted(diff_entries.numbered(request.body["entries"]))
             batches = comparison.changes(new, comparison.previous(baseline)())
-            pairs = chain.from_iterable(map(repeats.add, batches))
-            changes = starmap(diff_entries.change_of, pairs)
+            changes = chain.from_iterable(map(diff_entries.changes_of, map(repeats.add, batches)))
             if builder is None:
                 return _in_memory(changes, len(new) + _REMOVED_IN_MEMORY_MAX)
             builder.extend(changes)
@@ -243,7 +242,7 @@ class Diff(CoreCapabilities):
             reject_rows(source, rows, errors)
             rejected.update(keys[at] for at in errors)
             types.update(rows.types)
-            values = list(map(to_text, rows.values()))
+            values = to_texts(rows.values())
             size_bytes = sum(map(len, chain(keys, values, compared))) // len(rows)
             positions = range(start, start + len(rows))
             records = zip(keys, positions, values, compared, strict=True)
@@ -271,7 +270,7 @@ class Diff(CoreCapabilities):
         if self._compare is None:
             return [to_text(None)] * len(rows), {}
         column, errors = evaluate_column(self._compare, rows, names)
-        return [to_text(None if value is NOTHING else value) for value in column.values], errors
+        return to_texts([None if value is NOTHING else value for value in column.values]), errors
 
 
 def _in_memory(changes: Iterable[Any], count_max: int) -> tuple[Any, ...]:

@@ -11,18 +11,20 @@ described in `diff_repeats.py`.
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import orjson
 
 from molecule.data.codec import lossless_json, payload
-from molecule.data.lists.external_sort import ExternalSort
+from molecule.data.lists.external_sort import ExternalSort, Record
 from molecule.data.lists.list_builder import Spilled
 from molecule.model.document import DocumentRef
 
 Entry = Sequence[Any]
 """A document's key, its position, and its value and compared part as encoded by `to_text`."""
 KEY, POSITION, VALUE, COMPARED, DOUBT = range(5)
+_ADDED_BYTES: Final = 64 * 1024
+"""The size of the differences that are passed to the sort together."""
 
 
 class Difference(NamedTuple):
@@ -35,6 +37,11 @@ class Difference(NamedTuple):
 def to_text(value: Any) -> str:
     """Encode a value for an entry."""
     return payload.encode_value(value, in_order=True).decode()
+
+
+def to_texts(values: Sequence[Any]) -> list[str]:
+    """Return `to_text` of each value."""
+    return list(map(bytes.decode, payload.encode_each(values, in_order=True)))
 
 
 def encode_part(entries: Sequence[Entry]) -> bytes:
@@ -114,24 +121,36 @@ def in_output_order(
     pairs: Iterable[Difference], spill: Callable[[bytes], Spilled]
 ) -> Iterator[list[Difference]]:
     """Yield batches of the differences in list order, followed by the removed entries."""
-    ordered = ExternalSort(spill)
-    for pair in pairs:
-        present = [entry for entry in pair if entry is not None]
-        record = (pair.new is None, present[0][POSITION], present[0][KEY], *pair)
-        ordered.add((record,), sum(len(entry[VALUE]) for entry in present))
+    ordered, size_bytes = ExternalSort(spill), 0
+    records: list[Record] = []
+    for new, old in pairs:
+        entry = new or old or ()
+        records.append((new is None, entry[POSITION], entry[KEY], new, old))
+        size_bytes += len(entry[VALUE]) + (len(old[VALUE]) if new and old else 0)
+        if size_bytes > _ADDED_BYTES:
+            ordered.add(records, size_bytes // len(records))
+            records, size_bytes = [], 0
+    ordered.add(records, size_bytes // max(len(records), 1))
     for part in ordered.parts():
         yield [Difference(new, old) for _, _, _, new, old in part]
 
 
-def change_of(new: Entry | None, previous: Entry | None) -> dict[str, Any]:
-    """Return the step's output for a difference."""
+def changes_of(pairs: Sequence[Difference]) -> Iterator[dict[str, Any]]:
+    """Yield the step's output for each difference."""
+    values = _values_of(new for new, _ in pairs)
     # The baseline of a short list has sorted fields, so `before` always has them.
-    before = previous and payload.decode_value(payload.encode_value(_from_text(previous[VALUE])))
-    if new is None:
-        return change("removed", previous and previous[KEY], None, before)
-    if previous is None or "added" in previous[DOUBT:]:
-        return change("added", new[KEY], _from_text(new[VALUE]), None)
-    return change("changed", new[KEY], _from_text(new[VALUE]), before)
+    earlier = payload.decode_value(payload.encode_value(_values_of(old for _, old in pairs)))
+    for (new, old), value, before in zip(pairs, values, earlier, strict=True):
+        if new is None:
+            yield change("removed", old and old[KEY], None, before)
+        elif old is None or "added" in old[DOUBT:]:
+            yield change("added", new[KEY], value, None)
+        else:
+            yield change("changed", new[KEY], value, before)
+
+
+def _values_of(entries: Iterable[Entry | None]) -> Any:
+    return _from_text(f"[{','.join(entry[VALUE] if entry else 'null' for entry in entries)}]")
 
 
 def change(kind: str, key: Any, value: Any, before: Any) -> dict[str, Any]:

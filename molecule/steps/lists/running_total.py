@@ -1,6 +1,6 @@
 """The `running_total` step: give each document the sum so far, or its number."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any
@@ -12,10 +12,12 @@ from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import LongList
 from molecule.data.batches.list_step import BatchListStep
-from molecule.data.batches.mapping import names_for
+from molecule.data.batches.mapping import evaluate_column, keys_and_errors
 from molecule.data.codec import payload
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import NO_TYPES, Family, parse
-from molecule.expression.expression import NOTHING, data_error, format_value
+from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.encoding import key_sets
@@ -94,7 +96,7 @@ class RunningTotal(BatchListStep, Capabilities):
         self._by = config.optional_expression("by")
         self._reset = config.optional_expression("reset")
 
-    def process_long_list(self, source: LongList) -> Iterator[Document]:
+    def process_long_list(self, source: LongList) -> Iterator[Rows | Document]:
         """Yield each document with its total."""
         return self.process_from(self.load_state(b""), source)
 
@@ -110,34 +112,64 @@ class RunningTotal(BatchListStep, Capabilities):
         }
         return payload.encode_value(totals.carried | current)
 
-    def process_from(self, totals: _Totals, source: LongList) -> Iterator[Document]:
-        """Yield each document with its total, and update `totals`."""
+    def process_from(self, totals: _Totals, source: LongList) -> Iterator[Rows | Document]:
+        """Yield the documents with their totals, and update `totals`."""
         for rows in source.batches():
-            names = source.context(rows).names
-            for document in rows.documents():
-                try:
-                    output = self._add(totals, document, names_for(document, rows, names))
-                except StepError as error:
-                    source.reject(document, error)
+            sums, types, errors = self._add(totals, rows, source.context(rows).names)
+            if rows.columns is not None and not errors:
+                yield rows.with_columns({**rows.columns, self._into: Column.of_typed(sums, types)})
+                continue
+            for at, document in enumerate(rows.documents()):
+                if at in errors:
+                    source.reject(document, errors[at])
                 else:
-                    yield output
+                    declared = {self._into: types[at]} if types[at] else NO_TYPES
+                    yield document.with_fields({self._into: sums[at]}, declared)
 
-    def _add(self, totals: _Totals, document: Document, names: Names) -> Document:
-        if document.fields is None:
-            raise data_error("into: the document is not an object; parse it first", field="into")
-        key = self._by.text(document, names) if self._by else ""
-        reset_key = self._reset.value(document, names) if self._reset else None
-        total = totals.get(key, reset_key)
-        amount, declared = self._of.typed(document, names) if self._of else (1, "")
-        if amount not in (NOTHING, None, ""):
-            if (number := decimal_of(amount)) is None:
-                message = f"of: must return a number, but returned {format_value(amount)}"
-                raise data_error(message, field="of")
-            total.sum = exact_sum((total.sum, number))
-            total.is_text |= type(amount) is str
-        totals.current[key] = total
-        is_decimal = total.is_text and parse(declared).family is Family.DECIMAL
-        return document.with_fields(
-            {self._into: document_value(total.sum, as_text=total.is_text)},
-            {self._into: Family.DECIMAL.value} if is_decimal else NO_TYPES,
-        )
+    def _add(
+        self, totals: _Totals, rows: Rows, names: Names
+    ) -> tuple[list[Any], list[str], dict[int, StepError]]:
+        """Return the total after each row, its type, and the errors by row."""
+        count = len(rows)
+        keys, bad_keys = keys_and_errors(self._by, rows, names) if self._by else ([""] * count, {})
+        resets, bad_resets = _evaluate(self._reset, rows, names, default=None)
+        amounts, bad_amounts = _evaluate(self._of, rows, names, default=1)
+        errors = {**bad_amounts, **bad_resets, **bad_keys, **_non_objects(rows)}
+        declared = amounts.value_types()
+        decimals = {one for one in set(declared) if parse(one).family is Family.DECIMAL}
+        sums: list[Any] = [None] * count
+        types = [""] * count
+        for at, (key, reset_key, amount) in enumerate(
+            zip(keys, resets.values, amounts.values, strict=True)
+        ):
+            if at in errors:
+                continue
+            total = totals.get(key, reset_key)
+            if amount not in (NOTHING, None, ""):
+                if (number := decimal_of(amount)) is None:
+                    message = f"of: must return a number, but returned {format_value(amount)}"
+                    errors[at] = data_error(message, field="of")
+                    continue
+                total.sum = exact_sum((total.sum, number))
+                total.is_text |= type(amount) is str
+            totals.current[key] = total
+            sums[at] = document_value(total.sum, as_text=total.is_text)
+            if total.is_text and declared[at] in decimals:
+                types[at] = Family.DECIMAL.value
+        return sums, types, errors
+
+
+def _evaluate(
+    expression: Expression | None, rows: Rows, names: Names, *, default: Any
+) -> tuple[Column, Mapping[int, StepError]]:
+    if expression is None:
+        return Column([default] * len(rows)), {}
+    return evaluate_column(expression, rows, names)
+
+
+def _non_objects(rows: Rows) -> dict[int, StepError]:
+    return {
+        at: data_error("into: the document is not an object; parse it first", field="into")
+        for at, value in enumerate(rows.whole.values if rows.whole else ())
+        if value is not None and not isinstance(value, dict)
+    }

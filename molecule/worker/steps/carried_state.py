@@ -13,6 +13,7 @@ from functools import partial
 from typing import Any, Final
 
 from molecule.data.batches.contract import LongList
+from molecule.data.rows.row_batches import Rows
 from molecule.engine.protocol.instructions import RunBatches
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
@@ -33,16 +34,16 @@ class CarriedState:
         self._item, self._source, self._store, self._client = item, source, store, client
         self._step = item.step.component
 
-    def start(self) -> Iterator[Document]:
+    def start(self) -> Iterator[Rows | Document]:
         """Yield the output for a whole list, and keep the state if a redrive may follow."""
         state, count = self._step.load_state(b""), 0
-        for document in self._step.process_from(state, self._source):
-            count += 1
-            yield document
+        for output in self._step.process_from(state, self._source):
+            count += len(output) if isinstance(output, Rows) else 1
+            yield output
         if self._item.has_dead_letters or count < self._source.count:
             self._append(self._store.wait_for(self._client.record_read), _WHOLE_LIST, state)
 
-    def resume(self) -> Iterator[Document]:
+    def resume(self) -> Iterator[Rows | Document]:
         """Yield the output for redriven documents, after those of all earlier redrives."""
         source, writer = self._source, f"redrive {self._item.documents[0].id}".encode()
         listing = self._store.wait_for(self._client.record_read)

@@ -8,15 +8,17 @@ Invariant: within an execution and its retries, rows with different content neve
 
 from array import array
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
-from itertools import groupby
+from itertools import compress
 from typing import Any, Final
 
 from molecule.data.codec import payload
+from molecule.data.lists import merging
 from molecule.data.lists.key_partitions import Partitions, Record
 from molecule.data.lists.list_operations import Lists
+from molecule.data.rows.row_batches import Rows
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import MatchRows
 from molecule.model.document import Document, DocumentRef, Stored, count_documents, is_batch
@@ -59,9 +61,9 @@ class RowMatching:
         ):
             return item.documents  # This is a lookup.
         start = 0
-        for ids, values in self._groups():
-            self._partitions.add(self._records(start, ids, values))
-            start += len(ids)
+        for rows in merging.tables(self._store, item.documents):
+            self._partitions.add(self._records(start, rows))
+            start += len(rows)
         while True:
             earlier, self._known, self._new = listing.sets, 0, 0
             parts = [self._match(index, earlier) for index in range(self._partitions.count)]
@@ -79,33 +81,41 @@ class RowMatching:
         item.context.log(f"read again: {self._known} known rows, {self._new} new or changed")
         return tuple(self._renumbered())
 
-    def _groups(self) -> Iterator[tuple[Sequence[str], Sequence[Any]]]:
-        for are_batches, group in groupby(self._item.documents, is_batch):
-            if are_batches:
-                yield from (
-                    (rows.document_ids(), rows.values()) for rows in map(self._store.load, group)
-                )
-            else:
-                plain = list(group)
-                yield [one.id for one in plain], [one.value for one in plain]
+    def _records(self, start: int, rows: Rows) -> Iterator[Record]:
+        """Return a record for each row that has not bypassed the step."""
+        depth, numbers = self._item.input_depth, rows.numbers()
+        positions: Iterable[int] = range(start, start + len(rows))
+        if numbers is not None and rows.parent and rows.parent.count(".") >= depth:
+            parents = [rows.parent] * len(rows)
+        else:
+            ids = [name.rpartition(".") for name in rows.document_ids()]
+            is_read = [
+                last.isdecimal() and (head + dot).count(".") > depth for head, dot, last in ids
+            ]
+            rows, positions = rows.where(is_read), compress(positions, is_read)
+            parents = [head for head, _, _ in compress(ids, is_read)]
+            numbers = [int(last) for _, _, last in compress(ids, is_read)]
+        contents = payload.encode_each(zip(parents, self._identities(rows), strict=True))
+        own = [number.to_bytes(key_sets.KEY_BYTES) for number in numbers]
+        return zip(key_sets.digests(contents), own, positions, strict=True)
 
-    def _records(self, start: int, ids: Sequence[str], values: Sequence[Any]) -> Iterator[Record]:
-        # A corrected file is still the same file, whose rows are matched when it is read.
-        is_listing, depth = self._item.step.type.endswith(".list"), self._item.input_depth
-        for position, (name, value) in enumerate(zip(ids, values, strict=True), start):
-            parent, _, number = name.rpartition(".")
-            if not number.isdecimal() or name.count(".") <= depth:
-                continue  # The document has bypassed the step.
-            identity = value
-            if isinstance(value, Stored):
-                identity = [part.digest for part in value.parts]
-            elif is_listing and isinstance(value, dict):
-                identity = value.get("path", value)
-            key = key_sets.digest(payload.encode_value([parent, identity]))
-            yield key, int(number).to_bytes(key_sets.KEY_BYTES), position
+    def _identities(self, rows: Rows) -> list[Any]:
+        values = rows.values()
+        if rows.columns is None:
+            values = [
+                [part.digest for part in one.parts] if isinstance(one, Stored) else one
+                for one in values
+            ]
+        if self._item.step.type.endswith(".list"):
+            # A corrected file is still the same file, whose rows are matched when it is read.
+            return [one.get("path", one) if isinstance(one, dict) else one for one in values]
+        return values
 
     def _match(self, index: int, earlier: Sequence[StoredKeySet]) -> DocumentRef:
         """Match the rows of one partition, and store the entries of the new ones."""
+        if not earlier and (content := self._partitions.distinct_entries(index)) is not None:
+            self._new += len(content) // key_sets.ENTRY_BYTES
+            return self._keep(content)
         rows: dict[bytes, tuple[int, int]] = {}
         repeats: Counter[bytes] = Counter()
         for digest, number, position in self._partitions.records(index):

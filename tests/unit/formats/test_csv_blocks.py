@@ -40,7 +40,7 @@ def outcome(reader, chunks, layout, compression="none"):
 
 def messy_file(rng):
     mark, width = rng.choice(",;\t"), rng.choice([1, 3, 3, 3])
-    mess, count = rng.choice([0, 0.003, 0.03]), rng.randrange(100, 260)
+    mess, count = rng.choice([0, 0.003, 0.03]), rng.randrange(40, 260)
     tail = rng.choice(["", "", "", mark])
     lines = [mark.join(["id", "name", "amount"][:width])]
     for n in range(count):
