@@ -3,6 +3,7 @@
 Sizes, numbers of runs and verdicts come from the result files, so a new run needs no editing.
 """
 
+import statistics
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final, NamedTuple
 
@@ -19,6 +20,27 @@ _LOADS: Final = {
     "javascript": "The same with JavaScript",
     "post-200": "One `POST` per 200 rows instead of the upsert",
     "post-each": "One `POST` per row instead of the upsert",
+}
+_JOBS: Final = {
+    "header-lines": "Insert order headers, then their lines with the generated key",
+    "merge-function": "Copy a table, and change two columns with `$merge`",
+    "soft-deletes": "Soft deletes and an audit table by `diff`, with 20% changes",
+    "soft-deletes-first-load": "Soft deletes and an audit table by `diff`, when the rows are new",
+    "dated-rates": "Convert each amount at the exchange rate of its date",
+    "payment-matching": "Match payments with invoices, and list those without one",
+    "subprocesses": "Clean and price each row in two called processes",
+    "changing-dimension": "Slowly changing dimension (type 2), with 15% changes",
+    "two-way-sync": "Synchronize two tables in both directions, with 20% changes",
+    "sql-totals": "Total by customer with `sql.transform`",
+    "paged-long-ids": "Load a paged API with 64-bit ids, 200 rows per page",
+    "bulk-write-back": "Send 200 rows per request, and write the returned ids back",
+    "small-files": "Load files of 100 rows, then archive them all",
+    "small-files-loop": "Load and archive files of 100 rows one at a time, in a `foreach`",
+    "customer-statements": "Write a file of 40 rows per customer, with a running balance",
+    "workbook-unpivot": "Turn each cell of a workbook's 12 month columns into a row",
+    "bank-file": "Load a fixed-width bank file with two record types",
+    "xml-statement": "Load the entries of an XML bank statement",
+    "payment-xml": "Write an XML payment file",
 }
 _EVENTS: Final = {
     "Default settings": "Broker to database, default settings",
@@ -98,6 +120,21 @@ def _loads(result: Result) -> str:
     return table(("Load", "Rows read", "Time", "Rows per CPU second"), rows)
 
 
+def _jobs(result: Result) -> str:
+    figures = [figure for figure in result["loads"] if figure["name"].endswith(", CPU")]
+    rows = (
+        (
+            _JOBS[figure["workload"]],
+            f"{figure['median']:.1f}",
+            f"{statistics.median(run['times_script'] for run in figure['notes']):.1f}",
+        )
+        for figure in figures
+    )
+    headings = ("Job", "CPU time, relative to the CSV load", "CPU time, relative to a script")
+    size = figures[0]["name"].removesuffix(", CPU")
+    return f"{table(headings, rows)}\n\n{_sample(figures[0], 'run')} Each job has {size}."
+
+
 def _events(result: Result) -> str:
     def median(prefix: str) -> str:
         return f"{results.figure(result, prefix)['median']:,}"
@@ -151,6 +188,7 @@ MEASUREMENTS: Final[Mapping[str, Measurement]] = {
     ),
     "lakehouse": Measurement("--only lakehouse --runs 1"),
     "loads": Measurement(f"--loads {' '.join(_LOADS)} --runs 1", _loads),
+    "jobs": Measurement(f"--loads {' '.join(_JOBS)} --rows 20000 --runs 1", _jobs),
     "events": Measurement("--only events --runs 1", _events),
     "capture": Measurement("--only capture --runs 1"),
     "replica-backlog": Measurement("--only replica-backlog --runs 1"),

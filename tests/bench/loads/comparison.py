@@ -24,6 +24,7 @@ from tests.bench.loads.targets import Checksums, Targets, running
 from tests.components import postgresql_server
 
 _WARM_UP_ROWS: Final = 20_000
+_SHORT_WARM_UP_ROWS: Final = 1_200
 _JOBS_BETWEEN_PLAIN_LOADS: Final = 4
 _WITHIN_S: Final = 3_600
 _MEMORY_MB_MAX: Final = 600
@@ -47,6 +48,8 @@ async def measure(
             await loads.deploy()
             loads.use_new_input(_WARM_UP_ROWS)
             await loads.run(jobs.PLAIN)
+            if business := [name for name in names if name in jobs.BUSINESS]:
+                await loads.warm_up(business)
             for size in sorted([*sizes] * runs):
                 for rows in sorted({jobs.rows_of(name, size) for name in names}, reverse=True):
                     loads.use_new_input(rows)
@@ -127,6 +130,13 @@ class LoadRunner:
         self._sales = []
         for path in self._targets.files.glob("*.csv"):
             path.unlink()
+
+    async def warm_up(self, names: Sequence[str]) -> None:
+        """Let the node import libraries and compile the processes, as the scripts have done."""
+        self.use_new_input(_SHORT_WARM_UP_ROWS)
+        for job in (jobs.TRACKED, *names):
+            await self._reset(job)
+            await self._execute(job, self._input(job))
 
     async def script_cpu_s(self, job: str) -> float:
         """Return the CPU time of the script of a job that has run."""

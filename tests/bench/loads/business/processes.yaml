@@ -135,6 +135,7 @@ xml-statement:
   - *keep
 payment-xml:
   - *read
-  - {id: payment, type: map, to: {Amt._Ccy: '"EUR"', Amt._: total, Cdtr.Ctry: country, Cdtr.Nm: buyer, PmtId.EndToEndId: id}}
+  - {id: payment, type: map,
+     to: {Amt: {_Ccy: '"EUR"', _: total}, Cdtr: {Ctry: country, Nm: buyer}, PmtId: {EndToEndId: id}}}
   - {id: file, type: combine, format: xml, layout: {record: Document/CdtTrfTxInf}}
   - {<<: *write, path: out/payments.xml}
