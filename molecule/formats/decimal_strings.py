@@ -27,6 +27,9 @@ def insert_implied_point(text: str, decimals: int) -> str:
 
     Raises `ValueError` if `text` is not a number or already has a decimal point.
     """
+    if text.isdigit() and text.isascii():
+        digits = text.lstrip("0").zfill(decimals + 1)
+        return f"{digits[:-decimals]}.{digits[-decimals:]}" if decimals else digits
     number = normalize(text)
     if not decimals:
         return number

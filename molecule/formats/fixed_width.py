@@ -6,8 +6,13 @@ are never truncated.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import groupby, repeat
+from operator import itemgetter
 from typing import Any, Final
 
+from molecule.data.rows.columns import Column as BatchColumn
+from molecule.data.rows.columns import Kind
+from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error
 from molecule.formats import decimal_strings
 from molecule.formats.column_kinds import (
@@ -21,9 +26,14 @@ from molecule.formats.records import (
     ReadOptions,
     ReadResult,
     Record,
+    RecordBlock,
+    UnreadableInput,
 )
 from molecule.formats.text_input import NumberedLine, invalid_charset
 
+_BLOCK_LINES_MIN: Final = 32
+_PAGE_LINES: Final = 512
+_PAGE_BYTES: Final = 256 * 1024
 _NOTATION: Final = FieldTypes(CsvLayout())
 
 
@@ -40,20 +50,81 @@ def fixed_width_records(
 ) -> Iterator[ReadResult]:
     """Yield each line as a mapping of column names to values, skipping empty lines."""
     number, types = 0, {code: _types(columns) for code, columns in layout.records.items()}
-    for line, content in lines:
+    for item in _in_blocks(lines, options, layout) if options.in_blocks else lines:
+        if isinstance(item, RecordBlock):
+            yield item
+            continue
+        line, content = item
         if not content.strip(b"\r\n\x1a"):
             number += b"\x1a" in content  # Every line that is not empty has a number.
             continue
         try:
             if len(content) > options.record_bytes_max:
-                raise _InvalidLine(
-                    f"the line is longer than the limit of {options.record_bytes_max} bytes"
-                )
+                raise _InvalidLine(f"the line is longer than {options.size_limit()}")
             code, value = _parse_line(_decode_line(content, options), layout)
             yield Record(number, line, value, len(content), "", types[code], content)
         except _InvalidLine as error:
             yield BadRecord(number, line, str(error), content, error.column)
         number += 1
+
+
+def _in_blocks(
+    lines: Iterator[NumberedLine], options: ReadOptions, layout: FixedLayout
+) -> Iterator[NumberedLine | RecordBlock]:
+    """Yield the lines, and blocks in place of long runs of valid lines with one record code."""
+    code_width = layout.code_width
+    for page in _pages(lines):
+        for _, group in groupby(page, lambda line: line[1][:code_width]):
+            run = list(group)
+            try:
+                block = _block(run, options, layout) if len(run) >= _BLOCK_LINES_MIN else None
+            except ValueError:
+                block = None
+            yield from [block] if block else run
+
+
+def _pages(lines: Iterator[NumberedLine]) -> Iterator[list[NumberedLine]]:
+    page, size_bytes = [], 0
+    try:
+        for line in lines:
+            page.append(line)
+            size_bytes += len(line[1])
+            if size_bytes > _PAGE_BYTES or len(page) == _PAGE_LINES:
+                yield page
+                page, size_bytes = [], 0
+    except UnreadableInput:
+        yield page  # The lines before the damage come first.
+        raise
+    yield page
+
+
+def _block(
+    run: list[NumberedLine], options: ReadOptions, layout: FixedLayout
+) -> RecordBlock | None:
+    """Read lines by column. If any is irregular, return None or raise `ValueError`."""
+    codec, sizes = options.codec, [len(content) for _, content in run]
+    texts = [content.decode(codec).removesuffix("\n").removesuffix("\r") for _, content in run]
+    code = texts[0][: layout.code_width]
+    columns = layout.records.get(code, ())
+    width = sum(column.width for column in columns)
+    if (
+        not columns
+        or max(sizes) > options.record_bytes_max
+        or (min(map(len, texts)) < width and not layout.trimmed)
+        or max(map(len, map(str.rstrip, texts, repeat(" ")))) > width
+        or not all(map(str.strip, texts, repeat("\r\n\x1a")))
+        or not all(map(str.startswith, texts, repeat(code)))
+    ):
+        return None
+    texts, fields, at = [text.ljust(width) for text in texts], {}, 0
+    for column in columns:
+        padded = map(itemgetter(slice(at, at := at + column.width)), texts)
+        cells = BatchColumn(list(map(_unpadded, padded, repeat(column))), Kind.TEXT)
+        fields[column.name] = (
+            _NOTATION.parse_column(cells, column.declared) if column.declared else cells
+        )
+    line = run[0][0]
+    return RecordBlock(line, line, Rows(len(run), fields), sum(sizes), source=run.__getitem__)
 
 
 def _types(columns: Sequence[Column]) -> dict[str, str]:
@@ -90,18 +161,19 @@ def _parse_line(text: str, layout: FixedLayout) -> tuple[str, dict[str, Any]]:
     fields, at = {}, 0
     for column in columns:
         try:
-            fields[column.name] = _parse_field(text[at : at + column.width], column)
+            cell = _unpadded(text[at : at + column.width], column)
+            fields[column.name] = _typed(cell, column.declared) if column.declared else cell
         except ValueError as error:
             raise _InvalidLine(f"{column.name}: {error}", at + 1) from None
         at += column.width
     return code, fields
 
 
-def _parse_field(text: str, column: Column) -> Any:
-    text = _unpadded(text, column)
-    if column.declared == "date":  # The CSV reader's message would name a CSV setting.
-        return converted(text.strip(), column.declared)
-    return _NOTATION.parse(text, column.declared) if column.declared else text
+def _typed(text: str, declared: str) -> Any:
+    try:
+        return _NOTATION.parse(text, declared)
+    except ValueError as error:  # A fixed-width layout has none of the settings in the hint.
+        raise ValueError(str(error).partition("; check layout.")[0]) from None
 
 
 def _unpadded(text: str, column: Column) -> str:

@@ -68,7 +68,7 @@ def parquet_records(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[R
                     number += len(rows)
                     continue
                 for row in rows:
-                    yield _record(number, row, read, declared, options.record_bytes_max)
+                    yield _record(number, row, read, declared, options)
                     number += 1
         except (memory.error, UnsupportedValue) as error:
             raise UnreadableInput(f"cannot read the Parquet file: {error_summary(error)}") from None
@@ -150,7 +150,7 @@ def _record(
     row: Sequence[Any],
     read: Mapping[str, CellReader],
     types: FieldTypes,
-    bytes_max: int,
+    options: ReadOptions,
 ) -> ReadResult:
     line = number + 1
     try:
@@ -158,9 +158,9 @@ def _record(
     except UnsupportedValue as error:
         return BadRecord(number, line, str(error), b"")
     size = sum(len(str(cell)) for cell in row)
-    if size > bytes_max:
+    if size > options.record_bytes_max:
         return BadRecord(
-            number, line, f"the row is longer than the limit of {bytes_max} characters", b""
+            number, line, f"the row is longer than {options.size_limit('characters')}", b""
         )
     if "JSON" in types.values():
         cells = zip(value, map(_marked, row, value.values()), strict=True)

@@ -107,10 +107,9 @@ def _options(source: Source, settings: Settings) -> tuple[ReadOptions, dict[str,
         format_ = detect_format(*_first_content(source, compression, members))
     if format_ == "xml" and layout is None and settings.schema is None:
         layout = {"record": detect_record(_first_content(source, compression, members)[1])}
+    is_whole = format_ in SINGLE_RECORD_FORMATS and layout is None
     bytes_max = settings.record_bytes_max or (
-        settings.file_bytes_max
-        if format_ in SINGLE_RECORD_FORMATS and layout is None
-        else _RECORD_BYTES_MAX
+        settings.file_bytes_max if is_whole else _RECORD_BYTES_MAX
     )
     parsed = read_layout(format_, layout, settings.schema)
     options = ReadOptions(
@@ -121,6 +120,7 @@ def _options(source: Source, settings: Settings) -> tuple[ReadOptions, dict[str,
         parsed,
         members=members,
         schema=settings.schema,
+        limit_setting="file_bytes_max" if is_whole else "record_bytes_max",
     )
     return options, layout
 

@@ -187,7 +187,7 @@ def _read_lines(
     resumed: Iterator[NumberedLine] | None = None,
 ) -> Iterator[ReadResult]:
     if options.format == "json_lines":
-        return _json_lines(resumed or from_start, options.record_bytes_max)
+        return _json_lines(resumed or from_start, options)
     if options.format == LINES:
         return _text_lines(resumed or from_start, options)
     if isinstance(options.layout, FixedLayout):
@@ -238,8 +238,8 @@ def parse_json(content: bytes) -> Any:
     return lossless_json.loads(content)
 
 
-def _json_lines(raw_lines: Iterator[NumberedLine], bytes_max: int) -> Iterator[ReadResult]:
-    number = 0
+def _json_lines(raw_lines: Iterator[NumberedLine], options: ReadOptions) -> Iterator[ReadResult]:
+    number, bytes_max = 0, options.record_bytes_max
     for line, content in raw_lines:
         text = content.strip().removesuffix(b"\x1a")
         if not text:
@@ -255,7 +255,7 @@ def _json_lines(raw_lines: Iterator[NumberedLine], bytes_max: int) -> Iterator[R
                 yield BadRecord(
                     number,
                     line,
-                    f"the line is longer than the limit of {bytes_max} bytes",
+                    f"the line is longer than {options.size_limit()}",
                     content,
                 )
             else:
@@ -280,7 +280,7 @@ def _text_lines(raw_lines: Iterator[NumberedLine], options: ReadOptions) -> Iter
     """Yield each line as a string without its line ending."""
     for number, (line, content) in enumerate(raw_lines):
         if len(content) > options.record_bytes_max:
-            reason = f"the line is longer than the limit of {options.record_bytes_max} bytes"
+            reason = f"the line is longer than {options.size_limit()}"
             yield BadRecord(number, line, reason, content)
             continue
         try:
@@ -297,8 +297,8 @@ def _single_record(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[Re
         content += chunk
         if len(content) > options.record_bytes_max:
             raise UnreadableInput(
-                f"the content is larger than the limit of {options.record_bytes_max} bytes "
-                "for one record" + (f"; {JSON_ITEMS_FIX}" if options.format == "json" else "")
+                f"the content is larger than {options.size_limit('bytes for one record')}"
+                + (f"; {JSON_ITEMS_FIX}" if options.format == "json" else "")
             )
     try:
         yield Record(0, 1, _value(bytes(content), options), len(content))

@@ -101,6 +101,13 @@ class ReadOptions:
     """Provides an input of any size as a file, for formats that are not read front to back."""
     schema: Schema | None = None
     """The schema to which the records are conformed. `layout` must have been read with it."""
+    limit_setting: str = field(default="", compare=False, repr=False)
+    """The setting of the connection that `record_bytes_max` comes from, if there is one."""
+
+    def size_limit(self, unit: str = "bytes") -> str:
+        """Return the words for `record_bytes_max` in a message, with the way to raise it."""
+        fix = f"; raise `{self.limit_setting}` in the connection" if self.limit_setting else ""
+        return f"the limit of {self.record_bytes_max} {unit}{fix}"
 
     @property
     def codec(self) -> str:

@@ -25,6 +25,8 @@ def with_text_cells(rows: Rows, *, is_flat: bool) -> Rows:
     def column(given: Column) -> Column:
         if given.kind is not Kind.ANY or {dict, list, bytes}.isdisjoint(map(type, given.values)):
             return given
+        if not is_flat and not given.has_bytes:
+            return given
         types = given.value_types()
         return Column.of_typed(list(map(cell, given.values, types)), types)
 
@@ -35,6 +37,8 @@ def with_text_cells(rows: Rows, *, is_flat: bool) -> Rows:
 
     if rows.whole is None:
         return rows.with_columns({name: column(one) for name, one in rows.fields().items()})
+    if not is_flat and not rows.whole.has_bytes:
+        return rows
     types = rows.whole.value_types()
     return replace(rows, whole=Column.of_typed(list(map(row, rows.whole.values, types)), types))
 

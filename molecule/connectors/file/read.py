@@ -33,6 +33,7 @@ from molecule.connectors.file.connector import (
 )
 from molecule.connectors.file.path_style import PathStyle
 from molecule.data.lists.list_builder import ListBuilder
+from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import nest, shared_type, unnest
 from molecule.expression.expression import data_error
 from molecule.formats.layouts import read_layout
@@ -174,6 +175,7 @@ class BaseRead(Capabilities):
             self._charset,
             self._compression,
             client.file_bytes_max if self._is_whole else client.record_bytes_max,
+            limit_setting="file_bytes_max" if self._is_whole else "record_bytes_max",
             layout=self._layout,
             members=self._members,
             schema=self._schema,
@@ -367,8 +369,8 @@ def _build_list(records: Iterable[Record], builder: ListBuilder) -> tuple[Any, .
     for record in pipelined(records, lambda record: packing(record.value, rows_min)):
         if not isinstance(record, RecordBlock):
             builder.add(record.value, record.size_bytes, record.types)
-        elif (rows := record.value).columns:
-            builder.add_columns(rows.columns, len(rows), rows.size_bytes)
+        elif (rows := record.value).columns or len(rows) >= rows_min:
+            builder.add_rows(Rows(len(rows), rows.columns, rows.whole), rows.size_bytes)
         else:
             for value in rows.values():
                 builder.add(value, record.size_bytes // rows.count, rows.types)

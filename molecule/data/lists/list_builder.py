@@ -90,17 +90,22 @@ class ListBuilder:
                 self.add(value, 0, types)
 
     def add_columns(self, columns: Mapping[str, Column], count: int, size_bytes: int) -> None:
-        """Add `count` objects, given by column.
+        """Add `count` objects, given by column."""
+        self.add_rows(Rows(count, columns), size_bytes)
+
+    def add_rows(self, rows: Rows, size_bytes: int) -> None:
+        """Add rows that have no ids.
 
         They become a batch as they are if they are at least half of one, and are copied otherwise.
         """
+        count = len(rows)
         if count >= self.size.rows_min or size_bytes >= BATCH_BYTES // 2:
             self._flush()
             self.count += count
-            self._add_batch(Rows(count, columns))
+            self._add_batch(rows)
             return
         self._close_values()
-        self._parts.append(Rows(count, columns))
+        self._parts.append(rows)
         self._added(count, size_bytes)
 
     def finish(self, *, as_batches: bool = False) -> tuple[Any, ...]:

@@ -59,7 +59,7 @@ def binary_records(
     read = _avro_records if layout.format == "avro" else _protobuf_records
     count = 0
     try:
-        for record in read(chunks, layout, options.record_bytes_max):
+        for record in read(chunks, layout, options):
             count = record.line
             yield record
     except (Undecodable, InvalidConfig) as error:
@@ -72,12 +72,12 @@ def binary_records(
 
 
 def _protobuf_records(
-    chunks: Iterable[bytes], layout: BinaryLayout, bytes_max: int
+    chunks: Iterable[bytes], layout: BinaryLayout, options: ReadOptions
 ) -> Iterator[ReadResult]:
     decode = codec_of(layout.format, layout.schema).decoder(None)
     messages = _delimited(_Input(chunks)) if layout.is_delimited else [join_chunks(chunks)]
     for number, content in enumerate(messages):
-        yield _record(number, content, content, decode, bytes_max)
+        yield _record(number, content, content, decode, options)
 
 
 def _delimited(source: _Input) -> Iterator[bytes]:
@@ -86,7 +86,7 @@ def _delimited(source: _Input) -> Iterator[bytes]:
 
 
 def _avro_records(
-    chunks: Iterable[bytes], layout: BinaryLayout, bytes_max: int
+    chunks: Iterable[bytes], layout: BinaryLayout, options: ReadOptions
 ) -> Iterator[ReadResult]:
     source = _Input(chunks)
     text, codec = _avro_header(source)
@@ -102,7 +102,7 @@ def _avro_records(
         except Undecodable as error:
             yield _bad_records(numbers, error, block)
         else:
-            yield from _block_records(numbers, content, writer, convert, bytes_max)
+            yield from _block_records(numbers, content, writer, convert, options)
 
 
 def _avro_header(source: _Input) -> tuple[bytes, str]:
@@ -124,7 +124,7 @@ def _avro_header(source: _Input) -> tuple[bytes, str]:
 
 
 def _block_records(
-    numbers: range, content: bytes, writer: AvroSchema, convert: Decode, bytes_max: int
+    numbers: range, content: bytes, writer: AvroSchema, convert: Decode, options: ReadOptions
 ) -> Iterator[ReadResult]:
     if len(numbers) > len(content) + _EMPTY_RECORDS_MAX:
         raise Undecodable(f"a block of {len(content)} bytes claims {len(numbers)} records")
@@ -137,7 +137,7 @@ def _block_records(
             # Avro has no boundary between records, so reading continues with the next block.
             yield _bad_records(range(number, numbers.stop), error, content[start:])
             return
-        yield _record(number, content[start : source.tell()], raw, convert, bytes_max)
+        yield _record(number, content[start : source.tell()], raw, convert, options)
     if source.tell() < len(content):
         raise Undecodable("a block is longer than its records")
 
@@ -149,10 +149,10 @@ def _bad_records(numbers: range, error: Undecodable, content: bytes) -> BadRecor
 
 
 def _record(
-    number: int, content: bytes, parsed: Any, convert: Decode, bytes_max: int
+    number: int, content: bytes, parsed: Any, convert: Decode, options: ReadOptions
 ) -> ReadResult:
-    if len(content) > bytes_max:
-        reason = f"the record is larger than the limit of {bytes_max} bytes"
+    if len(content) > options.record_bytes_max:
+        reason = f"the record is larger than {options.size_limit()}"
         return BadRecord(number, number + 1, reason, content)
     try:
         value, types = convert(parsed)

@@ -16,7 +16,7 @@ from molecule.data.rows.row_batches import Rows
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.row_splitting import Row, csv_reader
 from molecule.formats.delimited.table_structure import Table
-from molecule.formats.delimited.typed_values import FieldTypes, declared_type
+from molecule.formats.delimited.typed_values import FieldTypes
 from molecule.formats.records import RecordBlock, UnreadableInput
 from molecule.formats.text_input import NumberedLine
 
@@ -210,15 +210,11 @@ class BlockReader:
             from molecule.formats.delimited import _arrow_reading
 
             return _arrow_reading.cleaned(fields, () if kind else nulls, trim=trim)
-        texts = fields.values
         if trim:
-            texts = list(map(str.strip, texts))
+            fields = Column(list(map(str.strip, fields.values)), Kind.TEXT)
         if kind is not None and kind != "text":
-            parsed = {text: self._types.parse(text, kind) for text in set(texts)}
-            types = {text: declared_type(kind, value) for text, value in parsed.items()}
-            return Column.of_typed(
-                list(map(parsed.__getitem__, texts)), list(map(types.__getitem__, texts))
-            )
+            return self._types.parse_column(fields, kind)
+        texts = fields.values
         values: list[Any] = texts
         if kind is None and self._has_null(texts):
             values = [None if text.strip() in nulls else text for text in texts]

@@ -252,7 +252,7 @@ class _RecordBuilder:
         _, content, fields, error = row
         options = self._options
         if len(content) > options.record_bytes_max:
-            return f"the row is longer than the limit of {options.record_bytes_max} bytes"
+            return f"the row is longer than {options.size_limit()}"
         if error:
             return error
         if len(fields) not in self._widths:

@@ -95,7 +95,7 @@ def _header_names(
 ) -> list[str]:
     line, content, fields, error = header
     if len(content) > options.record_bytes_max:
-        error = f"it is longer than the limit of {options.record_bytes_max} bytes for one record"
+        error = f"it is longer than {options.size_limit('bytes for one record')}"
     if error:
         raise UnreadableInput(f"cannot read the CSV header on line {line}: {error}")
     names = [name.strip() for name in fields]

@@ -7,7 +7,9 @@ from decimal import Decimal
 from typing import Any, Final
 
 from molecule.data.codec import lossless_json
+from molecule.data.rows.columns import Column
 from molecule.data.types.field_types import Family, parse
+from molecule.data.types.shapes import scalar
 from molecule.formats.column_kinds import (
     CELL_KINDS,
     cell_kind,
@@ -16,6 +18,7 @@ from molecule.formats.column_kinds import (
 )
 from molecule.formats.decimal_strings import number_text
 from molecule.formats.delimited.layout import CsvLayout
+from molecule.formats.typed.columns import ColumnConformer
 
 _BOOLEANS: Final[Mapping[str, bool]] = {
     **dict.fromkeys(("true", "yes", "y", "t", "1"), True),
@@ -61,6 +64,27 @@ class FieldTypes:
         if parse(kind).family is Family.TEXT:
             return converted(text, kind)
         return converted(self._parse_cell(text.strip(), None) or None, kind)
+
+    def parse_column(self, texts: Column, kind: str) -> Column:
+        """Parse a column of fields, all at once if they have the usual form of their kind."""
+        if (conformer := self._conformer(kind)) and (usual := conformer.in_usual_form(texts)):
+            return usual
+        parsed = {text: self.parse(text, kind) for text in set(texts.values)}
+        types = {text: declared_type(kind, value) for text, value in parsed.items()}
+        return Column.of_typed(
+            list(map(parsed.__getitem__, texts.values)), list(map(types.__getitem__, texts.values))
+        )
+
+    def _conformer(self, kind: str) -> ColumnConformer | None:
+        """Return the conformer of numbers or dates that the layout gives no other meaning."""
+        cell, layout = cell_kind(kind), self._layout
+        is_local = cell == "number" and (layout.decimal != "." or layout.thousands == ".")
+        if is_local or cell in ("text", "boolean", *layout.date_formats) or kind == "date_time":
+            return None
+        if any(map(str.isdigit, "".join(self._nulls))):
+            return None
+        shape = scalar(Family.DECIMAL if kind == "number" else kind)
+        return ColumnConformer(shape, declared_type(kind, None), None, empty_is_null=True)
 
     def _parse_cell(self, text: str, kind: str | None) -> Any:
         if kind == "text":

@@ -276,7 +276,7 @@ class EdiReader:
         elif message.first_error is None:
             message.first_error = (
                 raw,
-                (f"the message is longer than the limit of {self._options.record_bytes_max} bytes"),
+                (f"the message is longer than {self._options.size_limit()}"),
             )
         if message.first_error is not None:
             message.segments.clear()
@@ -354,9 +354,7 @@ class EdiReader:
 
     def _parse_segment(self, raw: RawSegment) -> Segment:
         if raw.is_long:
-            raise InvalidSegment(
-                f"the segment is longer than the limit of {self._options.record_bytes_max} bytes"
-            )
+            raise InvalidSegment(f"the segment is longer than {self._options.size_limit()}")
         content, codec = raw.content, self._options.codec
         try:
             if (

@@ -50,7 +50,6 @@ _IGNORED_PREFIXES: Final = (
 )  # fmt: skip
 """Parts that contain no cells, which openpyxl does not open."""
 _MAIN: Final = "http://schemas.openxmlformats.org/spreadsheetml/2006/main "
-_FORMULA: Final = f"{_MAIN}f"
 _CLEARED: Final = frozenset({f"{_MAIN}row", f"{_MAIN}si"})
 """Elements whose children openpyxl discards after parsing them."""
 _STRICT: Final = "http://purl.oclc.org/ooxml/"
@@ -63,13 +62,10 @@ _CORRUPTION_ERRORS: Final = (
 )  # fmt: skip
 
 
-def has_formulas(content: bytes) -> bool:
-    """Check the archive and return True if any sheet contains a formula.
-
-    Raises `UnreadableInput` if the file is corrupt or exceeds a limit.
-    """
+def check_archive(content: bytes) -> None:
+    """Raise `UnreadableInput` if the file is corrupt or exceeds a limit."""
     _check_signature(content)
-    any_formulas, bytes_left = False, _UNPACKED_BYTES_MAX
+    bytes_left = _UNPACKED_BYTES_MAX
     try:
         with zipfile.ZipFile(BytesIO(content)) as archive:
             parts = archive.infolist()
@@ -91,10 +87,8 @@ def has_formulas(content: bytes) -> bool:
                     )
                 if elements is not None:
                     elements.feed(piece)
-            any_formulas = any_formulas or (elements is not None and elements.has_formulas)
     except _CORRUPTION_ERRORS as error:
         raise UnreadableInput(f"invalid Excel file: {error}") from None
-    return any_formulas
 
 
 def _check_signature(content: bytes) -> None:
@@ -131,7 +125,6 @@ class _ElementCounter:
         self._open: list[int] = []
         """The element count at the start of each row or shared string that is still open."""
         self._tagless_bytes = 0
-        self.has_formulas = False
         self._parser = expat.ParserCreate(namespace_separator=" ")
         self._parser.StartElementHandler = self._on_start
         self._parser.EndElementHandler = self._on_end
@@ -152,8 +145,6 @@ class _ElementCounter:
         self._retained += 1
         if tag in _CLEARED:
             self._open.append(self._retained)
-        elif tag == _FORMULA:
-            self.has_formulas = True
         elif tag.startswith(_STRICT):
             raise UnreadableInput(
                 "Strict Open XML files are not supported; save the file as a regular .xlsx workbook"

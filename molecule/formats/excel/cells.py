@@ -1,9 +1,10 @@
-"""Convert the cells of openpyxl to document values."""
+"""Convert the cells of a sheet to document values."""
 
 import datetime as dt
 import re
 from collections.abc import Callable
 from decimal import Decimal
+from functools import lru_cache
 from typing import Any, Final
 
 from molecule.component.exact_numbers import decimal_of, document_value
@@ -72,7 +73,7 @@ def declared_type(cell: Any, kind: str, value: Any) -> str:
 def padded_digits(cell: Any) -> str:
     """Return a whole number as a format such as `00000` or `000-000` shows it, or else ""."""
     value = cell.value
-    if cell.data_type != "n" or value is None or value < 0 or value % 1 or not cell.has_style:
+    if not cell.style or cell.data_type != "n" or value is None or value < 0 or value % 1:
         return ""
     mask = cell.number_format.partition(";")[0]
     if "00" not in mask or _DIGIT_MASK_TOKEN.sub("", mask):
@@ -107,7 +108,8 @@ def cell_value(cell: Any) -> Any:
         case str():
             return _unescape(value) if "_x" in value else value
         case int():
-            return document_value(Decimal(value), as_text=False)
+            is_safe = abs(value) <= _EXACT_MAX
+            return value if is_safe else document_value(Decimal(value), as_text=False)
         case float():
             return int(value) if value.is_integer() and abs(value) <= _EXACT_MAX else value
         case dt.datetime():
@@ -130,6 +132,7 @@ def _unescape(text: str) -> str:
         raise InvalidCell("the cell contains an unpaired surrogate") from None
 
 
+@lru_cache(maxsize=64)
 def _shows_time(number_format: str) -> bool:
     return not {"h", "s"}.isdisjoint(_FORMAT_LITERALS.sub("", number_format).lower())
 

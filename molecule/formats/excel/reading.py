@@ -6,6 +6,7 @@ from typing import Any, Final
 from molecule.formats.decompression import join_chunks
 from molecule.formats.excel.cells import (
     InvalidCell,
+    cell_value,
     declared_type,
     is_blank,
     padded_digits,
@@ -59,6 +60,7 @@ class _SheetReader:
     def __init__(self, title: str, options: ReadOptions, layout: ExcelLayout) -> None:
         self._title = title
         self._bytes_max = options.record_bytes_max
+        self._limit = options.size_limit("characters")
         self._report = options.report
         self._layout = layout
         fields = options.schema.shape.innermost.fields if options.schema else {}
@@ -172,9 +174,7 @@ class _SheetReader:
                     types[name] = declared
                 size += len(value) if isinstance(value, str) else _NUMBER_BYTES
                 if size > self._bytes_max:
-                    raise InvalidCell(
-                        f"the row is longer than the limit of {self._bytes_max} characters"
-                    )
+                    raise InvalidCell(f"the row is longer than {self._limit}")
             except InvalidCell as error:
                 cell_reference = (
                     f"{self._title}!{import_openpyxl().utils.get_column_letter(at + 1)}{line}"
@@ -195,11 +195,14 @@ class _SheetReader:
 
     def _value(self, cell: Any, name: str) -> Any:
         kind = self._layout.kinds.get(name, "")
-        if not kind and (field := self._fields.get(name) or self._fields.get(name.casefold())):
+        if kind:
+            return typed_value(cell, kind)
+        if self._fields and (field := self._fields.get(name) or self._fields.get(name.casefold())):
             return value_for(cell, field.family)
-        if not kind and not is_blank(cell):
+        is_usual = not cell.style and self._is_text.get(name) is (type(cell.value) is str)
+        if not is_usual and not is_blank(cell):
             self._check_untyped(cell, name)
-        return typed_value(cell, kind)
+        return cell_value(cell)
 
     def _check_untyped(self, cell: Any, name: str) -> None:
         """Warn if a cell of a column without a kind may not be read as its author meant it."""

@@ -2,12 +2,11 @@
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from io import BytesIO
 from itertools import islice
 from typing import Any, Final
 
-from molecule.formats.excel.archive_limits import has_formulas
+from molecule.formats.excel.archive_limits import check_archive
 from molecule.formats.excel.cells import EAST_ASIAN_DATE_FORMATS
 from molecule.formats.excel.layout import COLUMNS_MAX, ROWS_MAX, ExcelLayout
 from molecule.formats.records import ReadOptions, UnreadableInput
@@ -53,8 +52,9 @@ def sheet_rows(
 
     Raises `UnreadableInput`.
     """
-    is_computed, report = has_formulas(content), options.report
-    sheet = _open_sheet(content, layout, computed=True)
+    check_archive(content)
+    report = options.report
+    sheet = _open_sheet(content, layout)
     others = [
         each
         for each in sheet.parent.worksheets
@@ -70,7 +70,6 @@ def sheet_rows(
         )
         sheet = others[0]
         report.layout["sheet"] = sheet.title
-        layout = replace(layout, sheet=sheet.title)
     elif others and not layout.sheet:
         report.layout["sheet"] = sheet.title
         names = ", ".join(each.title for each in others)[:MESSAGE_LENGTH_MAX]
@@ -78,11 +77,7 @@ def sheet_rows(
             f"only the sheet {sheet.title} is read, and not {names}; set layout.sheet to choose a "
             "sheet"
         )
-    rows = _numbered_rows(sheet)
-    if is_computed:
-        formulas = _numbered_rows(_open_sheet(content, layout, computed=False))
-        rows = _mark_uncomputed(rows, formulas, is_legacy=options.is_legacy)
-    return sheet.title, rows, skipped or 0
+    return sheet.title, _numbered_rows(sheet, is_legacy=options.is_legacy), skipped or 0
 
 
 def _cover_rows(first: Any, second: Any, layout: ExcelLayout) -> int | None:
@@ -90,7 +85,6 @@ def _cover_rows(first: Any, second: Any, layout: ExcelLayout) -> int | None:
 
     A column of text can also be a table, so a cover that is not empty must have a typical name.
     """
-    second.reset_dimensions()
     cover, table = (
         list(islice(filter(None, map(_values, _numbered_rows(sheet))), _COVER_ROWS_MAX))
         for sheet in (first, second)
@@ -105,16 +99,20 @@ def _cover_rows(first: Any, second: Any, layout: ExcelLayout) -> int | None:
 
 
 def _values(row: Row) -> list[Any]:
-    return [cell.value for cell in row[1] if cell.value is not None]
+    return [cell.value for cell in row[1] if cell.value is not None and cell.data_type != "f"]
 
 
-def _load_workbook(content: bytes, *, computed: bool) -> Any:
+def _load_workbook(content: bytes) -> Any:
     """Load a workbook as `openpyxl.load_workbook` does, with two corrections."""
     openpyxl = import_openpyxl()
     constants = openpyxl.xml.constants
     reader = openpyxl.reader.excel.ExcelReader(
-        BytesIO(content), read_only=True, data_only=computed, keep_links=False
+        BytesIO(content), read_only=True, data_only=True, keep_links=False
     )
+
+    def text_of(node: Any) -> Any:
+        is_plain = len(node) == 1 and node[0].tag.endswith("}t")
+        return node[0].text or "" if is_plain else openpyxl.cell.text.Text.from_tree(node).content
 
     def read_strings() -> None:
         # openpyxl removes every `x005F_`, after which an escape and its literal text look alike.
@@ -123,7 +121,7 @@ def _load_workbook(content: bytes, *, computed: bool) -> Any:
         with reader.archive.open(part.PartName[1:]) as source:
             for _, node in openpyxl.xml.functions.iterparse(source):
                 if node.tag == f"{{{constants.SHEET_MAIN_NS}}}si":
-                    reader.shared_strings.append(openpyxl.cell.text.Text.from_tree(node).content)
+                    reader.shared_strings.append(text_of(node))
                     node.clear()
 
     reader.read_strings = read_strings
@@ -138,9 +136,8 @@ def _load_workbook(content: bytes, *, computed: bool) -> Any:
     return book
 
 
-def _open_sheet(content: bytes, layout: ExcelLayout, *, computed: bool) -> Any:
-    """Open the selected sheet. If `computed`, cells hold saved results instead of formulas."""
-    book = _load_workbook(content, computed=computed)
+def _open_sheet(content: bytes, layout: ExcelLayout) -> Any:
+    book = _load_workbook(content)
     sheets = {sheet.title: sheet for sheet in book.worksheets}
     visible = [sheet for sheet in sheets.values() if sheet.sheet_state == "visible"]
     if layout.sheet and layout.sheet not in sheets:
@@ -150,47 +147,15 @@ def _open_sheet(content: bytes, layout: ExcelLayout, *, computed: bool) -> Any:
         )
     if not sheets:
         raise UnreadableInput("the workbook has no sheets")
-    sheet = sheets[layout.sheet] if layout.sheet else (visible or list(sheets.values()))[0]
-    # The dimensions that a file declares are often wrong and would truncate the sheet.
-    sheet.reset_dimensions()
-    return sheet
+    return sheets[layout.sheet] if layout.sheet else (visible or list(sheets.values()))[0]
 
 
-def _numbered_rows(sheet: Any) -> Iterator[Row]:
-    for number, cells in enumerate(sheet.iter_rows(), start=1):
+def _numbered_rows(sheet: Any, *, is_legacy: bool = False) -> Iterator[Row]:
+    from molecule.formats.excel.sheet_cells import SheetCells
+
+    for number, cells in SheetCells(sheet, is_legacy=is_legacy):
         if number > ROWS_MAX or len(cells) > COLUMNS_MAX:
             raise UnreadableInput(
                 f"the sheet exceeds Excel's limit of {ROWS_MAX} rows or {COLUMNS_MAX} columns"
             )
         yield number, cells
-
-
-def _mark_uncomputed(
-    rows: Iterator[Row], formula_rows: Iterator[Row], *, is_legacy: bool
-) -> Iterator[Row]:
-    """Mark formulas that have no saved result, which would otherwise look like empty cells.
-
-    A cell of type `str` without a value is a formula whose result is the empty string.
-    """
-    for (number, cells), (_, formulas) in zip(rows, formula_rows, strict=True):
-        yield (
-            number,
-            [
-                _NOT_COMPUTED
-                if cell.value is None
-                and formula.data_type == "f"
-                and (is_legacy or cell.data_type != "str")
-                else cell
-                for cell, formula in zip(cells, formulas, strict=True)
-            ],
-        )
-
-
-class _NotComputed:
-    """A placeholder for a cell whose formula was saved without a result."""
-
-    value = "formula"
-    data_type = "f"
-
-
-_NOT_COMPUTED: Final = _NotComputed()

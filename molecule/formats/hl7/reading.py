@@ -108,9 +108,7 @@ class _Reader:
         self.has_header = True
         self._counts["BTS"] += tag == "MSH"
         if block.size_bytes > self._options.record_bytes_max:
-            raise InvalidHl7(
-                f"the message is larger than the limit of {self._options.record_bytes_max} bytes"
-            )
+            raise InvalidHl7(f"the message is larger than {self._options.size_limit()}")
         text, codec = self._decode(block)
         texts, ends = _segment_texts(text)
         if not self._keeps_line_ends:

@@ -101,6 +101,16 @@ class Schema:
         violations = self._violations(value)
         return [_truncate(f"{_json_path(path)}: {reason}") for path, _, reason in violations]
 
+    def with_source(self, source: Any) -> "Schema":
+        """Return another JSON Schema that is checked with the same options."""
+        return Schema(source, checks_formats=self._checks_formats)
+
+    def is_plainly_valid(self, value: Any) -> bool:
+        """Return whether a value is valid, and False if it has a class that JSON lacks."""
+        with suppress(ValueError):
+            return bool(self._validator.is_valid(value))
+        return False
+
     def invalid_indexes(self, values: Sequence[Any]) -> list[int]:
         """Return the positions of the values that break a rule of the JSON Schema as they are."""
         with suppress(ValueError):

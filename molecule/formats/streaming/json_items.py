@@ -143,7 +143,7 @@ def json_items(
         scanner.peek()
         line, content = scanner.line, scanner.value(bytes_max)
         if len(content) > bytes_max:
-            reason = f"the item is longer than the limit of {bytes_max} bytes"
+            reason = f"the item is longer than {options.size_limit()}"
             yield BadRecord(number, line, reason, content)
             continue
         try:

@@ -1,6 +1,9 @@
 """Convert Arrow arrays of strings to declared types, without an object for each value."""
 
+from collections.abc import Collection, Mapping
 from typing import Any, Final
+
+import orjson
 
 from molecule.data.codec import payload
 from molecule.data.rows.arrow_arrays import Array, characters, joined, pa, pc, text
@@ -18,6 +21,7 @@ _TIMESTAMPS: Final = {
         pa.timestamp("us", "UTC"),
     ),
 }
+_ESCAPED: Final = bytes(range(32)) + b'"\\'
 _FIRST_DAY: Final = -719_162
 """January 1 of the year 1, in days since 1970. Arrow also accepts the year 0."""
 
@@ -37,7 +41,8 @@ def converted(strings: Array, family: Family, number: str) -> Column | None:
             return _integers(strings)
         if number:
             content = _joined_if_matching(strings, number)
-            return Column.from_json(b"[%b]" % content, Kind.ANY) if content else None
+            kind = Kind.ANY if b"." in content else Kind.INTEGER
+            return Column.from_json(b"[%b]" % content, kind) if content else None
         return _times(strings, family)
     except pa.ArrowInvalid:
         return None
@@ -94,3 +99,38 @@ def expanded(values: list[Any], indexes: Array) -> Column:
         return ArrowColumn(array.take(indexes), column.kind)
     texts = pa.array([payload.encode_value(one, in_order=True) for one in values], pa.string())
     return Column.from_json(b"[%b]" % joined(texts.take(indexes), ","), Kind.ANY)
+
+
+def objects_json(columns: Mapping[str, Column], sparse: Collection[str]) -> bytes:
+    """Return a JSON array of the rows without the nulls of `sparse`, or b"" for other cells."""
+    parts, nothing = [], text("")
+    for name, column in columns.items():
+        cells, quote = _json_cells(column)
+        if cells is None or name.startswith("$"):  # `payload` escapes such names.
+            return b""
+        key = f",{orjson.dumps(name).decode()}:"
+        member = [text(key + quote), cells, text(quote)]
+        if cells.null_count:
+            null = nothing if name in sparse else text(f"{key}null")
+            member = [pc.binary_join_element_wise(*member, nothing).fill_null(null)]
+        parts += member
+    return b"[{%b}]" % joined(
+        pc.ascii_ltrim(pc.binary_join_element_wise(*parts, nothing), ","), "},{"
+    )
+
+
+def _json_cells(column: Column) -> tuple[Array | None, str]:
+    """Return the JSON of strings, numbers or booleans, and the quote that each still needs."""
+    if column.kind is not Kind.ANY and (array := array_of(column)) is not None:
+        if column.kind is Kind.INTEGER:
+            return array.cast(pa.string()), ""
+        content = characters(array)
+        if len(content.translate(None, _ESCAPED)) == len(content):
+            return array, '"'
+        escaped = [None if one is None else orjson.dumps(one) for one in column.values]
+        return pa.array(escaped, pa.string()), ""
+    content = column.json[1:-1]
+    if any(mark in content for mark in b'"[{'):
+        return None, ""
+    cells = pc.split_pattern(pa.array([content], pa.string()), ",").flatten()
+    return pc.if_else(pc.equal(cells, text("null")), text(None), cells), ""

@@ -18,19 +18,11 @@ from molecule.data.types.shapes import Shape
 from molecule.formats.schemas import scalars
 from molecule.formats.schemas.conforming import Conformer
 from molecule.formats.schemas.json_schema import Schema
+from molecule.formats.typed.json_rules import JsonRules
 
 CellParser = Callable[[str], Any]
 """Reads a file's notation of a value, such as a decimal comma. Raises `ValueError`."""
 
-_NOTES: Final = frozenset({"$schema", "$id", "title", "description", "examples", "default"})
-_BOUNDS: Final = ("minimum", "maximum")
-_RULES: Final = {
-    "string": ("enum", "minLength", "maxLength", "pattern", "format"),
-    "integer": _BOUNDS,
-    "number": _BOUNDS,
-    "boolean": (),
-}
-"""The JSON Schema keywords that a shape enforces in full, by type."""
 _IRREGULAR: Final = object()
 _FLOAT_DIGITS: Final = 15
 _USUAL_PLACES: Final = 6
@@ -54,7 +46,7 @@ class TableConformer:
         keeps_nulls: bool = False,
     ) -> None:
         self._schema, self._parsers, self._empty_is_null = schema, parsers, empty_is_null
-        self._conformers: dict[str, _ColumnConformer] = {}
+        self._conformers: dict[str, ColumnConformer] = {}
         self._keeps_nulls = keeps_nulls
 
     @cached_property
@@ -79,22 +71,35 @@ class TableConformer:
             if name in given
         }
         rows = replace(rows, columns=columns | others)
-        if self._other_rules is not None:
-            irregular.update(self._other_rules.invalid_indexes(self.without_absent(rows).values()))
+        if (rules := self._other_rules) and not rules.hold_for(rows.fields(), self._sparse(rows)):
+            irregular.update(rules.schema.invalid_indexes(self.without_absent(rows).values()))
         return rows, sorted(irregular)
 
     def without_absent(self, rows: Rows) -> Rows:
         """Return conformed rows without the nulls that the schema leaves out."""
-        columns = rows.fields()
-        names = [name for name in self._omissible & columns.keys() if _has_null(columns[name])]
-        if not names:
+        if not (names := self._sparse(rows)):
             return rows
+        columns, types = rows.fields(), {**rows.types, **self._schema.types({})}
+        if empty := {name for name in names if not columns[name].classes}:
+            kept = {name: column for name, column in columns.items() if name not in empty}
+            return self.without_absent(rows.with_columns(kept))
+        if any(column.is_arrow for column in columns.values()):
+            from molecule.formats.typed._arrow_columns import objects_json
+
+            if content := objects_json(columns, names):
+                whole = Column.from_json(content, Kind.ANY, field_types.nest(types))
+                return replace(rows, columns=None, whole=whole)
         values = rows.values()
         for name in names:
             for value in values:
                 if value[name] is None:
                     del value[name]
-        return rows.with_values(values, {**rows.types, **self._schema.types({})})
+        return rows.with_values(values, types)
+
+    def _sparse(self, rows: Rows) -> list[str]:
+        """Return the columns that have a null which the schema leaves out."""
+        columns = rows.fields()
+        return [name for name in self._omissible & columns.keys() if _has_null(columns[name])]
 
     @cached_property
     def _omissible(self) -> set[str]:
@@ -102,17 +107,13 @@ class TableConformer:
         return {name for name, one in fields.items() if not (one.required or one.nullable)}
 
     @cached_property
-    def _other_rules(self) -> Schema | None:
-        """The JSON Schema, if it has rules that its shape does not enforce."""
-        schema = self._schema
-        if schema.kind != "json_schema" or _has_only_shape_rules(schema.source):
-            return None
-        return schema.native if isinstance(schema.native, Schema) else schema
+    def _other_rules(self) -> JsonRules | None:
+        return JsonRules(self._schema) if self._schema.kind == "json_schema" else None
 
-    def _conformer(self, name: str) -> "_ColumnConformer":
+    def _conformer(self, name: str) -> "ColumnConformer":
         if name not in self._conformers:
             field = self._schema.shape.fields[name]
-            self._conformers[name] = _ColumnConformer(
+            self._conformers[name] = ColumnConformer(
                 replace(field, nullable=True) if name in self._omissible else field,
                 self._schema.types({}).get(name, ""),
                 self._parsers.get(name),
@@ -121,7 +122,9 @@ class TableConformer:
         return self._conformers[name]
 
 
-class _ColumnConformer:
+class ColumnConformer:
+    """Conforms the columns of one field."""
+
     def __init__(
         self, shape: Shape, declared: str, parse: CellParser | None, *, empty_is_null: bool
     ) -> None:
@@ -132,7 +135,9 @@ class _ColumnConformer:
         self._matches: Callable[[Any], bool] | None = None
         if shape.family is Family.TEXT and "pattern" in self._constraints:
             self._constraints.remove("pattern")
-            self._matches, _ = scalars.pattern_check(shape.constraints["pattern"])
+            self._matches = Schema(
+                {"items": {"pattern": shape.constraints["pattern"]}}
+            ).is_plainly_valid
         by_extremes = scalars.BOUNDS if shape.family in scalars.NUMERIC else scalars.LENGTHS
         self._is_plain = parse is None and self._constraints <= by_extremes.keys()
         self._number = _number_pattern(shape.type) if shape.family in scalars.NUMERIC else ""
@@ -144,7 +149,7 @@ class _ColumnConformer:
             result = self._from_arrow(column)
         else:
             result = self._in_bulk(column) if self._is_plain else None
-        if result is not None and self._matches and not all(map(self._matches, set(result.values))):
+        if result is not None and self._matches and not self._matches(result.values):
             result = None
         if result is None:
             convert: Callable[[Any], Any] = self._cell
@@ -156,6 +161,13 @@ class _ColumnConformer:
                 values = [None if value is _IRREGULAR else value for value in values]
             result = Column(values)
         result.declared = self._declared
+        return result
+
+    def in_usual_form(self, column: Column) -> Column | None:
+        """Convert a column of strings, or return None unless all have their type's usual form."""
+        result = self._usual_array(column.array) if column.is_arrow else self._in_bulk(column)
+        if result is not None:
+            result.declared = self._declared
         return result
 
     def _cell(self, value: Any) -> Any:
@@ -183,17 +195,22 @@ class _ColumnConformer:
     def _from_arrow(self, column: Column) -> Column | None:
         from molecule.formats.typed import _arrow_columns as arrow
 
-        array, family = column.array, self._shape.family
-        if self._is_plain:
-            array = arrow.empty_as_null(array) if self._empty_is_null else array
-            if array.null_count and not self._shape.nullable:
-                return None
-            result = arrow.converted(array, family, self._number)
-            if result and (not self._constraints or self._accepts(*arrow.extremes(array, family))):
-                return result
-        texts, indexes = arrow.distinct(array)
+        if self._is_plain and (result := self._usual_array(column.array)):
+            return result
+        texts, indexes = arrow.distinct(column.array)
         values = list(map(self._text, texts))
         return None if _IRREGULAR in values else arrow.expanded(values, indexes)
+
+    def _usual_array(self, array: Any) -> Column | None:
+        from molecule.formats.typed import _arrow_columns as arrow
+
+        family = self._shape.family
+        array = arrow.empty_as_null(array) if self._empty_is_null else array
+        if array.null_count and not self._shape.nullable:
+            return None
+        result = arrow.converted(array, family, self._number)
+        fits = result and (not self._constraints or self._accepts(*arrow.extremes(array, family)))
+        return result if fits else None
 
     def _in_bulk(self, column: Column) -> Column | None:
         """Convert a column of Python values, or return None unless all have their usual form."""
@@ -228,31 +245,6 @@ def _has_null(column: Column) -> bool:
     if column.is_arrow:
         return bool(column.array.null_count)
     return b"null" in column.json and None in column.values
-
-
-def _has_only_shape_rules(source: Any) -> bool:
-    allowed = _NOTES | {"type", "properties", "required", "additionalProperties"}
-    if not isinstance(source, dict) or source.keys() - allowed:
-        return False
-    fields = source.get("properties", {})
-    return (
-        isinstance(source.get("additionalProperties", True), bool)
-        and fields.keys() >= set(source.get("required", ()))
-        and all(isinstance(one, dict) and _is_plain_field(one) for one in fields.values())
-    )
-
-
-def _is_plain_field(source: Mapping[str, Any]) -> bool:
-    listed = source.get("type", "")
-    types = {listed} if isinstance(listed, str) else set(listed)
-    rules = _RULES.get(" ".join(types - {"null"}))
-    return (
-        rules is not None
-        and source.keys() <= _NOTES | {"type", *rules}
-        and source.get("format") in (None, "date")
-        and not ("pattern" in source and "format" in source)
-        and not ("enum" in source and "null" in types)
-    )
 
 
 def _number_pattern(declared: str) -> str:

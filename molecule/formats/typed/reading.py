@@ -120,33 +120,32 @@ class RecordConformer:
                 yield self.record(Record(block.number + at, line, value, size, "", types, content))
             start = at + 1
 
-    def _run(self, run: list[Record]) -> Iterator[ReadResult]:
+    def _run(self, run: list[Record]) -> Iterable[ReadResult]:
         has_other_types = self._schema.shape.is_open and any(record.types for record in run)
         if len(run) < _RUN_RECORDS_MIN or has_other_types or not self._table.is_usable:
-            yield from map(self.record, run)
-            return
+            return map(self.record, run)
         values = [record.value for record in run]
         given = Rows.of_values(list(map(self._named, values)) if self._renamed else values)
         rows, irregular = self._table.conform(given)
         if len(irregular) == len(run):
-            yield from map(self.record, run)
-            return
+            return map(self.record, run)
         rows = self._table.without_absent(rows)
         if self._options.in_blocks and not irregular:
             size_bytes = sum(record.size_bytes for record in run)
-            yield RecordBlock(run[0].number, run[0].line, rows, size_bytes)
-            return
+            return [RecordBlock(run[0].number, run[0].line, rows, size_bytes)]
         skipped, types = set(irregular), self._schema.types({})
         if irregular or self._renamed or rows.names != given.names:
             values = rows.values()
         else:
             _update(values, given, rows)
-        for at, record in enumerate(run):
-            yield (
-                self.record(record)
-                if at in skipped
-                else self._with_value(record, values[at], types)
-            )
+            for record in run:
+                _assign(record, "types", types)
+                _assign(record, "content", b"")
+            return run
+        return [
+            self.record(record) if at in skipped else self._with_value(record, values[at], types)
+            for at, record in enumerate(run)
+        ]
 
     def _with_value(self, record: Record, value: Any, types: FieldTypes) -> Record:
         if record.types and self._schema.shape.is_open:

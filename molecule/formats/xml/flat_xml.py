@@ -1,22 +1,22 @@
 """Read runs of flat XML records with a regular expression, which is much faster than a tree.
 
 A flat record has no attributes, and distinct children that hold only text. The names and their
-order are learned from the records that the XML parser has read.
+order are learned from the records that the XML parser has read. Without a schema, other records
+are matched by `record_templates`.
 
 Invariant: only well-formed XML is accepted, and it gives the values that the parser would.
 """
 
 import re
-from collections.abc import Iterable
 from typing import Any, Final
 
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.formats.xml.layout import XmlLayout
 from molecule.formats.xml.names import TEXT
+from molecule.formats.xml.record_templates import NAME, RecordTemplates
 
-_NAME: Final = re.compile(r"[^\W\d_][\w.-]*")
-_EMPTY_ELEMENT: Final = re.compile(rf"<({_NAME.pattern}) */>")
+_EMPTY_ELEMENT: Final = re.compile(rf"<({NAME.pattern}) */>")
 _CONTROL_BYTES: Final = bytes(set(range(32)) - set(b"\t\n"))
 _FORBIDDEN: Final = ("]]>", "\ufffe", "\uffff")
 _ENTITIES: Final = {"&lt;": "<", "&gt;": ">", "&quot;": '"', "&apos;": "'", "&amp;": "&"}
@@ -33,6 +33,7 @@ class FlatRecords:
         self._lists = layout.lists
         self._names: list[str] = []
         self._pattern: re.Pattern[str] | None = None
+        self._templates = None if layout.binding else RecordTemplates(self._record)
         self.end_tag = f"</{self._record}>".encode()
 
     @staticmethod
@@ -40,22 +41,29 @@ class FlatRecords:
         """Return whether the field names are the names in the file, whatever its namespace."""
         if (binding := layout.binding) and not binding.is_flat:
             return False
-        return not layout.names.namespaces and _NAME.fullmatch(layout.record[-1]) is not None
+        return not layout.names.namespaces and NAME.fullmatch(layout.record[-1]) is not None
 
-    def learn(self, value: Iterable[str]) -> None:
+    def learn(self, value: dict[str, Any]) -> None:
         """Add the names of a record's children, each after the one that precedes it there."""
+        if self._templates:
+            self._templates.learn(value)
         at = 0
         for name in value:
             if name in self._names:
                 at = self._names.index(name) + 1
-            elif (
-                _NAME.fullmatch(name) and name not in self._lists and len(self._names) < _NAMES_MAX
-            ):
+            elif NAME.fullmatch(name) and name not in self._lists and len(self._names) < _NAMES_MAX:
                 self._names.insert(at, name)
                 self._pattern, at = None, at + 1
 
     def parse(self, content: bytes) -> list[dict[str, Any]] | None:
-        """Return the values of the records, or None if `content` has anything but flat records."""
+        """Return the values of the records, or None if `content` needs the parser."""
+        text = _checked_text(content)
+        if (
+            text is not None
+            and self._templates
+            and (known := self._templates.parse(text, _unescaped))
+        ):
+            return known
         parts, names = self._split(content), self._names
         if parts is None:
             return None

@@ -169,7 +169,7 @@ class _RecordReader:
         self._parser = parser
         self._bytes_max = options.record_bytes_max
         self._layout = layout
-        self._converter = _ElementConverter(layout, options.record_bytes_max)
+        self._converter = _ElementConverter(layout, options)
         self._setting = "the schema's record" if layout.binding else "layout.record"
         self._bound = None
         if layout.binding is not None:
@@ -351,78 +351,76 @@ class _RecordReader:
 class _ElementConverter:
     """Converts record elements to maps while enforcing the record size limit."""
 
-    def __init__(self, layout: XmlLayout, bytes_max: int) -> None:
+    def __init__(self, layout: XmlLayout, options: ReadOptions) -> None:
         self._names = layout.names
         self._lists = layout.lists
-        self._plain_names: dict[str, str] = {}
-        """The field names of the tags seen so far that are not in `layout.lists`."""
-        self.bytes_left = bytes_max
-        self.too_long = f"the record is longer than the limit of {bytes_max} bytes"
+        self._known: dict[str, tuple[str, bool]] = {}
+        """The field name of each tag seen so far, and whether it is in `layout.lists`."""
+        self.bytes_left = options.record_bytes_max
+        self.too_long = f"the record is longer than {options.size_limit()}"
 
     def convert(self, element: Any, depth: int) -> dict[str, Any]:
         """Convert an element to a map. Raises `_InvalidElement`."""
-        line = element.sourceline
         if depth > _DEPTH_MAX:
-            raise _InvalidElement(line, f"elements are nested more than {_DEPTH_MAX} levels deep")
+            raise _InvalidElement(element.sourceline, _EXPLANATIONS["Excessive depth"])
         fields: dict[str, Any] = {}
+        size = 0
         for tag, text in element.items():
             name = f"_{self._names.field_name(tag)}"
             if name in fields:
-                raise _InvalidElement(line, _ambiguous_name_message(name))
-            self._count(line, name, text)
+                raise _InvalidElement(element.sourceline, _ambiguous_name_message(name))
+            size += len(name) + len(text)
             fields[name] = text
-        text = element.text or ""
-        if len(element) and depth < _DEPTH_MAX and (leaves := self._leaves(element, text)):
-            return fields | leaves if fields else leaves
-        tags: dict[str, str] = {}
-        for child in element:
-            name = self._names.field_name(child.tag)
-            is_list = name in self._lists
-            name = f":{name}" if name.startswith("_") else name
-            if tags.setdefault(name, child.tag) != child.tag:
-                raise _InvalidElement(child.sourceline, _ambiguous_name_message(name))
-            is_list = is_list or name in self._lists
-            if not is_list and len(self._plain_names) < _NAMES_CACHED_MAX:
-                self._plain_names[child.tag] = name
-            self._count(line, name)
-            _add_child(fields, name, self.convert(child, depth + 1), is_list=is_list)
-            text += child.tail or ""
-        if tags and text.strip():
-            reason = (
-                "mixed content (text between child elements) is not supported: "
-                f"{text.strip()[:40]!r}"
-            )
-            raise _InvalidElement(line, f"{self._names.field_name(element.tag)}: {reason}")
-        if text and not tags:
-            self._count(line, text)
+        if len(element):
+            size += self._add_children(fields, element, depth)
+        elif text := element.text:
+            size += len(text)
             fields[TEXT] = text
+        self.bytes_left -= size
+        if self.bytes_left < 0:
+            raise _InvalidElement(element.sourceline, self.too_long)
         return fields
 
-    def _leaves(self, element: Any, between: str) -> dict[str, Any] | None:
-        """Convert the children quickly if they are valid, distinct and hold only text."""
-        names, size = self._plain_names, 0
-        fields: dict[str, Any] = {}
-        for child in element:
-            name = names.get(child.tag)
-            if name is None or len(child) or child.keys():
-                return None
-            if text := child.text:
-                fields[name] = {TEXT: text}
+    def _add_children(self, fields: dict[str, Any], element: Any, depth: int) -> int:
+        """Add an element's children to its map, and return the size that is not counted yet."""
+        known, size, between = self._known, 0, element.text or ""
+        tags: dict[str, str] = {}
+        for child in element[:]:  # A slice is faster than lxml's iterator.
+            tag = child.tag
+            name, is_list = known.get(tag) or self._field_of(tag)
+            if len(child) or child.keys() or depth == _DEPTH_MAX:
+                value = self.convert(child, depth + 1)
+            elif text := child.text:
+                value = {TEXT: text}
                 size += len(text)
             else:
-                fields[name] = {}
+                value = {}
+            size += len(name)
+            if name not in tags:
+                tags[name], fields[name] = tag, [value] if is_list else value
+            elif tags[name] != tag:
+                raise _InvalidElement(child.sourceline, _ambiguous_name_message(name))
+            elif isinstance(fields[name], list):
+                fields[name].append(value)
+            else:
+                fields[name] = [fields[name], value]
             if tail := child.tail:
                 between += tail
-        size += sum(map(len, fields))
-        if len(fields) != len(element) or between.strip() or size > self.bytes_left:
-            return None
-        self.bytes_left -= size
-        return fields
+        if between := between.strip():
+            raise _InvalidElement(
+                element.sourceline,
+                f"{self._names.field_name(element.tag)}: mixed content (text between child "
+                f"elements) is not supported: {between[:40]!r}",
+            )
+        return size
 
-    def _count(self, line: int, *texts: str) -> None:
-        self.bytes_left -= sum(map(len, texts))
-        if self.bytes_left < 0:
-            raise _InvalidElement(line, self.too_long)
+    def _field_of(self, tag: str) -> tuple[str, bool]:
+        own = self._names.field_name(tag)
+        name = f":{own}" if own.startswith("_") else own
+        field = name, own in self._lists or name in self._lists
+        if len(self._known) < _NAMES_CACHED_MAX:
+            self._known[tag] = field
+        return field
 
 
 def _learn(flat: FlatRecords, record: ReadResult) -> None:
@@ -432,15 +430,6 @@ def _learn(flat: FlatRecords, record: ReadResult) -> None:
 
 def _bare_name(path: str) -> str:
     return path.rpartition("/")[2].rpartition(":")[2].casefold()
-
-
-def _add_child(fields: dict[str, Any], name: str, value: dict[str, Any], *, is_list: bool) -> None:
-    if name not in fields:
-        fields[name] = [value] if is_list else value
-    elif isinstance(fields[name], list):
-        fields[name].append(value)
-    else:
-        fields[name] = [fields[name], value]
 
 
 def _ambiguous_name_message(name: str) -> str:

@@ -4,7 +4,8 @@ Key order does not survive storage, so children are written in the order of `lay
 sorted by name. Equal documents therefore produce equal bytes.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
+from functools import lru_cache
 from typing import Any, Final
 
 from molecule.expression.expression import data_error
@@ -13,6 +14,7 @@ from molecule.formats.xml.layout import XmlLayout
 from molecule.formats.xml.names import TEXT, import_etree
 
 _DEPTH_MAX: Final = 100
+_CACHED_MAX: Final = 1_024
 _XML_CHARSET_NAMES: Final = {"cp437": "IBM437", "cp850": "IBM850"}
 """Charsets whose name in an XML declaration differs from ours."""
 
@@ -74,41 +76,56 @@ class _Writer:
         self._prefixes.update(names.namespaces)
         if names.default:
             self._prefixes[None] = names.default
+        self._declaration = lru_cache(_CACHED_MAX)(self._declaration_of)
+        self._members = lru_cache(_CACHED_MAX)(self._members_of)
 
     def element(self, parent: Any, name: str) -> Any:
         """Create an element as the last child of `parent`. Raises `ValueError` for a bad name."""
+        tag, default = self._declaration(name)
+        if parent is None:
+            return self._etree.Element(tag, nsmap=self._prefixes | default)
+        return self._etree.SubElement(parent, tag, None, default or None)
+
+    def _declaration_of(self, name: str) -> tuple[str, dict[str | None, str]]:
         tag = self._tag(name)
         # lxml neither undeclares the default namespace nor declares it again by itself.
         default: dict[str | None, str] = {}
         if self._layout.names.default and name.find(":") <= 0:
             default[None] = self._layout.names.default if tag.startswith("{") else ""
-        if parent is None:
-            return self._etree.Element(tag, nsmap=self._prefixes | default)
-        return self._etree.SubElement(parent, tag, nsmap=default or None)
+        return tag, default
 
     def fill(self, element: Any, name: str, value: Any, *, depth: int) -> None:
         """Set an element's attributes, children and text from `value`. Raises `ValueError`."""
         if depth > _DEPTH_MAX:
             raise ValueError(f"{name}: the value is nested more than {_DEPTH_MAX} levels deep")
-        if not isinstance(value, Mapping):
+        if not isinstance(value, dict):
             element.text = _text(value, name)
             return
+        attributes, children = self._members(name, tuple(value))
         if TEXT in value:
-            element.text = _text(value[TEXT], name)
-        attributes = sorted(key for key in value if key.startswith("_") and key != TEXT)
+            element.text = text = _text(value[TEXT], name)
+            if children and text:
+                raise ValueError(f"{name}: an element cannot have both text and child elements")
         for key in attributes:
             if value[key] is not None:
                 tag = self._tag(key[1:], is_attribute=True)
                 element.set(tag, _text(value[key], f"{name}.{key}"))
-        children = [key for key in value if not key.startswith("_")]
-        if children and element.text:
-            raise ValueError(f"{name}: an element cannot have both text and child elements")
-        for key in self._ordered(name, children):
-            inner = value[key] if isinstance(value[key], list) else [value[key]]
-            path = f"{name}/{key}" if self._has_paths else key
-            for item in inner:
+        for key, path in children:
+            inner = value[key]
+            if type(inner) is str and depth < _DEPTH_MAX:
+                self.element(element, key).text = inner
+                continue
+            for item in inner if isinstance(inner, list) else (inner,):
                 if item is not None:
                     self.fill(self.element(element, key), path, item, depth=depth + 1)
+
+    def _members_of(
+        self, name: str, keys: tuple[str, ...]
+    ) -> tuple[list[str], list[tuple[str, str]]]:
+        """Return an element's attributes, and its children with their paths, in order."""
+        attributes = sorted(key for key in keys if key.startswith("_") and key != TEXT)
+        children = self._ordered(name, [key for key in keys if not key.startswith("_")])
+        return attributes, [(key, f"{name}/{key}" if self._has_paths else key) for key in children]
 
     def _tag(self, name: str, *, is_attribute: bool = False) -> str:
         # Text can use character references for what the charset lacks, but a name cannot.

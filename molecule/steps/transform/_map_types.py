@@ -5,7 +5,7 @@ from itertools import accumulate
 from typing import Any
 
 from molecule.data.types.field_types import FieldTypes, nest, unnest
-from molecule.data.types.shapes import Shape
+from molecule.data.types.shapes import Shape, object_of
 from molecule.expression.expression import Expressions, Nested
 from molecule.formats.schemas import field_lists
 from molecule.formats.schemas.conforming import Conformer
@@ -19,6 +19,9 @@ class OutputTypes:
     def __init__(self, written: Mapping[str, str]) -> None:
         self.shapes = {path.replace("[]", ""): _shape(path, name) for path, name in written.items()}
         self._conformers = {path: Conformer(shape) for path, shape in self.shapes.items()}
+        is_flat = all("." not in path and one.items is None for path, one in self.shapes.items())
+        self.flat_shape = object_of(self.shapes, is_open=True) if is_flat else None
+        """The shape of the output, unless a path leads into an object or a list."""
         self._containers = {
             outer
             for path in self.shapes

@@ -203,16 +203,33 @@ class Map(CoreCapabilities):
         return self._conform_rows(outcome, len(rows)) if self._conforms else outcome
 
     def _conform_rows(self, mapped: RowsOutcome, input_count: int) -> RowsOutcome:
-        rows, errors, results = mapped.rows, dict(mapped.errors), []
-        indexes = [index for index in range(input_count) if index not in errors]
-        for index, value, types in zip(indexes, rows.values(), rows.row_types(), strict=True):
+        rows, errors = self._conform_columns(mapped.rows) or self._conform_each(mapped.rows)
+        indexes = [at for at in range(input_count) if at not in mapped.errors] if errors else []
+        return RowsOutcome(rows, {**mapped.errors, **{indexes[at]: errors[at] for at in errors}})
+
+    def _conform_columns(self, rows: Rows) -> tuple[Rows, dict[int, StepError]] | None:
+        from molecule.formats.typed.step_conversion import convert_rows
+
+        fields = self.output_types.flat_shape if self.output_types else None
+        is_nested = self.output_types is not None and fields is None
+        if is_nested or (result := convert_rows(rows, fields, self._schema)) is None:
+            return None
+        converted, void = result[0], sorted(result[1])
+        fitting, errors = self._conform_each(rows.take(void)) if void else ((), {})
+        if len(fitting):
+            return None
+        errors = {void[at]: error for at, error in errors.items()}
+        return without_failed(converted, errors), errors
+
+    def _conform_each(self, rows: Rows) -> tuple[Rows, dict[int, StepError]]:
+        errors, results = {}, []
+        for at, (value, types) in enumerate(zip(rows.values(), rows.row_types(), strict=True)):
             try:
                 results.append(self._conform(value, types))
             except StepError as error:
-                errors[index] = error.with_traceback(None)
-        fitting = rows.where([index not in errors for index in indexes])
+                errors[at] = error.with_traceback(None)
         values, declared = [value for value, _ in results], [types for _, types in results]
-        return RowsOutcome(fitting.with_typed_values(values, declared), errors)
+        return without_failed(rows, errors).with_typed_values(values, declared), errors
 
 
 def _flat_type(declared: str, path: Sequence[str]) -> str:

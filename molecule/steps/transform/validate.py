@@ -19,6 +19,7 @@ from molecule.formats.schemas import field_lists
 from molecule.formats.schemas.conforming import Conformer
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.mismatch import MISSING, Mismatch
+from molecule.formats.typed.step_conversion import convert_rows
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
@@ -92,7 +93,8 @@ class Validate(CoreCapabilities):
         fields = config.anything("fields")
         if self._schema is None and not self._rules and not fields:
             raise InvalidConfig("validate needs at least one of schema and rules, or fields")
-        self._fields = Conformer(_shape_of(fields)) if fields else None
+        self._shape = _shape_of(fields) if fields else None
+        self._fields = Conformer(self._shape) if self._shape else None
         self._converts = bool(fields or (self._schema and self._schema.name))
         self.fails_alone = self._converts
         self._names = {name: _names_in(that) for name, that in self._rules}
@@ -131,16 +133,16 @@ class Validate(CoreCapabilities):
 
     def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome | None:
         """Find the valid rows by column, and let `process` explain the others."""
-        if self._converts:
+        named = self._schema if self._schema and self._schema.name else None
+        result = convert_rows(rows, self._shape, named) if self._converts else (rows, set())
+        if result is None:
             return None
-        valid = [True] * rows.count
-        if self._schema is not None:
-            try:
-                valid = [not self._schema.validation_errors(value) for value in rows.values()]
-            except StepError:
-                return None
+        converted, void = result
+        if self._schema is not None and named is None:
+            void.update(self._schema.invalid_indexes(converted.values()))
+        valid = [index not in void for index in range(rows.count)]
         for _, that in self._rules:
-            holds = that.condition_over(rows, rows.properties, context.names).values
+            holds = that.condition_over(converted, rows.properties, context.names).values
             valid = [before and value is True for before, value in zip(valid, holds, strict=True)]
         indexes = [index for index, is_valid in enumerate(valid) if not is_valid]
         rejected, errors = [], {}
@@ -153,12 +155,14 @@ class Validate(CoreCapabilities):
             except StepError as error:
                 errors[index] = error
                 continue
+            if emit.path is None and index in void:
+                return None
             if emit.path is None:
                 valid[index] = True
             else:
                 rejected.append(emit.document)
         paths = {REJECTED: Rows.of_documents(rejected)} if rejected else {}
-        return RowsOutcome(rows.where(valid), errors, paths)
+        return RowsOutcome(converted.where(valid), errors, paths)
 
     def _conform(self, document: Document) -> tuple[Document, list[_Violation]]:
         violations: list[_Violation] = []

@@ -1,4 +1,4 @@
-"""XML, JSON arrays and Parquet give the same results when they are read as long files."""
+"""XML, fixed-width, JSON and Parquet files give the same results when read as long files."""
 
 import json
 import random
@@ -12,6 +12,7 @@ from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read
 from molecule.formats.records import BadRecord, ReadOptions, RecordBlock, UnreadableInput
 from molecule.formats.streaming.long_files import read_long
+from molecule.formats.writing import write
 from molecule.formats.xml import reading as xml_reading
 from molecule.model.errors import InvalidConfig
 from molecule.support import scratch_files
@@ -77,6 +78,68 @@ def test_xml_blocks_agree_with_the_parser_on_messy_files(layout, monkeypatch):
         assert repr(actual) == repr(expected), content
         blocks += len(used)
     assert blocks or "lists" in layout
+
+
+ODD_ATTRIBUTES = [
+    "", 'x="1"', "x=''", "x='1\"", 'x="a\'b"', "x='a\tb'", "x='a\nb'", "x='<'", "x='&lt;>'",
+    "x='1' x='2'", "x='1' y='2'", "x='1'y='2'", "xmlns='urn:b'", "xml:lang='de'", "x=1",
+]  # fmt: skip
+
+
+@pytest.mark.parametrize("lists", [{}, {"lists": ["b", "e"]}], ids=str)
+def test_nested_xml_blocks_agree_with_the_parser(lists, monkeypatch):
+    monkeypatch.setattr(xml_reading, "_FEED_BYTES", 512)
+    rng, blocks, layout = random.Random(1), 0, {"record": "row", **lists}
+    usual = "<b x='1'>&amp;</b>"
+    for odd in [*ODD_CHILDREN, *(f"<b {one}>1</b>" for one in ODD_ATTRIBUTES)] * 2:
+        space = rng.choice(["", "\r\n  "])
+        rows = [
+            f"<row id='{n}'>{space}<a>{odd if n > 15 and rng.random() < 0.2 else usual}{space}</a>"
+            f"{f'<d><e>{n}</e><f/></d>' * (n % 3)}</row>"
+            for n in range(60)
+        ]
+        content = f"<rows>{space.join(rows)}</rows>".encode(errors="surrogateescape")
+        actual, used = outcome(read_long, content, "xml", layout)
+        expected = outcome(read, content, "xml", layout)[0]
+        if "is not declared" in str(expected[-1]):
+            actual, expected = actual[-1], expected[-1]
+        assert repr(actual) == repr(expected), content
+        blocks += len(used)
+    assert blocks > 200
+
+
+@pytest.mark.parametrize("trimmed", [False, True])
+@pytest.mark.parametrize("kind", ["number", "decimal", "decimal(3,1)"])
+def test_fixed_width_blocks_agree_with_single_lines(kind, trimmed):
+    code, amount = {"name": "k", "width": 1}, {"name": "n", "width": 4, "kind": kind, "decimals": 1}
+    records = {"H": [code], "D": [code, amount, {"name": "t", "width": 2}]}
+    layout = {"records": records, "trimmed": trimmed}
+    for odd in (
+        "", "H", "X", "D", "D    ab", "D-000ab", "D+012 a", "D 1.5ab", "D9999ab", "D001\u0663ab",
+        "D0001ab ", "D0001abc", "D0001a\udcff", "D0001a\r", "\x1a", "D0001ab" + " " * 2_000,
+    ):  # fmt: skip
+        lines = [odd if n == 550 else f"D{n:04}é " for n in range(600)]
+        content = "\n".join(lines).encode(errors="surrogateescape")
+        actual, blocks = outcome(read_long, content, "fixed_width", layout)
+        assert repr(actual) == repr(outcome(read, content, "fixed_width", layout)[0]), odd
+        assert blocks
+
+
+@pytest.mark.parametrize(
+    "format_", ["csv", "json", "json_lines", "xml", "fixed_width", "excel", "parquet", "avro"]
+)
+def test_the_size_limit_of_a_record_names_its_setting(format_):
+    settings = {
+        "xml": {"record": "r"},
+        "json": {"record": "$"},
+        "fixed_width": {"columns": [{"name": "a", "width": 99}]},
+    }
+    layout = read_layout(format_, settings.get(format_))
+    options = ReadOptions(
+        format_, record_bytes_max=50, layout=layout, limit_setting="record_bytes_max"
+    )
+    (record,) = read([write([{"a": "x" * 99}], format_, layout=layout)], options)
+    assert record.reason.endswith("raise `record_bytes_max` in the connection")
 
 
 ITEMS = (

@@ -10,6 +10,8 @@ from molecule.data.rows.arrow_columns import as_arrow
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.formats.bodies import decode_body, encode_body
+from molecule.formats.delimited.layout import CsvLayout
+from molecule.formats.delimited.typed_values import FieldTypes
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read
 from molecule.formats.records import BadRecord, ReadOptions, RecordBlock, UnreadableInput
@@ -85,6 +87,37 @@ def test_a_column_gets_the_values_of_its_rows(field: str) -> None:
             rows, irregular = table.conform(Rows(len(cells), {"a": column}))
             actual = [None if at in irregular else row for at, row in enumerate(rows.values())]
             assert repr(actual) == repr(expected), cells
+
+
+@pytest.mark.parametrize(
+    "kind", ["number", "date", "bigint", "numeric(4,2)", "timestamp", "timestamptz"]
+)
+@pytest.mark.parametrize(
+    "settings", [{}, {"nulls": ("0", "nan")}, {"decimal": ",", "thousands": "."}]
+)
+def test_a_typed_csv_column_gets_the_values_of_its_fields(kind: str, settings: Any) -> None:
+    types = FieldTypes(CsvLayout(**settings))
+    for text in (cell for cell in CELLS if isinstance(cell, str)):
+        for column in (Column([text]), as_arrow(Column([text]))):
+            try:
+                expected = [types.parse(text, kind)]
+            except ValueError:
+                with pytest.raises(ValueError, match="expected"):
+                    types.parse_column(column, kind)
+            else:
+                assert repr(types.parse_column(column, kind).values) == repr(expected)
+
+
+@pytest.mark.parametrize("name", ["b", '"', "$bytes"])
+def test_arrow_columns_omit_the_nulls_that_rows_do(name: str) -> None:
+    schema = named("{open: true, fields: {a: {type: text, nullable: false}}}")
+    table = TableConformer(schema, {}, keeps_nulls=True)
+    for cell in [*CELLS, "\\\n", [1, 2], b"a", 2**63]:
+        columns = {"a": Column(["x", None, None]), name: Column([cell, cell, None])}
+        rows = Rows(3, {key: as_arrow(column) for key, column in columns.items()})
+        actual = table.without_absent(table.conform(rows)[0])
+        assert repr(actual.values()) == repr(list(map(schema.conform, rows.values())))
+        assert actual.types == {"a": "text"}
 
 
 def test_csv_follows_the_notation_of_its_layout() -> None:

@@ -552,6 +552,7 @@ class FileTrigger(Capabilities, ABC):
             self._charset,
             self._compression,
             record_bytes_max=client.file_bytes_max if whole else client.record_bytes_max,
+            limit_setting="file_bytes_max" if whole else "record_bytes_max",
             layout=self._layout,
             members=self._members,
             schema=self._schema,
