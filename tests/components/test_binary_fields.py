@@ -3,12 +3,18 @@
 import base64
 import re
 from dataclasses import replace
+from functools import partial
 
 import pytest
 
 from molecule.connectors.sql.dialects.typed_parameters import wanted_placeholders
 from molecule.connectors.sql.statement import Statement
 from molecule.data.codec import shared_values
+from molecule.data.types.field_types import list_type, unnest
+from molecule.data.types.typed_values import list_of, object_of, plain, tagged
+from molecule.data.types.value_matching import TypeSource
+from molecule.formats import writing
+from molecule.formats.layouts import read_layout
 from molecule.model.errors import StepError
 from molecule.sdk.testing import contract, make_step
 from tests.components.builders import REGISTRY, a_context, a_document
@@ -129,3 +135,81 @@ def test_the_placeholders_of_binary_columns_are_recognized(sql, expected):
     tables = {"t": {"id": True, "note": False, "the photo": True}}
     statement = Statement.of("SELECT 1").rewritten(sql)
     assert wanted_placeholders(statement.without_literals(), tables) == set(expected)
+
+
+def test_each_argument_of_a_routine_has_its_own_type():
+    types = {"a": "jsonb not null", "b": "jsonb", "c": "bytea[]", "d": "bytea"}
+    document = a_document(None).with_value(
+        {"a": None, "b": None, "c": ["/9j/"], "d": "/9j/"}, types
+    )
+    step = make_step(
+        "{type: sql.call, connection: c, routine: r, arguments: '[a, b, [c], d, $string(d)]'}"
+    )
+    assert step.component.prepare(document, a_context()).types == dict(
+        zip("1234", types.values(), strict=True)
+    )
+
+
+@pytest.mark.parametrize(
+    "fields",
+    [
+        WRITE % "auto",
+        WRITE % "auto, content: '${$}'",
+        POST % "image/jpeg",
+        "type: as2.send, connection: c",
+        "type: respond, headers: {Content-Type: image/jpeg}",
+        "type: data.encode, as: hex",
+        (
+            "type: mail.send, connection: c, from: a@example.com, to: b@example.com, "
+            "subject: s, text: t, attachments: [{name: a}]"
+        ),
+    ],
+)
+def test_a_binary_document_is_text_only_in_version_1(fields):
+    copied = MAPPED.with_typed("/9j/", "bytea")
+    for setting, value in (("", "/9j/"), (", binary_document: bytes", PHOTO)):
+        step = make_step(f"{{{fields}{setting}}}").component
+        assert output_of(step, copied) == output_of(step, a_document(value))
+
+
+def test_every_request_takes_typed_lists_and_tags_without_matching(monkeypatch):
+    monkeypatch.delattr(TypeSource, "typed")
+    monkeypatch.delattr(TypeSource, "typed_document")
+    for one in REGISTRY.steps.values():
+        example = one.spec.example
+        if one.kind != "operation" or one.spec.per == "list" or not one.spec.connection:
+            continue
+        step = make_step(example.config, REGISTRY, example.processes).component
+        for value in (value for value in example.given if type(value) is dict):
+            added = {"days": ["2026-01-02"], "mixed": [tagged("9.5", "numeric"), "x"]}
+            typed = MAPPED.with_value(value | added, {"days": list_type("date")})
+            untyped = a_document(plain(typed.value))
+            assert attempt(step.prepare, typed, a_context()) == attempt(
+                step.prepare, untyped, a_context()
+            )
+
+
+@pytest.mark.parametrize(
+    "format_", ["json", "json_lines", "csv", "xml", "excel", "parquet", "avro"]
+)
+@pytest.mark.parametrize(
+    "cells",
+    [
+        [(["9.5"], list_type("numeric")), ([], list_type("numeric"))],
+        [(["9.5"], list_type("numeric")), ("9.5", "numeric")],
+        [("9.5", "numeric"), ("2026-01-02", "date"), ("/9j/", "bytea")],
+        [([tagged("9.5", "numeric"), 1], "")],
+    ],
+)
+def test_typed_lists_and_tags_do_not_change_a_file(format_, cells):
+    rows, declared = list_of([object_of({"v": cell}) for cell in cells])
+    write = partial(attempt, writing.write, format_=format_, layout=read_layout(format_, None))
+    assert write(rows, types=unnest(declared)) == write(plain(rows))
+
+
+def attempt(function, *arguments, **options):
+    try:
+        result = function(*arguments, **options)
+    except StepError as error:
+        return error.message
+    return result if type(result) is bytes else result.body

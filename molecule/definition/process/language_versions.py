@@ -238,6 +238,16 @@ DEFAULTS: Final[tuple[Default, ...]] = (
     ),
     Default(
         owner="step",
+        types=("sql.transform",),
+        path="types",
+        version_1="values",
+        version_2="source",
+        release_0_5="values",
+        effect="With `source`, the statement reads decimals, dates and bytes with their types "
+        "instead of as text or floats.",
+    ),
+    Default(
+        owner="step",
         types=("*.read", "object.get"),
         path="on_error_scope",
         version_1="file",

@@ -13,6 +13,7 @@ import resource
 import sys
 import threading
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from types import ModuleType
 from typing import IO, TYPE_CHECKING, Any, Final
 
@@ -21,8 +22,11 @@ import orjson
 from molecule.component.sql_cells import UnsupportedValue, cell_readers
 from molecule.data.codec import lossless_json
 from molecule.data.codec.payload import decode_value
+from molecule.data.types.field_types import Family, completed
 from molecule.model.errors import InvalidConfig
 from molecule.model.settings.optional_extras import install_hint
+from molecule.steps.transform.sql_exact_sums import with_exact_sums
+from molecule.steps.transform.sql_output_types import declared_type, quoted
 
 if TYPE_CHECKING:
     from duckdb import DuckDBPyConnection
@@ -80,6 +84,9 @@ def responses(
     `request` is `{statement, rows_max, now_ms, seed, tables}`, and may have `bytes_max` and
     `spill_folder`. Each table is `{name, columns, cells}`. For each column, `columns` holds `[name,
     type, input type]` and `cells` holds the list of values.
+
+    With `source_types`, a part's types are declared types, and `json_nulls` has the row and column
+    of each JSON null. Otherwise they are DuckDB's, and `scales` names the floats that are decimals.
     """
     size_bytes, bytes_max = 0, request.get("bytes_max")
     for content in map(lossless_json.dumps, _parts(request, more_cells)):
@@ -100,10 +107,14 @@ def _parts(
             _prepare(connection, request["now_ms"], request["seed"])
             for table in request["tables"]:
                 _create_table(connection, table)
+            types = _declared_types(connection, request) if "source_types" in request else None
+            for table in request["tables"]:
                 _insert(connection, table, table["cells"])
             for cells in more_cells:
                 _insert(connection, request["tables"][0], cells)
-            yield from _run_query(connection, request["statement"], request["rows_max"])
+            yield from _run_query(
+                connection, _statement(connection, request), request["rows_max"], types
+            )
     except (MemoryError, duckdb.OutOfMemoryException):
         yield {"error": "the statement ran out of memory", "limit": True}
     except _LimitExceeded as error:
@@ -150,8 +161,8 @@ def _prepare(connection: "DuckDBPyConnection", now_ms: int, seed: int) -> None:
 
 
 def _create_table(connection: "DuckDBPyConnection", table: Mapping[str, Any]) -> None:
-    columns = ", ".join(f"{_quote_identifier(name)} {kind}" for name, kind, _ in table["columns"])
-    connection.execute(f"CREATE TABLE {_quote_identifier(table['name'])} ({columns})")
+    columns = ", ".join(f"{quoted(name)} {kind}" for name, kind, _ in table["columns"])
+    connection.execute(f"CREATE OR REPLACE TABLE {quoted(table['name'])} ({columns})")
 
 
 def _insert(
@@ -160,7 +171,7 @@ def _insert(
     # DuckDB parses JSON many times faster than it converts a Python list.
     as_json = [input_type != "BLOB" for _, _, input_type in table["columns"]]
     lists = ", ".join(
-        f"unnest(from_json_strict(${position}, '[\"{input_type}\"]')::{kind}[])"
+        f"unnest(from_json_strict(${position}, {_structure(input_type)})::{kind}[])"
         if as_json[position - 1]
         else f"unnest(${position}::{input_type}[]::{kind}[])"
         for position, (_, kind, input_type) in enumerate(table["columns"], 1)
@@ -172,12 +183,52 @@ def _insert(
             orjson.dumps(part).decode() if is_json else part
             for part, is_json in zip(parts, as_json, strict=True)
         ]
-        statement = f"INSERT INTO {_quote_identifier(table['name'])} SELECT {lists}"
+        statement = f"INSERT INTO {quoted(table['name'])} SELECT {lists}"
         connection.execute(statement, parameters)
 
 
+def _structure(input_type: str) -> str:
+    return quoted(orjson.dumps([input_type]).decode(), "'")
+
+
+def _declared_types(connection: "DuckDBPyConnection", request: Mapping[str, Any]) -> dict[str, str]:
+    """Bind the statement to the empty tables, and return the declared type of each result."""
+    table, (marked, is_unbounded) = request["tables"][0], request["source_types"]
+
+    def bound() -> list[str]:
+        kinds = connection.sql(request["statement"]).types
+        return [declared_type(one, has_unbounded_decimals=is_unbounded) for one in kinds]
+
+    names, types = connection.sql(request["statement"]).columns, bound()
+    if marked:
+        columns = [(name, marked.get(name, kind), "") for name, kind, _ in table["columns"]]
+        _create_table(connection, {**table, "columns": columns})
+        with suppress(_import_duckdb().Error):  # A few string operators refuse an enum.
+            types = list(map(completed, types, bound()))
+        _create_table(connection, table)
+    return {name: declared for name, declared in zip(names, types, strict=True) if declared}
+
+
+def _statement(connection: "DuckDBPyConnection", request: Mapping[str, Any]) -> str:
+    """Return the statement to run, whose columns have the names that the written one gives."""
+    written: str = request["statement"]
+    if not request.get("scales"):
+        return written
+    with suppress(_import_duckdb().Error):
+        exact = with_exact_sums(connection, written, request["scales"])
+        names = connection.sql(written).columns
+        if exact != written and len(set(map(str.lower, names))) == len(names):
+            exact = f"FROM ({exact}) AS result({', '.join(map(quoted, names))})"
+            if connection.sql(exact).types == connection.sql(written).types:
+                return exact
+    return written
+
+
 def _run_query(
-    connection: "DuckDBPyConnection", statement: str, rows_max: int | None
+    connection: "DuckDBPyConnection",
+    statement: str,
+    rows_max: int | None,
+    declared: Mapping[str, str] | None,
 ) -> Iterator[dict[str, Any]]:
     cursor = connection.execute(statement)
     columns = [(str(column[0]), column[1]) for column in cursor.description or []]
@@ -185,6 +236,8 @@ def _run_query(
     if duplicates := sorted({name for name in names if names.count(name) > 1}):
         raise UnsupportedValue(f"the result has more than one column named {duplicates[0]}")
     read = cell_readers(columns)
+    types = {name: str(kind) for name, kind in columns} if declared is None else declared
+    json_columns = [one for one in enumerate(names) if types.get(one[1]) == Family.JSON]
     count = 0
     while part := cursor.fetchmany(_FETCH_BATCH_ROWS):
         values = [
@@ -194,7 +247,13 @@ def _run_query(
         count += len(values)
         if rows_max is not None and count > rows_max:
             raise _LimitExceeded(f"the result has more than {rows_max} rows (rows_max)")
-        yield {"rows": values, "types": {name: str(kind) for name, kind in columns}}
+        json_nulls = [
+            (index, name)
+            for at, name in json_columns
+            for index, row in enumerate(part)
+            if row[at] is not None and values[index][name] is None
+        ]
+        yield {"rows": values, "types": types, "json_nulls": json_nulls}
 
 
 def _import_duckdb() -> ModuleType:
@@ -205,10 +264,6 @@ def _import_duckdb() -> ModuleType:
             f"sql.transform needs DuckDB on every node: {install_hint('transform')}"
         ) from None
     return duckdb
-
-
-def _quote_identifier(name: str) -> str:
-    return '"' + name.replace('"', '""') + '"'
 
 
 def _single_line(error: Exception) -> str:

@@ -19,6 +19,7 @@ from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.component.sql_columns import (
     Column,
     columns_of_types,
+    json_text,
     read_types,
     table,
     text_columns,
@@ -30,8 +31,10 @@ from molecule.data.batches.mapping import without_failed
 from molecule.data.codec.payload import decode_value, encode_value
 from molecule.data.lists.external_sort import ExternalSort
 from molecule.data.lists.list_builder import Spilled
+from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Kind
 from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import NO_TYPES, not_null
 from molecule.data.types.inference import Values, classify
 from molecule.data.types.value_matching import ColumnMatcher
 from molecule.expression.expression import data_error
@@ -39,9 +42,9 @@ from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError, invariant
 from molecule.steps.transform import sql_database, sql_subprocess
+from molecule.steps.transform.sql_input_types import VALUE, InputTypes, decimal_scales, fields_of
 
 _DOCUMENTS: Final = "documents"
-_VALUE: Final = "value"
 _ROWS_DEFAULT: Final = 100_000
 _ROWS_MAX: Final = 1_000_000_000
 _TIME_MS_DEFAULT: Final = 30_000
@@ -69,7 +72,13 @@ _TIME_MS_MAX: Final = 600_000
             ),
             "columns": Field.text_map(
                 "Column types, such as `{amount: 'decimal(12,2)'}`. Declared columns "
-                "always exist; other columns are inferred from the documents."
+                "always exist; other columns follow `types`."
+            ),
+            "types": Field.choice(
+                "With `source`, a column has its field's type, such as `DECIMAL` or `DATE`. With "
+                "`values`, it has the type of its JSON values, so decimals and times are text.",
+                ("source", "values"),
+                default="source",
             ),
             "tables": Field.tables(
                 "Lookup tables that the statement may also query. All their columns are text."
@@ -127,6 +136,7 @@ class SqlTransform(BatchListStep):
     def __init__(self, config: Config) -> None:
         self._statement = config.text("statement")
         self._columns = read_types(config.text_map("columns"), "columns")
+        self._has_source_types = config.text("types") == "source"
         self._tables = config.texts("tables")
         self._rows_max = config.integer("rows_max") if config.has("rows_max") else None
         self._time_ms = config.duration_ms("time_max") if config.has("time_max") else None
@@ -137,10 +147,25 @@ class SqlTransform(BatchListStep):
         sql_database.check(self._statement)
 
     def process_long_list(self, source: LongList) -> Iterator[Rows]:
-        """Read the list once for its column types, and again to send it to the database."""
+        """Read the list for its column types, and again to send it to the database."""
         columns, rejected = self._checked_columns(source)
         head = next(source.batches())
-        request, time_ms = self._request(columns, source.context(head)), self._time_ms
+        context, time_ms = source.context(head), self._time_ms
+
+        def valid() -> Iterator[Rows]:
+            return map(without_failed, source.batches(), rejected)
+
+        if self._has_source_types:
+            typed = InputTypes(valid, self._columns)
+            columns = [typed.columns.get(column.name, column) for column in columns]
+            request = self._request(columns, context)
+            request["source_types"] = [typed.marked, typed.has_unbounded_decimals]
+            for warning in typed.warnings:
+                context.log(warning)
+        else:
+            request = self._request(columns, context)
+            others = {one.name for one in columns if one.kind != "DOUBLE"} | self._columns.keys()
+            request["scales"] = decimal_scales(valid, others) if len(others) < len(columns) else {}
         if source.is_in_memory:
             request["rows_max"] = self._rows_max or max(_ROWS_DEFAULT, source.count)
             request["bytes_max"] = _IN_MEMORY_BYTES_MAX
@@ -149,12 +174,12 @@ class SqlTransform(BatchListStep):
             request["spill_folder"] = tempfile.gettempdir()
         if (left_ms := time_limit.left_s() * 1000) < (time_ms or math.inf):
             time_ms = math.ceil(left_ms)
-        valid = map(without_failed, source.batches(), rejected)
-        cells = ([_cells(column, rows) for column in columns] for rows in valid)
+        cells = (_cells(columns, rows, keeps_json_nulls=self._has_source_types) for rows in valid())
         parts = sql_subprocess.stream(
             request, cells, time_ms=time_ms, is_cancelled=source.is_cancelled
         )
-        return _result_rows(parts, head.slice(0, 1).documents()[0], source)
+        matcher = None if self._has_source_types else ColumnMatcher()
+        return _result_rows(parts, head.slice(0, 1).documents()[0], source, matcher)
 
     def _checked_columns(self, source: LongList) -> tuple[list[Column], list[set[int]]]:
         """Return the list's columns, and the rows of each batch that do not fit `columns`."""
@@ -211,19 +236,25 @@ def _digest(row: Mapping[str, Any]) -> str:
 
 
 def _result_rows(
-    parts: Iterable[Mapping[str, Any]], first: Document, source: LongList
+    parts: Iterable[Mapping[str, Any]],
+    first: Document,
+    source: LongList,
+    matcher: ColumnMatcher | None,
 ) -> Iterator[Rows]:
     """Yield the rows with ids from their contents, so that effect keys do not depend on order."""
-    result_types = ColumnMatcher()
+    types = NO_TYPES
     digests, repeats = ExternalSort(source.spill), ExternalSort(source.spill)
     kept, start = deque[Spilled](), 0
     for response in parts:
-        part = response["rows"]
-        for name, kind in response["types"].items():
-            result_types.add(name, [row[name] for row in part], kind)
+        part, types = response["rows"], response["types"]
+        if matcher:
+            for name, kind in types.items():
+                matcher.add(name, [row[name] for row in part], kind)
         names = list(map(_digest, part))
         digests.add(zip(names, range(start, start + len(part)), strict=True), 0)
-        kept.append(source.spill(encode_value([names, part], in_order=True)))
+        kept.append(
+            source.spill(encode_value([names, part, response["json_nulls"]], in_order=True))
+        )
         start += len(part)
     for _, records in groupby(digests, itemgetter(0)):
         for count, (_, position) in enumerate(records, 1):
@@ -231,24 +262,32 @@ def _result_rows(
                 repeats.add(((position, count),), 0)
     remaining, start = iter(repeats), 0
     repeat = next(remaining, None)
-    types = result_types.resolve(
-        (name, column.values, column.declared)
-        for rows in source.batches()
-        for name, column in rows.fields().items()
-        if column.declared or column.has_bytes
-    )
+    if matcher:
+        types = matcher.resolve(
+            (name, column.values, column.declared)
+            for rows in source.batches()
+            for name, column in rows.fields().items()
+            if column.declared or column.has_bytes
+        )
     while kept:
-        names, part = decode_value(kept.popleft().read())
+        names, part, nulls = decode_value(kept.popleft().read())
         while repeat is not None and repeat[0] < start + len(part):
             names[repeat[0] - start] += f"-{repeat[1]}"
             repeat = next(remaining, None)
         start += len(part)
-        rows = Rows.of_values(part, types).with_ids([f"{first.id}.{name}" for name in names])
+        own = [types] * len(part)
+        for index, name in nulls:
+            own[index] = {**own[index], name: not_null(types[name])}
+        rows = (
+            Rows(len(part))
+            .with_typed_values(part, own)
+            .with_ids([f"{first.id}.{name}" for name in names])
+        )
         yield replace(rows, properties=first.properties)
 
 
 def _objects(rows: Rows) -> list[Mapping[str, Any]]:
-    return [value if isinstance(value, dict) else {_VALUE: value} for value in rows.values()]
+    return [value if isinstance(value, dict) else {VALUE: value} for value in rows.values()]
 
 
 def _by_field(rows: Rows) -> dict[str, list[Any]]:
@@ -264,15 +303,19 @@ def _table_columns(columns: list[Column]) -> list[Column]:
     if len(columns) > _COLUMNS_MAX:
         message = f"sql.transform: the documents have more than {_COLUMNS_MAX} distinct fields"
         raise StepError(message, error_class=ErrorClass.LIMIT, field="columns")
-    return columns or text_columns([_VALUE])
+    return columns or text_columns([VALUE])
 
 
-def _cells(column: Column, rows: Rows) -> list[Any]:
-    if rows.columns is None:
-        return column.cells(_objects(rows))
-    source = rows.columns.get(column.name)
-    if source is None:
-        return [None] * len(rows)
-    if source.kind is Kind.TEXT and column.kind == "VARCHAR":
-        return source.values
-    return column.converted(source.values)
+def _cells(columns: Sequence[Column], rows: Rows, *, keeps_json_nulls: bool) -> list[list[Any]]:
+    fields = fields_of(rows)
+
+    def cells(column: Column) -> list[Any]:
+        source = fields.get(column.name)
+        if source is None:
+            return [None] * len(rows)
+        if source.kind is Kind.TEXT and column.kind == "VARCHAR":
+            return source.values
+        is_json = keeps_json_nulls and column.convert is json_text
+        return column.converted(json_nulls.cells_of(source) if is_json else source.values)
+
+    return list(map(cells, columns))

@@ -275,3 +275,70 @@ def test_a_statement_that_never_ends_is_stopped_beside() -> None:
 )
 def test_a_statement_that_needs_too_much_memory_is_stopped_beside(statement: str) -> None:
     refused(statement, "out of memory|exceeded its memory|the result is larger", ErrorClass.LIMIT)
+
+
+def typed(statement, declared, cells, types="source", context=None):
+    """Return the value and type of each result `v`, for an input column `v`."""
+    given = [Document(str(at), {"v": one}, types={"v": declared}) for at, one in enumerate(cells)]
+    step = a_step(config(statement, f"types: {types}")).component
+    results = [one.document for one in step.process_list(given, context or a_context())]
+    return [(one.value["v"], one.types.get("v", "")) for one in results]
+
+
+@pytest.mark.parametrize(
+    ("declared", "cell", "kind"),
+    [
+        ("numeric(12,2)", "9.50", "DECIMAL(12,2)"),
+        ("numeric", "9.5", "DECIMAL(38,1)"),
+        ("numeric", "NaN", "VARCHAR"),
+        ("date", "2026-01-02", "DATE"),
+        ("date", None, "DATE"),
+        ("date", "infinity", "VARCHAR"),
+        ("timestamp", "2026-01-02T03:04:05", "TIMESTAMP"),
+        ("boolean", False, "BOOLEAN"),
+        ("double precision", 0.1, "DOUBLE"),
+        ("interval", "P1M", "VARCHAR"),
+        ("bytea", "/9g=", "BLOB"),
+        ("bytea[]", ["/9g=", "", None, "XCc="], "BLOB[]"),
+        ("text[]", ["a", "NULL"], "VARCHAR[]"),
+        ("jsonb", {"a": "1"}, "JSON"),
+        ("jsonb", None, "JSON"),
+        ("jsonb not null", None, "JSON"),
+        ('{"it\'s":"bytea"}', [{"it's": "/9g=", "b": "x"}], 'STRUCT("it\'s" BLOB, b VARCHAR)[]'),
+    ],
+)
+def test_a_column_has_its_source_type_and_keeps_it(declared, cell, kind):
+    assert typed("SELECT typeof(v) v FROM documents", declared, [cell]) == [(kind, "")]
+    assert typed("FROM documents;", declared, [cell]) == [(cell, declared)]
+
+
+def test_a_decimal_that_stays_text_is_reported():
+    typed("FROM documents", "numeric", ["NaN"], context=(context := a_context()))
+    assert "reads v as VARCHAR" in context.lines[0]
+
+
+def test_bytes_among_other_values_are_refused():
+    with pytest.raises(StepError, match="v mixes binary values"):
+        typed("FROM documents", "", [b"a", "text"])
+
+
+@pytest.mark.parametrize(
+    ("statement", "types", "expected"),
+    [
+        ("SELECT sum(v) v FROM documents", "source", "0.30"),
+        ("SELECT sum(v) v FROM documents;", "values", 0.3),
+        ("SELECT SUM(d.v) OVER () v FROM documents d", "values", 0.3),
+        ("WITH t AS (SELECT sum(v) v FROM documents HAVING sum(v) = 0.3) FROM t", "values", 0.3),
+        ("SELECT sum(v) v FROM documents GROUP BY rowid ORDER BY sum(v) DESC", "values", 0.2),
+        ("SELECT sum(v) v FROM (SELECT v / 8 v FROM documents LIMIT 1)", "values", 0.0125),
+        ("SELECT v::VARCHAR v FROM documents", "values", "0.1"),
+    ],
+)
+def test_the_decimals_of_a_schema_add_up_exactly(statement, types, expected):
+    assert typed(statement, "numeric(12,2)", [0.1, 0.2], types)[0][0] == expected
+
+
+def test_version_1_reads_a_date_as_text_and_finds_its_copies():
+    day = "2026-01-02"
+    assert typed("SELECT left(v, 4) v FROM documents", "date", [day], "values") == [("2026", "")]
+    assert typed("SELECT trim(v) v FROM documents", "date", [day], "values") == [(day, "date")]

@@ -77,6 +77,7 @@ ROUTES = {
     "all results": [CALL + ", results: all, rows: one", "type: split, path: 'results[0]'"],
     "returning": [READ, RETURNING],
     "transformed object": [KEYS, LOOKUP, transform("*"), take("k.v")],
+    "object transformed as text": [KEYS, LOOKUP, transform("*") + ", types: values", take("k.v")],
     "transformed structs": [READ, transform("id, list({v: v}) l", "GROUP BY id"), take("l[0].v")],
     "worker cache": [
         READ,
@@ -110,6 +111,11 @@ BINARY_ROUTES = {
         take('l[0] ?? (id = 1 ? "" : null)'),  # An empty cell counts as an unmatched row.
     ],
     "transformed list": [READ, transform("id, list(v) l", "GROUP BY id"), take("l[0]")],
+    "list transformed as text": [
+        READ,
+        transform("id, list(v) l", "GROUP BY id") + ", types: values",
+        take("l[0]"),
+    ],
     "declared again": [READ, take("v = null ? null : $string(v)") + ", types: {v: binary}"],
 }
 
@@ -126,13 +132,13 @@ async def fill(target, type_, values):
         await target.run(f"CREATE FUNCTION listed() RETURNS {result} LANGUAGE sql AS 'TABLE t'")
 
 
-async def copied(target, route, batch_rows, *inputs):
+async def copied(target, route, batch_rows, *inputs, more="", language=2):
     """Return the rows of a new table, whose classes show the types of its columns."""
     await target.run("DROP TABLE IF EXISTS copied")
-    write = "type: sql.insert, connection: db, table: copied, create: true"
+    write = "type: sql.insert, connection: db, table: copied, create: true" + more
     steps = ", ".join(f"{{id: s{at}, {one}}}" for at, one in enumerate([*route, write]))
     connections, limits = {"db": ("sql", target.settings)}, Limits(batch_rows=batch_rows)
-    load = Load(f"steps: [{steps}]", connections, *inputs, limits=limits)
+    load = Load(f"steps: [{steps}]", connections, *inputs, limits=limits, language=language)
     load.origin = test_sql_batches.ORIGIN
     assert not (await load.outcome()).error
     return await target.run("SELECT id, v FROM copied ORDER BY id")
@@ -208,3 +214,39 @@ async def test_text_from_properties_stays_text(target, route, text, batch_rows):
     await fill(target, "bytea", [r"'\xffd8'"] * 3)
     rows = await copied(target, [READ, SET, DROP, *route], batch_rows)
     assert [value for _, value in rows] == [text] * 3
+
+
+@on_postgresql
+@pytest.mark.parametrize(("batch_rows", "language"), [(2, 1), (100, 1), (2, 2), (100, 2)])
+async def test_neither_a_length_nor_another_field_changes_a_column(target, batch_rows, language):
+    await target.run("DROP TABLE t")
+    await target.run(
+        r"CREATE TABLE t AS SELECT id, '\xffd8'::bytea photo, '/9g=' encoded, 9.5 amt, "
+        "date '2026-01-02' due, '2026-01-02' note FROM generate_series(1, 3) id"
+    )
+    ((photo, amount, due),) = await target.run("SELECT DISTINCT photo, amt, due FROM t")
+    copies = (
+        *("photo", "photo ?? encoded", "id > 0 ? photo : encoded", '$lookup($, "photo")'),
+        *(
+            "[encoded, photo][1]",
+            "($p := photo; $p)",
+            "$merge($each($, function($v, $k) {{$k: $v}})).photo",
+        ),
+    )
+    cases = {
+        '{"id": id, "v": $string(photo)}': "/9g=",
+        '{"id": 1 * id, "v": $string(photo)}': "/9g=",
+        '$merge([$, {"v": amt}])': amount,
+        '$merge([$, {"v": due}])': due,
+        '{"id": id, "v": [amt, amt]}': ["9.5", "9.5"],
+        **{f'$merge([$, {{"v": {copy}}}])': photo for copy in copies},
+    }
+    for source, expected in cases.items():
+        for steps, more in (([mapped(f"'{source}'")], ""), ([], f", values: '{source}'")):
+            rows = await copied(target, [READ, *steps], batch_rows, more=more, language=language)
+            assert rows == [(number, expected) for number in (1, 2, 3)], source
+    more = ", values: {id: id, v: $string(photo)}"
+    assert (await copied(target, [READ], batch_rows, more=more, language=language))[0] == (
+        1,
+        "/9g=",
+    )

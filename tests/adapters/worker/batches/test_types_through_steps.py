@@ -1,5 +1,9 @@
-"""Every registered step keeps the types of the fields that it does not change."""
+"""Every registered step keeps the types of the fields that it does not change.
 
+Only `script` may match values. The rows are generated, with short values and equal decoys.
+"""
+
+import random
 import re
 from itertools import count
 from unittest.mock import AsyncMock, Mock
@@ -8,6 +12,8 @@ import pytest
 
 from molecule.data.codec import payload
 from molecule.data.rows.row_batches import Rows
+from molecule.data.types.value_matching import ColumnMatcher, TypeSource
+from molecule.steps.transform import sql_database, sql_subprocess
 from tests.components.builders import a_context, a_step
 from tests.fakes.batched_execution import BatchedExecution
 from tests.fakes.executions import a_process, documents
@@ -22,11 +28,39 @@ ROWS = [
     {"n": 2, "amount": "1" * 48 + ".50", "at": None, "photo": "AAE="},
     {"n": 3, "amount": "100.00", "at": "2026-03-02T10:00:00+00:00"},
 ]
-COPY = "{amount: amount, at: at, photo: photo}"
+VALUES = {
+    "numeric(2,1)": ["9.5", "0.0"],
+    "numeric": ["0", "7", "12345678901234567890"],
+    "numeric(50,2)": ["9.00", "1" * 48 + ".50"],
+    "date": ["2026-03-01", "1999-12-31"],
+    "timestamptz(9)": ["2026-03-01T10:00:00.123456789+00:00"],
+    "uuid": ["00000000-0000-0000-0000-00000000000a"],
+    "varchar(3)": ["a", "9.5"],
+    "bigint": [0, 1],
+    "jsonb": ["1", "null"],
+    "bytea": ["AA==", "/9j/"],
+}
+COPY = "{amount: amount, at: at, photo: photo, decoy: decoy}"
+RESTORE = "map, merge: true, to: {amount: x}"
 BODY = f"[{{type: map, to: {COPY}}}]"
-PARENT = "{amount: $parent.amount, at: $parent.at, photo: $parent.photo}"
+PARENT = "{amount: $parent.amount, at: $parent.at, photo: $parent.photo, decoy: $parent.decoy}"
 PROCESSES = [
-    ["aggregate, by: {amount: amount}, max: {at: at}, first: {photo: photo}"],
+    ["aggregate, by: {n: n, amount: amount}, max: {at: at}, first: {photo: photo, decoy: decoy}"],
+    [f"aggregate, by: {{n: n}}, to: {COPY}"],
+    [
+        "aggregate, by: {n: n}, first: {o: $}, list: {l: amount}",
+        """map, to: '$merge([o, {"amount": l[0]}])'""",
+    ],
+    ["map, to: amount, output: {into: x}", RESTORE],
+    ["map, merge: true, to: {l: '[amount]'}", "map, flatten: [l], merge: true, to: {amount: l}"],
+    ["message, value: '${amount}', output: {into: x}", RESTORE],
+    ["split, path: amount, output: {into: x}", RESTORE],
+    ["foreach, into: x, steps: [{type: map, to: amount}]", RESTORE],
+    ["error.describe"],
+    [f"guard, concurrency: 1, steps: {BODY}"],
+    ["respond"],
+    ["table.delete, table: t, key: n"],
+    ["variable.set, set: {v: amount}"],
     ["aggregate, list: {rows: $}", "split, path: rows"],
     ["assert, that: n > 0"],
     [f"branch, paths: {{a: {BODY}}}"],
@@ -48,7 +82,10 @@ PROCESSES = [
     ["split, path: '[$, {\"n\": n}]'", f"join, others: $exists(amount), by: n, set: {COPY}"],
     ["log, message: hello"],
     ["lookup, table: names, by: n, missing: keep, set: {name: name}"],
-    ["map, to: {a: amount, b: at, c: photo}", "map, to: {amount: a, at: b, photo: c}"],
+    [
+        "map, to: {a: amount, b: at, c: photo, d: decoy}",
+        "map, to: {amount: a, at: b, photo: c, decoy: d}",
+    ],
     ["map, merge: true, to: {n: n + 1, amount: 'n > 0 ? amount : null'}"],
     [f"map, to: {{inner: {COPY}}}", "map, to: inner"],
     ["map, to: '$merge([$, {\"x\": 1}])'"],
@@ -77,15 +114,44 @@ PROCESSES = [
     ["validate, schema: {}"],
     ["wait, for: 1ms"],
 ]
+COMPUTING = [
+    *("data.charset", "data.compress", "data.decode", "data.decompress", "data.encode"),
+    *("data.hash", "data.replace", "xml.combine", "xml.split", "xml.transform"),
+]
 EXEMPT = {
-    r"(data|xml|edi)\..*": "outputs text or bytes, or parses them",
-    r"error\.describe": "reports values that may not fit their types",
-    "stop|raise": "outputs nothing",
-    r"notify|respond|site\.send|cache\.(get|put|remove)|table\.delete": "keeps its input",
-    r"variable\.set|guard|approval|await": "keeps its input",
-    "dispatch|collect": "continues in another execution",
-    r"target\..*": "exists only in tests",
+    "stop raise": "outputs nothing",
+    "xml.validate notify cache.remove approval await": "outputs its input document or a reply",
+    "dispatch collect site.send cache.get cache.put": "is a container, with tests of its own",
 }
+
+
+@pytest.fixture(autouse=True)
+def _without_matching(request, monkeypatch):
+    def refuse(*_):
+        pytest.fail("a built-in step matched values")
+
+    def in_this_process(statement, cells, **_):
+        return map(sql_subprocess.checked_part, sql_database.responses(statement, cells))
+
+    monkeypatch.setattr(sql_subprocess, "stream", in_this_process)
+    if "script" not in request.node.name:
+        monkeypatch.setattr(TypeSource, "typed", refuse)
+        monkeypatch.setattr(TypeSource, "typed_document", refuse)
+        monkeypatch.setattr(ColumnMatcher, "add", refuse)
+
+
+def generated(declared):
+    """Return rows and their types. The decoy is text or untyped, and equals a typed field."""
+    rng = random.Random(declared)
+    types = {"amount": declared, "at": rng.choice(["date", "timestamptz(9)"]), "photo": "bytea"}
+    rows = [{"n": n} | {at: rng.choice(VALUES[types[at]]) for at in types} for n in (1, 2, 3)]
+    twin = rng.choice(list(types))
+    for row in rows:
+        row["decoy"] = str(row[twin])
+    rows[1]["at"] = None
+    if rng.random() < 0.5:
+        del rows[2]["photo"]
+    return rows, types | rng.choice([{}, {"decoy": "text"}])
 
 
 class _Keyed(BatchedExecution, KeyedExecution):
@@ -93,7 +159,7 @@ class _Keyed(BatchedExecution, KeyedExecution):
         super().__init__(Replica(), "e1", *arguments, **options)
 
 
-def run(steps, rows, batch_rows, **options):
+def run(steps, rows, batch_rows, types=TYPES, **options):
     def numbered(text):
         numbers = count()
         return re.sub(r"\{type:", lambda _: f"{{id: s{next(numbers)}, type:", text)
@@ -104,7 +170,7 @@ def run(steps, rows, batch_rows, **options):
         called={"called": "trigger: {type: called}\n" + numbered(f"steps: {BODY}")},
         tables={"names": "k,name\n1,one\n"},
     )
-    inputs = [one.with_value(one.value, TYPES) for one in documents(*rows)]
+    inputs = [one.with_value(one.value, types) for one in documents(*rows)]
     kind = _Keyed if uses_cluster(process) else BatchedExecution
     execution = kind(process, inputs, batch_rows=batch_rows, **options)
     finish = execution.run()
@@ -115,16 +181,64 @@ def run(steps, rows, batch_rows, **options):
 def test_every_step_without_a_connection_takes_part():
     covered = {step.partition(",")[0] for steps in PROCESSES for step in steps}
     names = {name for name, step in registry().steps.items() if not step.spec.connection}
-    assert not [name for name in names - covered if not re.fullmatch("|".join(EXEMPT), name)]
+    known = {*covered, *COMPUTING, *" ".join(EXEMPT).split()}
+    assert not [name for name in names - known if not name.startswith("target.")]
 
 
 @pytest.mark.parametrize("batch_rows", [1, 2, 100])
 @pytest.mark.parametrize("steps", PROCESSES, ids=lambda steps: steps[0].partition(",")[0])
 def test_unchanged_fields_keep_their_values_and_types(steps, batch_rows):
-    fields = Rows.of_documents(run(steps, ROWS, batch_rows)[1]).fields()
-    for name, declared in TYPES.items():
-        assert fields[name].values == [row.get(name) for row in ROWS]
-        assert fields[name].declared == declared
+    for rows, types in map(generated, VALUES):
+        fields = Rows.of_documents(run(steps, rows, batch_rows, types)[1]).fields()
+        for name in (*TYPES, "decoy"):
+            assert fields[name].values == [row.get(name) for row in rows]
+            assert fields[name].declared == types.get(name, ""), name
+
+
+@pytest.mark.parametrize("name", COMPUTING)
+def test_a_computed_value_has_no_type(name):
+    example = registry().steps[name].spec.example
+    step = a_step(example.config)
+    given = [one.with_value(one.value, {"[]": "text"}) for one in documents(*example.given)]
+    if step.spec.per == "list":
+        result = step.component.process_list(given, a_context())
+    else:
+        result = step.component.process(given[0], a_context())
+    assert not any(one.document.types for one in (result if type(result) is list else [result]))
+
+
+@pytest.mark.parametrize("batch_rows", [1, 100])
+@pytest.mark.parametrize(
+    "steps",
+    [
+        ["map, to: photo"],
+        ["map, to: photo", "combine", "split, path: $"],
+        ["split, path: '[photo, at, n]'"],
+        ["split, path: '[photo, at, n]'", "combine", "split, path: $"],
+        ["split, path: '[photo, at, n]'", "aggregate, list: {l: $}", "split, path: l"],
+        ["map, to: photo", "sql.transform, statement: FROM documents", "map, to: value"],
+        ["""script, code: 'return [document["photo"], "text"]'""", "split, path: $"],
+    ],
+    ids=str,
+)
+def test_a_scalar_keeps_its_type(steps, batch_rows):
+    first = run(steps, ROWS[:2], batch_rows)[1][0]
+    assert (first.value, first.declared) == ("/9g=", "bytea")
+
+
+@pytest.mark.parametrize("batch_rows", [1, 100])
+def test_a_script_keeps_only_bytes_under_another_name(batch_rows):
+    step = """script, code: 'return {"x" + at: one for at, one in document.items()}'"""
+    for amount in ("9", "9.5", "19.50"):
+        rows = [{"amount": amount, "photo": "/9g=", "decoy": "/9g="}] * 2
+        output = run([step], rows, batch_rows, TYPES | {"decoy": "text"})[1][0]
+        assert (output.types["xphoto"], "xamount" in output.types) == ("bytea", False)
+
+
+@pytest.mark.parametrize(("amount", "is_kept"), [("19.5", True), ("9.5", True), ("0", False)])
+def test_a_script_of_version_1_keeps_a_renamed_decimal(amount, is_kept):
+    step = """script, keep_types: by_value, code: 'return {"total": document["amount"]}'"""
+    assert ("total" in run([step], [{"amount": amount}], 100)[1][0].types) is is_kept
 
 
 @pytest.mark.parametrize("batch_rows", [1, 100])
