@@ -203,7 +203,12 @@ def test_every_request_takes_typed_lists_and_tags_without_matching(monkeypatch):
 )
 def test_typed_lists_and_tags_do_not_change_a_file(format_, cells):
     rows, declared = list_of([object_of({"v": cell}) for cell in cells])
-    write = partial(attempt, writing.write, format_=format_, layout=read_layout(format_, None))
+    write = partial(
+        attempt,
+        writing.write,
+        format_=format_,
+        layout=read_layout(format_, {"record": "all/r"} if format_ == "xml" else None),
+    )
     assert write(rows, types=unnest(declared)) == write(plain(rows))
 
 

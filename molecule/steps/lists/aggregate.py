@@ -229,10 +229,11 @@ def _fold(
     errors: dict[int, StepError],
 ) -> Column:
     """Apply a function to each group."""
-    if operand.function == "list" and with_gaps is None and column.mixed is None:
+    needs_tags = column.mixed or parse(column.declared).family is Family.JSON
+    if operand.function == "list" and with_gaps is None and not needs_tags:
         return column.in_lists(offsets, _result_type(operand, column.declared))
-    if operand.function == "list" and column.mixed:
-        items = list(zip(with_gaps or column.values, column.mixed, strict=True))
+    if operand.function == "list" and needs_tags:
+        items = list(zip(with_gaps or column.values, column.value_types(), strict=True))
         groups = (items[start:stop] for start, stop in pairwise(offsets))
         lists = [list_of([one for one in group if one[0] is not NOTHING]) for group in groups]
         return Column.of_typed([one for one, _ in lists], [declared for _, declared in lists])

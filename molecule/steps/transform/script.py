@@ -139,7 +139,7 @@ class Script(Capabilities):
         return RowsOutcome(kept, errors)
 
     def _typed(self, value: Any, document: Document) -> tuple[Any, FieldTypes]:
-        """Return a result with the types that it inherits from the document and binary properties."""
+        """Return a result with the types from the document and binary properties."""
         properties, declared = untagged(document.properties)
         binary = binary_part(declared)
         is_binary = self._by_name and type(document.value) is bytes

@@ -238,7 +238,7 @@ async def test_neither_a_length_nor_another_field_changes_a_column(target, batch
         '{"id": 1 * id, "v": $string(photo)}': "/9g=",
         '$merge([$, {"v": amt}])': amount,
         '$merge([$, {"v": due}])': due,
-        '{"id": id, "v": [amt, amt]}': ["9.5", "9.5"],
+        '{"id": id, "v": [amt, amt]}': '["9.5", "9.5"]',
         **{f'$merge([$, {{"v": {copy}}}])': photo for copy in copies},
     }
     for source, expected in cases.items():

@@ -5,6 +5,7 @@ from functools import partial
 from typing import Any, Final
 
 from molecule.data.types.exact_number import ExactNumber
+from molecule.data.types.typed_values import TypedString
 from molecule.formats.codecs.avro.scalar_types import conversions_of
 from molecule.formats.codecs.avro.types import NO_DEFAULT, AvroField, AvroType
 from molecule.formats.codecs.containers import convert_items, convert_values, to_list, to_object
@@ -18,6 +19,7 @@ JSON_KINDS: Final[dict[type, str]] = {
     float: "number",
     ExactNumber: "number",
     str: "string",
+    TypedString: "string",
     bytes: "string",
     list: "array",
     dict: "object",
