@@ -145,6 +145,12 @@ class CoreCapabilities(Capabilities):
     runs_scripts_ahead: bool = False
     """`run_scripts_ahead` takes the documents and contexts before `process` gets each of them."""
 
+    # Batched writes
+    returns_results: bool = False
+    """The write's `perform_rows` returns one value for each document in `Reply.upcoming`."""
+    batches_lists: bool = False
+    """`perform_rows` also takes documents whose request body is a list of rows."""
+
     # State in the cluster
     cursor: object = None
     """The settings of an incremental read, whose position the cluster stores."""

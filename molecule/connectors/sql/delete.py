@@ -1,21 +1,21 @@
 """The `sql.delete` operation."""
 
-from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
-from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.contract import Receipt, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import declared_writes, time_rules
-from molecule.connectors.sql.batches import effect_ledger, writing
-from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
-from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.batches.fitting import TableWrite
+from molecule.connectors.sql.batches.table_writer import Refusals
+from molecule.connectors.sql.batches.target_table import TargetTable
 from molecule.connectors.sql.dialects.base import check_table_name
 from molecule.connectors.sql.row_source import RowSource
 from molecule.connectors.sql.rows import EXACTLY_ONCE
-from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
+from molecule.connectors.sql.write_operation import WriteOperation
 from molecule.data.rows.row_batches import Rows
 from molecule.model.document import Document
 from molecule.model.effect import Effect, WriteKind
+from molecule.model.errors import StepError
 
 
 @operation(
@@ -54,48 +54,36 @@ from molecule.model.effect import Effect, WriteKind
         ),
     ),
 )
-class SqlDelete(Capabilities):
+class SqlDelete(WriteOperation):
     """Deletes matching rows. It never runs without a condition or with a missing value."""
 
     effect = Effect.IDEMPOTENT
-    default_output = "keep"
-    writes_batches = True
 
     def __init__(self, config: Config) -> None:
-        self.time_rules = TimeRules.of(config)
         # A key must find the row that a write with `rounding: allow` has stored for it.
-        self._target = TargetTable(check_table_name(config.text("table")), rounding="allow")
+        target = TargetTable(check_table_name(config.text("table")), rounding="allow")
+        super().__init__(config, target)
         self._source = RowSource(config)
         self.writes = declared_writes.of_table(
             WriteKind.DELETE, self._target.name, self._source.match
         )
-        self._exactly_once = config.boolean("exactly_once")
-        self._action = writing.BatchAction(self._target, self._exactly_once, deletes=True)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the values of the `match` columns."""
         key, types = self._source.key(document, context)
         return Request(f"delete {self._target.name} {self._source.describe(key)}", key, types=types)
 
-    @with_time_rules
-    async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
-        """Return the number of deleted rows, or 0 if the effect key was already claimed."""
-        keys = rows_of(request.body, request.types)
-        async with self._target.transaction(client, call, keys) as write:
-            connection = write.writer.connection
-            if self._exactly_once and not await effect_ledger.claim(client, connection, call):
-                write.writer.counts.already_written = 1
-                receipt = write.writer.receipt(1, deletes=True)
-                return Reply(({"rows": 0, "repeated": True},), "already done", receipt=receipt)
-            rows = await write.writer.delete_row(write.fit_row(request.body, request.types))
-            receipt = write.writer.receipt(1, deletes=True)
-        return Reply(({"rows": rows, "repeated": False},), f"{rows} rows", receipt=receipt)
-
     def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
         """Return the keys of a batch of documents."""
         return self._source.keys_of_batch(rows, context)
 
-    @with_time_rules
-    async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
-        """Delete the rows of several documents in one transaction."""
-        return await self._action.perform(client, rows, call)
+    async def _apply(self, write: TableWrite, rows: Rows) -> None:
+        await write.writer.delete(await write.fit(rows))
+
+    async def _find_refused(
+        self, write: TableWrite, rows: Rows, _cause: StepError, /
+    ) -> Refusals | None:
+        return await write.writer.find_refused_deletes(await write.fit(rows))
+
+    async def _receipt(self, write: TableWrite, sent: int) -> Receipt | None:
+        return write.writer.receipt(sent, deletes=True)

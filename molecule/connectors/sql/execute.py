@@ -1,21 +1,24 @@
 """The `sql.execute` operation, which runs a statement that modifies data."""
 
 from molecule.component.config import Config
-from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.contract import CallContext, Receipt, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import UNDECLARED
 from molecule.connectors.sql import declared_writes, time_rules
-from molecule.connectors.sql.batches import effect_ledger, writing
-from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
+from molecule.connectors.sql.batches.fitting import TableWrite
+from molecule.connectors.sql.batches.table_writer import Refusals
+from molecule.connectors.sql.batches.target_table import TargetTable
+from molecule.connectors.sql.batches.writing import Written
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.prepared import statements
 from molecule.connectors.sql.rows import EXACTLY_ONCE
 from molecule.connectors.sql.statement import Statement
-from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
+from molecule.connectors.sql.write_operation import WriteOperation
 from molecule.data.rows.row_batches import Rows
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.errors import StepError
 
 
 @operation(
@@ -63,21 +66,15 @@ from molecule.model.effect import Effect
         ),
     ),
 )
-class SqlExecute(time_rules.DateOrderTraits):
+class SqlExecute(WriteOperation):
     """Runs a statement. Its effect is `once` by default, as it may not be idempotent."""
 
     session_state = "writes"
-    default_output = "keep"
-    writes_batches = True
 
     def __init__(self, config: Config) -> None:
-        self.time_rules = TimeRules.of(config)
+        super().__init__(config, TargetTable())
         self.declare_dates(config, "parameters")
         self._statement = Statement(config)
-        self._exactly_once = config.boolean("exactly_once")
-        self._action = writing.BatchAction(
-            TargetTable(), self._exactly_once, statement=self._statement
-        )
         self.writes = UNDECLARED
         if config.boolean("detect_refresh"):
             statement = config.text("statement")
@@ -88,32 +85,32 @@ class SqlExecute(time_rules.DateOrderTraits):
         """Build the request from the statement's parameter values."""
         return self._statement.request(document, context)
 
-    @with_time_rules
-    async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
-        """Return the number of changed rows, or 0 if the effect key was already claimed."""
-        client.dialect.check_statement(self._statement.source)
-        values = client.dialect.marked_parameters(request.body, request.types)
-        if done := await statements.execute(
-            client, self._statement, values, call, exactly_once=self._exactly_once
-        ):
-            rows, receipt = done
-            return Reply(({"rows": rows, "repeated": False},), f"{rows} rows", receipt=receipt)
-        async with self._action.table.transaction(client, call, rows_of(request.body, {})) as write:
-            connection = write.writer.connection
-            if self._exactly_once and not await effect_ledger.claim(client, connection, call):
-                write.writer.counts.already_written = 1
-                receipt = await write.writer.statement_receipt(self._statement, 1)
-                return Reply(({"rows": 0, "repeated": True},), "already done", receipt=receipt)
-            rows = await write.writer.execute_row(self._statement, values)
-            receipt = await write.writer.statement_receipt(self._statement, 1)
-        return Reply(({"rows": rows, "repeated": False},), f"{rows} rows", receipt=receipt)
-
     def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
         """Return the parameter values of a batch of documents."""
         return self._statement.values_of_batch(rows, context)
 
-    @with_time_rules
-    async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
-        """Run the statement for several documents in one transaction."""
+    async def _write(self, client: Sql, bodies: Rows, call: CallContext, *, alone: bool) -> Written:
         client.dialect.check_statement(self._statement.source)
-        return await self._action.perform(client, rows, call)
+        return await super()._write(client, bodies, call, alone=alone)
+
+    async def _run_prepared(self, client: Sql, rows: Rows, call: CallContext, /) -> Written | None:
+        if len(rows) > 1:
+            return None
+        values = client.dialect.marked_parameters(rows.values()[0], rows.types)
+        return await statements.execute(
+            client, self._statement, values, call, exactly_once=self._exactly_once
+        )
+
+    async def _apply(self, write: TableWrite, rows: Rows) -> None:
+        await write.writer.execute(self._statement, rows)
+
+    async def _find_refused(
+        self, write: TableWrite, rows: Rows, _cause: StepError, /
+    ) -> Refusals | None:
+        return await write.writer.find_refused_executions(self._statement, rows)
+
+    async def _can_roll_back(self, write: TableWrite) -> bool:
+        return await write.writer.can_roll_back(self._statement)
+
+    async def _receipt(self, write: TableWrite, sent: int) -> Receipt | None:
+        return await write.writer.statement_receipt(self._statement, sent)

@@ -12,7 +12,7 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.batches.reading import read_all
-from molecule.connectors.sql.batches.result_sink import too_many_rows
+from molecule.connectors.sql.batches.result_sink import PAGE_ROWS, too_many_rows
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.incremental import FIELDS, Cursor, IncrementalLoad
 from molecule.connectors.sql.prepared.statements import read_at_most
@@ -22,7 +22,6 @@ from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.connectors.sql.typed_rows import TypedRows
 from molecule.connectors.support.saved_cursors import SEARCH_TERMS
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import NO_TYPES, FieldTypes, nullable, parse
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 
@@ -85,9 +84,9 @@ class SqlQuery(CoreCapabilities):
         self.reads_batches = self._rows == "each"
         self._is_lookup = False
         """Whether the last result was short and quick. The next one is then fetched with fewer
-        round trips, and the query runs again as a stream if that result is long.
+        round trips, and the query runs again as a stream if that result is long. Both ways give
+        the same values and types.
         """
-        self._streamed_types = NO_TYPES
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the query's parameter values."""
@@ -109,25 +108,19 @@ class SqlQuery(CoreCapabilities):
         started_s, was_lookup, count = time.monotonic(), self._is_lookup, None
         try:
             if was_lookup:
-                limit = min(client.rows_max, builder.size.short_list_max)
-                few = await read_at_most(client, self._statement, values, call, limit)
+                # A stream may infer the types of each page from its values.
+                limit = min(client.rows_max, builder.size.short_list_max, PAGE_ROWS)
+                few = await read_at_most(
+                    client, self._statement, values, call, limit, with_sizes=True
+                )
                 if few is not None and all(each is few.types for each in few.row_types()):
                     count = len(few)
-                    return Reply(tuple(few), f"{count} rows", types=self._with_sizes(few.types))
+                    return Reply(tuple(few), f"{count} rows", types=few.types)
             output, count = await read_all(client, self._statement, values, call, builder=builder)
-            self._streamed_types = builder.types
             return Reply(output, f"{count} rows")
         finally:
             is_short = was_lookup if count is None else count <= builder.size.short_list_max
             self._is_lookup = is_short and time.monotonic() - started_s < _LOOKUP_S_MAX
-
-    def _with_sizes(self, types: FieldTypes) -> FieldTypes:
-        """Add the lengths and scales that PostgreSQL reports only for a streamed result."""
-        return dict(types) | {
-            name: nullable(streamed)
-            for name, streamed in self._streamed_types.items()
-            if parse(types.get(name, "")) == (parse(streamed).family, None, 0)
-        }
 
     async def _load_changes(
         self, cursor: Cursor, client: Sql, request: Request, call: CallContext

@@ -6,6 +6,7 @@ from typing import Any, TypeVar
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.connectors.sql.batches import tables
+from molecule.connectors.sql.batches.request_rows import RequestRows
 from molecule.connectors.sql.dialects.base import check_column_name, is_column_name
 from molecule.connectors.sql.schema import column_names
 from molecule.data.batches.mapping import evaluate_column, map_rows
@@ -52,13 +53,17 @@ class RowSource:
         """Return a row's `match` values as a readable string."""
         return " ".join(f"{name}={row[name]}" for name in self.match)
 
-    def rows_of_batch(self, batch: Rows, context: StepContext) -> Rows | None:
+    def rows_of_batch(
+        self, batch: Rows, context: StepContext, *, allows_lists: bool = False
+    ) -> Rows | None:
         """Return the rows of a batch, or None if `rows` must check each document."""
-        rows = self._evaluate_batch(batch, context)
+        bodies = rows = self._evaluate_batch(batch, context)
+        if bodies is not None and allows_lists:
+            rows = RequestRows.of(bodies).rows
         if rows is None or self._key_columns(rows) is None:
             return None
         is_valid = all(names and all(map(is_column_name, names)) for names in tables.shapes(rows))
-        return rows if is_valid else None
+        return bodies if is_valid else None
 
     def keys_of_batch(self, batch: Rows, context: StepContext) -> Rows | None:
         """Return the keys of a batch, or None if `key` must check each document."""
@@ -88,9 +93,12 @@ class RowSource:
             rows = outcome.rows
         if rows.columns is not None:
             return rows.with_columns(self._as_in_match(dict(rows.columns)))
-        return rows if set(map(type, rows.values())) == {dict} else None
+        return rows
 
     def _key_columns(self, rows: Rows) -> dict[str, Column] | None:
+        """Return the `match` columns, or None unless all rows are objects that have them."""
+        if rows.columns is None and set(map(type, rows.values())) != {dict}:
+            return None
         columns = {}
         for name in self.match:
             column = rows.columns.get(name) if rows.columns else rows.as_column().field(name)

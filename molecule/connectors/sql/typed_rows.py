@@ -55,9 +55,17 @@ async def described_row(
 ) -> tuple[dict[str, Any], FieldTypes]:
     """Return the only row of a result with these field names, and its types."""
     (row,) = result.rows
-    cells = dict(zip(names, row, strict=True)).items()
-    types = json_nulls.row_types(cells, await _declared_types(connection, result, names, [row]))
-    return {name: dialect.document_value(cell) for name, cell in cells}, types
+    return typed_row(dialect, names, row, await _declared_types(connection, result, names, [row]))
+
+
+def typed_row(
+    dialect: Dialect, names: Sequence[str], row: Sequence[Any], types: FieldTypes
+) -> tuple[dict[str, Any], FieldTypes]:
+    """Return a driver's row as a document value, and its types, given those of the columns."""
+    value = dict(zip(names, map(dialect.document_value, row), strict=True))
+    if None in value.values():
+        types = json_nulls.row_types(zip(names, row, strict=True), types)
+    return value, types
 
 
 async def _declared_types(

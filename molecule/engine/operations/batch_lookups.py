@@ -1,12 +1,16 @@
-"""Add the results of a lookup to all rows of its request at once."""
+"""Add the results of a lookup or a write to all rows of its request at once."""
+
+from collections.abc import Collection
 
 from molecule.component.contract import Reply
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import nest
-from molecule.engine.flow import step_outcomes
+from molecule.data.types.field_types import NO_TYPES, FieldTypes, nest
+from molecule.definition.process.model import OutputMode
+from molecule.engine.flow import step_contexts, step_outcomes
 from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
+from molecule.model.document import Document
 from molecule.model.errors import BrokenInvariant
 
 
@@ -14,16 +18,34 @@ def with_results(run: Run, frame: Effects, rows: Rows, reply: Reply) -> Rows:
     """Apply `output` to each row that has an entry in `reply.upcoming`, of at most one value."""
     output, results = frame.node.output, reply.upcoming
     is_complete = len(results) == len(rows) and None not in results and not reply.upcoming_types
-    if is_complete and rows.columns is not None and not output.is_property:
+    is_field = output.mode is OutputMode.INTO and not output.is_property
+    if is_complete and is_field and rows.columns is not None:
         cells = [values[0] if values else None for values in results]
         column = Column(cells, declared=nest(reply.types))
         return rows.with_columns({**rows.columns, output.into: column})
     documents = rows.documents()
     for index, values in enumerate(results):
         if values is not None:
-            given, types = documents[index], reply.upcoming_types.get(index, reply.types)
-            outputs = step_outcomes.with_values(run, frame.sequence, given, values, types)
-            if not isinstance(outputs, list):
-                raise BrokenInvariant(f"a prepared row cannot take its result: {outputs.message}")
-            (documents[index],) = outputs
+            types = reply.upcoming_types.get(index, reply.types)
+            documents[index] = _with_values(run, frame, documents[index], values, types)
     return Rows.of_documents(documents)
+
+
+def with_lost_results(run: Run, frame: Effects, rows: Rows, refused: Collection[int]) -> Rows:
+    """Apply `output` to the rows of a write that has happened, but whose reply is unknown."""
+    documents = rows.documents()
+    for index, given in enumerate(documents):
+        is_selected = step_contexts.should_run(run, frame.sequence, frame.node, given) is True
+        if is_selected and index not in refused:
+            documents[index] = _with_values(run, frame, given, None, NO_TYPES)
+    return Rows.of_documents(documents)
+
+
+def _with_values(
+    run: Run, frame: Effects, given: Document, values: tuple[object, ...] | None, types: FieldTypes
+) -> Document:
+    outputs = step_outcomes.with_values(run, frame.sequence, given, values, types)
+    if not isinstance(outputs, list):
+        raise BrokenInvariant(f"a prepared row cannot take its result: {outputs.message}")
+    (output,) = outputs
+    return output

@@ -40,18 +40,28 @@ _TRANSIENT: Final = frozenset({ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIE
 
 def is_supported(run: Run, node: StepNode) -> bool:
     """Return whether an operation may write several documents with one request."""
-    if (
-        not (run.facts.batches and run.facts.batches_writes)
-        or node.output.mode is not OutputMode.KEEP
-    ):
+    if not (run.facts.batches and run.facts.batches_writes):
+        return False
+    has_results = node.capabilities.returns_results
+    if not (run.facts.batches_results if has_results else node.output.mode is OutputMode.KEEP):
         return False
     if not node.capabilities.writes_batches or node.undo or node.verify:
         return False
     if _has_rate(run, node):
         return False
-    if node.effect is Effect.ONCE and (node.effect_key is not None or run.facts.assume):
+    if node.effect is Effect.ONCE and (
+        node.effect_key is not None or run.facts.assume or _once_rows_max(run, node) == 1
+    ):
         return False
     return isinstance(node.component, BatchOperation) and not node.config.in_verify
+
+
+def _once_rows_max(run: Run, node: StepNode) -> int:
+    if node.output.mode is OutputMode.KEEP:
+        return _ONCE_ROWS_MAX
+    # A crash loses the results of all documents in doubt, so the user decides how many.
+    chosen = (node.intents_per_commit, run.limits.intents_per_commit_max)
+    return min(filter(None, chosen), default=1)
 
 
 def _has_rate(run: Run, node: StepNode) -> bool:
@@ -83,7 +93,7 @@ def next_request(run: Run, frame: Effects, state: Batching) -> Request | None:
     limit = max(state.suspects // 2, 1) if state.suspects else state.size
     limit = min(state.prefix or limit, run.limits.batch_size.rows_max)
     if frame.node.effect is Effect.ONCE:
-        limit = min(limit, _ONCE_ROWS_MAX)
+        limit = min(limit, _once_rows_max(run, frame.node))
     first = items[frame.next]
     if state.is_refused or run.facts.skipped or frame.node.path in run.held.repeats:
         return None

@@ -22,7 +22,7 @@ from molecule.data.types.field_types import (
     NO_TYPES,
     FieldTypes,
 )
-from molecule.definition.process.model import OnError
+from molecule.definition.process.model import OnError, OutputMode
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.flow import (
     compensation,
@@ -439,18 +439,22 @@ def _on_batch_failed(run: Run, frame: Effects, state: Batching, failure: Failure
     proceed(run, frame)
 
 
-def _finish_batch(run: Run, frame: Effects, state: Batching, reply: Reply) -> None:
+def _finish_batch(run: Run, frame: Effects, state: Batching, reply: Reply | None) -> None:
+    """Finish the documents of the current request; None means the reply is unknown."""
+    has_output = frame.node.output.mode is not OutputMode.KEEP and (reply is None or reply.upcoming)
     outputs = list(batch_writes.current(frame))
     written = count_documents(outputs) - len(state.refused)
     if frame.sequence.dropped and run.failed_sequence is None:
         outputs = []
-    elif state.refused or reply.upcoming:
+    elif state.refused or has_output:
         if is_batch(outputs[0]) and not run.has_store:
             run.with_batches(frame.node, partial(_finish_batch, run, frame, state, reply))
             return
         rows = rejected_rows.load(run, frame)
-        if reply.upcoming:
+        if has_output and reply is not None:
             rows = batch_lookups.with_results(run, frame, rows, reply)
+        elif has_output:
+            rows = batch_lookups.with_lost_results(run, frame, rows, state.refused)
         settled = rejected_rows.settle(run, frame, state, rows)
         if settled is None:
             operation_progress.record_in_timeline(run, frame)
@@ -646,7 +650,7 @@ def _act_on(run: Run, frame: Effects, verdict: EffectOutcome, why: str) -> None:
             if frame.batching is not None and frame.batching.span:
                 items, refused = batch_writes.current(frame), frame.batching.refused
                 request_accounting.on_batch_written(run, frame, items, refused, Reply())
-                _finish_batch(run, frame, frame.batching, Reply())
+                _finish_batch(run, frame, frame.batching, None)
                 return
             request_accounting.on_reply(run, frame, Reply())
             if frame.sequence.dropped:

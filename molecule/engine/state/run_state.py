@@ -109,6 +109,8 @@ class ExecutionFacts:
     """Whether the cluster stores the claims of long lists and the records of reads."""
     batches_writes: bool = True
     """Whether a request may write several documents. A mocked target responds to each one."""
+    batches_results: bool = field(default=False, kw_only=True)
+    """Whether all nodes can resume a write of several documents that has a result for each."""
     waits_for_targets: bool = field(default=False, kw_only=True)
     """Whether `options.outage_wait` applies, because no caller waits for this attempt."""
     keeps_failures: bool = False

@@ -21,6 +21,7 @@ from molecule.worker.node_client.assignment_client import AssignmentClient
 from molecule.worker.steps.record_reader import RecordReader
 
 _BATCHES_IN_BLOCKS_RULES: Final = 9
+_BATCHED_RESULTS_RULES: Final = 10
 _KEY_SET_RULES: Final = 9
 
 
@@ -51,6 +52,7 @@ def execution_facts(
         waits_for_targets=order.waits_for_targets,
         batches=order.batches,
         batches_in_blocks=order.rules >= _BATCHES_IN_BLOCKS_RULES,
+        batches_results=order.rules >= _BATCHED_RESULTS_RULES,
         batches_dead_letters=order.rules >= dead_letter_batches.RULES,
         has_key_sets=order.batches and order.rules >= _KEY_SET_RULES,
         keeps_failures=keeps_failures,

@@ -141,7 +141,7 @@ def _prepare_each(
         except StepError as error:
             errors[index] = error.with_traceback(None)
             continue
-        if isinstance(requests[index].body, list):
+        if isinstance(requests[index].body, list) and not step.capabilities.batches_lists:
             raise refuse_batches("each document is a list of rows already")
         keys.append(EffectKey(own_key) or _key(write, document.id))
     if errors:

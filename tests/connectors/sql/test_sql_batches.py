@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 import pytest_asyncio
 
-from molecule.connectors.sql.batches import writing
+from molecule.connectors.sql.write_operation import WriteOperation
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from tests.components import postgresql_server
@@ -171,22 +171,15 @@ async def test_deletes_and_statements_share_transactions_too(target):
 
 
 def fail_after_commit(monkeypatch, error, number):
-    original, calls = writing.batch_transaction, []
+    original, calls = WriteOperation.perform_rows, []
 
-    class Transaction:
-        def __init__(self, *arguments, **options):
-            self._inner = original(*arguments, **options)
+    async def perform_rows(*arguments):
+        calls.append(await original(*arguments))
+        if len(calls) == number:
+            raise error
+        return calls[-1]
 
-        async def __aenter__(self):
-            return await self._inner.__aenter__()
-
-        async def __aexit__(self, *failure):
-            await self._inner.__aexit__(*failure)
-            calls.append(1)
-            if len(calls) == number:
-                raise error
-
-    monkeypatch.setattr(writing, "batch_transaction", Transaction)
+    monkeypatch.setattr(WriteOperation, "perform_rows", perform_rows)
 
 
 @pytest.mark.parametrize(

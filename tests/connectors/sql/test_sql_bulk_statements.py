@@ -9,7 +9,7 @@ import pytest
 from molecule.component.contract import RowKeys
 from molecule.connectors.sql import effect_expiry
 from molecule.connectors.sql.batches import effect_ledger, writing
-from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
+from molecule.connectors.sql.batches.target_table import TargetTable
 from molecule.data.rows.arrow_columns import as_arrow
 from molecule.data.rows.row_batches import Rows
 from molecule.model.naming.execution_ids import make_id
@@ -134,7 +134,7 @@ async def test_a_batch_does_not_read_the_whole_table_and_works_on_a_view(db):
     try:
         async with opened(db.settings) as client:
             await step(client, "upsert", rows(), table="v", match="id")
-            given = rows_of(rows(), {})
+            given = Rows.of_values(rows())
             async with TargetTable("t", ["id"]).transaction(client, a_call(), given) as write:
                 connection = write.writer.connection
                 scans = "SELECT seq_scan FROM pg_stat_xact_user_tables WHERE relname = 't'"
@@ -197,7 +197,7 @@ async def test_a_repeat_sees_the_commit_that_it_waited_for_under_repeatable_read
     async def repeat(client):
         async with client.write_transaction(call(30)) as connection:
             started.set()
-            return await effect_ledger.claim_rows(client, connection, call(30))
+            return (await effect_ledger.claim_rows(client, connection, call(30))).is_new
 
     started = asyncio.Event()
     await db.run("ALTER USER tester SET default_transaction_isolation = 'repeatable read'")

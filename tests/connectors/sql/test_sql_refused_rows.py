@@ -5,7 +5,7 @@ import random
 import pytest
 
 from molecule.config import Limits
-from molecule.connectors.sql.batches import writing
+from molecule.connectors.sql.write_operation import WriteOperation
 from tests.connectors.sql.test_sql_batches import WRITES, database, rows, target  # noqa: F401
 from tests.connectors.sql.test_sql_bulk_statements import only
 from tests.fakes.loads import Load
@@ -31,13 +31,13 @@ def _db(target):  # noqa: F811 - a fixture
 @pytest.fixture
 def requests(monkeypatch):
     """Record the number of rows of each request."""
-    sizes, perform = [], writing.BatchAction.perform
+    sizes, perform = [], WriteOperation.perform_rows
 
     def counted(self, client, batch, call):
         sizes.append(len(batch))
         return perform(self, client, batch, call)
 
-    monkeypatch.setattr(writing.BatchAction, "perform", counted)
+    monkeypatch.setattr(WriteOperation, "perform_rows", counted)
     return sizes
 
 
@@ -110,14 +110,14 @@ async def test_a_try_catches_each_refused_row(db, requests):
 
 @only("sqlite")
 async def test_a_once_batch_that_is_resolved_as_done_keeps_its_refused_rows(db, monkeypatch):
-    perform = writing.BatchAction.perform
+    perform = WriteOperation.perform_rows
 
     async def die_after_commit(*arguments):
         await perform(*arguments)
         monkeypatch.undo()
         raise OwnerDied
 
-    monkeypatch.setattr(writing.BatchAction, "perform", die_after_commit)
+    monkeypatch.setattr(WriteOperation, "perform_rows", die_after_commit)
     load = db.load(f"{WRITES['once']}, on_error: dead_letter", rows({3, 4}))
     assert (await load.outcome()).state == "IN_DOUBT"
     ((key, (intent, _)),) = load.node.intents.items()

@@ -15,11 +15,11 @@ from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import compress
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.contract import CallContext, RowKeys
 from molecule.connectors.sql import effect_expiry
+from molecule.connectors.sql.batches.claims import Claims
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import ANSWERS_TABLE, EFFECTS_TABLE
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
@@ -59,14 +59,15 @@ class _Siblings:
         return cls(start, list(map(indexes.__getitem__, order)), ascending)
 
 
-async def claim(client: Sql, connection: "AsyncConnection", call: CallContext) -> bool:
-    """Claim the effect key of a single write; return False if the document is already written."""
+async def claim(client: Sql, connection: "AsyncConnection", call: CallContext) -> Claims:
+    """Claim the effect key of a document that is written alone."""
     keys = call.row_keys
     if keys is not None and keys.scope and (families := _families(keys)):
         await _lock(client, connection, keys, call)
-        if await _covered(client, connection, keys, families):
-            return False
-    return await client.claim_effect_key(connection, call.effect_key)
+        if covered := await _covered(client, connection, keys, families):
+            return Claims([False], earlier_groups=covered)
+    is_new = await client.claim_effect_key(connection, call.effect_key)
+    return Claims([is_new], {0: call.effect_key})
 
 
 async def exists(client: Sql, connection: "AsyncConnection") -> bool:
@@ -97,13 +98,14 @@ async def claim_if_new(session: Session) -> bool:
     return bool(await session.driver.fetch(_CLAIM_UNLESS_GROUPED, call.effect_key, *bounds))
 
 
-async def claim_rows(client: Sql, connection: "AsyncConnection", call: CallContext) -> list[bool]:
-    """Claim the keys of a batch, and return for each row whether it still has to be written."""
+async def claim_rows(client: Sql, connection: "AsyncConnection", call: CallContext) -> Claims:
+    """Claim the keys of a batch."""
     keys = call.row_keys or RowKeys("")
     count = len(keys.listed if keys.numbers is None else keys.numbers)
     await _lock(client, connection, keys, call)
     families = _families(keys) if keys.scope else []
-    done = await _covered(client, connection, keys, families)
+    covered = await _covered(client, connection, keys, families)
+    done = set(covered)
     if call.may_repeat or call.is_once or not keys.scope:
         listed = keys.all()
         seen = await _existing(client, connection, listed)
@@ -111,12 +113,13 @@ async def claim_rows(client: Sql, connection: "AsyncConnection", call: CallConte
             if key in seen:
                 done.add(index)
             seen.add(key)
-    new_keys, groups = _group_keys(families, done)
-    if sum(map(len, groups)) + len(done) < count:
-        claimed = done.union(*groups)
-        new_keys += [key for at, key in enumerate(keys.all()) if at not in claimed]
-    await _insert(client, connection, new_keys)
-    return [index not in done for index in range(count)] if done else [True] * count
+    groups, own = _group_keys(families, done), dict[int, str]()
+    if sum(map(len, groups.values())) + len(covered) < count:
+        grouped = set(covered).union(*groups.values())
+        own = {at: key for at, key in enumerate(keys.all()) if at not in grouped}
+    await _insert(client, connection, [*groups, *(own[at] for at in own if at not in done)])
+    is_new = [index not in done for index in range(count)] if done else [True] * count
+    return Claims(is_new, own, groups, covered)
 
 
 async def _lock(
@@ -179,10 +182,10 @@ def _block_start(start: str, block: int) -> str:
 
 async def _covered(
     client: Sql, connection: "AsyncConnection", keys: RowKeys, families: Sequence[_Siblings]
-) -> set[int]:
-    """Return the indexes of the rows that a group key covers."""
+) -> dict[int, tuple[str, int]]:
+    """Return the group key of each row that has one, and the row's position in that group."""
     if not families:
-        return set()
+        return {}
     low, high = _group_key_bounds(keys)
     if len(families) == 1:
         low = _block_start(families[0].start, families[0].numbers[0] // _BLOCK)
@@ -190,17 +193,18 @@ async def _covered(
     table = _table()
     key = table.c.effect_key
     query = table.select().where(key > _bound(client, low), key < _bound(client, high))
-    bitmaps: dict[str, int] = defaultdict(int)
+    bitmaps: dict[str, dict[str, int]] = defaultdict(dict)
     for stored in map(_text, (await connection.execute(query)).scalars()):
         start, _, bitmap = stored.rpartition("x")
         if stored.startswith(_step_start(keys)):
-            bitmaps[start] |= int(bitmap, 16)
-    covered: set[int] = set()
+            bitmaps[start][stored] = int(bitmap, 16)
+    covered: dict[int, tuple[str, int]] = {}
     for family in families if bitmaps else ():
         for block, span in _blocks(family.numbers):
-            if bits := bitmaps.get(_block_start(family.start, block)):
-                are_written = (bits & _BITS[number % _BLOCK] for number in family.numbers[span])
-                covered.update(compress(family.indexes[span], are_written))
+            for stored, bits in bitmaps.get(_block_start(family.start, block), {}).items():
+                for index, number in zip(family.indexes[span], family.numbers[span], strict=True):
+                    if bit := bits & _BITS[number % _BLOCK]:
+                        covered[index] = stored, (bits & (bit - 1)).bit_count()
     return covered
 
 
@@ -214,12 +218,9 @@ def _blocks(numbers: Sequence[int]) -> Iterator[tuple[int, slice]]:
         start = stop
 
 
-def _group_keys(
-    families: Iterable[_Siblings], done: set[int]
-) -> tuple[list[str], list[Sequence[int]]]:
+def _group_keys(families: Iterable[_Siblings], done: set[int]) -> dict[str, Sequence[int]]:
     """Return the group keys for the rows that are not done, and the indexes that each covers."""
-    keys: list[str] = []
-    groups: list[Sequence[int]] = []
+    groups: dict[str, Sequence[int]] = {}
     for family in families:
         numbers, indexes = family.numbers, family.indexes
         if done:
@@ -227,9 +228,9 @@ def _group_keys(
             indexes = [at for at in indexes if at not in done]
         for block, span in _blocks(numbers):
             if span.stop - span.start >= _GROUP_MIN:
-                keys.append(f"{_block_start(family.start, block)}x{_bitmap(numbers[span]):x}")
-                groups.append(indexes[span])
-    return keys, groups
+                key = f"{_block_start(family.start, block)}x{_bitmap(numbers[span]):x}"
+                groups[key] = indexes[span]
+    return groups
 
 
 def _bitmap(numbers: Sequence[int]) -> int:

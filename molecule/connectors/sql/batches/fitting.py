@@ -1,6 +1,6 @@
 """Fit rows to the columns of their table: match the names, and check and convert the values."""
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
@@ -8,7 +8,6 @@ from typing import Any
 from molecule.connectors.sql.batches import tables
 from molecule.connectors.sql.batches.table_rows import TableRows
 from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter
-from molecule.connectors.sql.dialects.base import ColumnType
 from molecule.connectors.sql.dialects.mysql.values import MARIADB_JSON
 from molecule.connectors.sql.dialects.value_conversion import json_text
 from molecule.connectors.sql.encoded_bytes import is_unmarked_base64, marked_column, marked_row
@@ -56,13 +55,8 @@ class TableWrite:
                 raise self._no_column(name)
         return [resolved[name] for name in fields]
 
-    def fit_row(
-        self,
-        row: Mapping[str, Any],
-        types: FieldTypes,
-        convert: Callable[[str, Any, ColumnType], Any] | None = None,
-    ) -> dict[str, Any]:
-        """Return one row by column, converted for the writer unless `convert` is given."""
+    def _fit_row(self, row: Mapping[str, Any], types: FieldTypes) -> dict[str, Any]:
+        """Do for one row what `_fit` does, without the fixed cost of each column."""
         row, fitted, writer = marked_row(row, types), {}, self.writer
         for source, name in self.resolve(row).items():
             value = row[source]
@@ -75,12 +69,17 @@ class TableWrite:
                 raise error
             if name in self.json_columns:
                 value = _as_json(name, value)
-            fitted[name] = (convert or writer.value)(name, value, writer.columns[name])
+            fitted[name] = writer.value(name, value, writer.columns[name])
         return fitted
 
     async def fit(self, rows: Rows) -> TableRows:
         """Return rows converted for the writer, or raise an error with all that do not fit."""
-        return await tables.computed(len(rows), partial(self._fit, rows))
+        if len(rows) != 1:
+            return await tables.computed(len(rows), partial(self._fit, rows))
+        try:
+            return TableRows.of_row(self._fit_row(rows.values()[0], rows.types))
+        except StepError as error:
+            raise refuse_rows({0: error}) from None
 
     def _fit(self, rows: Rows) -> TableRows:
         refused: Refusals = {}

@@ -15,12 +15,14 @@ from molecule.connectors.sql.batches import row_statements, tables
 from molecule.connectors.sql.batches.row_statements import Attempts
 from molecule.connectors.sql.batches.table_rows import TableRows
 from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter, named_precision
-from molecule.connectors.sql.dialects.base import split_table_name
+from molecule.connectors.sql.dialects.base import no_returned_row, split_table_name
 from molecule.connectors.sql.dialects.mysql.statements import RepeatedStatement, query
 from molecule.connectors.sql.dialects.value_conversion import modifiers, statement_values
 from molecule.connectors.sql.schema import precision
 from molecule.connectors.sql.schema.precision import Precision
 from molecule.connectors.sql.statement import Statement
+from molecule.connectors.sql.stored_results import TypedResult
+from molecule.connectors.sql.typed_rows import described_row
 from molecule.data.batches.contract import NO_BATCHES, REFUSED_ROWS_MAX, refuse_rows
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
@@ -102,16 +104,32 @@ class MysqlWriter(TableWriter):
         rest = rows.take(sorted(chain.from_iterable(generations)))
         self.counts.add_each(await self._run_all(row_statements.writes(self, rest, match, "%s")))
 
-    async def upsert_row(self, row: Mapping[str, Any], match: Sequence[str]) -> int:
-        """Update the matching rows and return their number, or insert the row and return 0."""
-        return await row_statements.upsert_one(self, row, match, "%s")
+    async def insert_returning(
+        self, rows: TableRows, returned: Mapping[str, str]
+    ) -> list[TypedResult]:
+        """Insert converted rows, and return each one's columns of `returned`, by field name."""
+        if rows.count == 1 or not self.connection.dialect.insert_returning:
+            return await super().insert_returning(rows, returned)
+        # The first result describes the columns of all.
+        filled = await self._insert_and_fetch(dict(zip(*next(rows.each()), strict=True)), returned)
+        driver, fields = await self.driver(), list(returned)
+        results = [await described_row(self.connection, filled, self.dialect, fields)]
+        for insert in islice(
+            row_statements.returning(self, rows, returned.values(), "%s"), 1, None
+        ):
+            await self._until_matched(driver, insert)
+            filled.rows = driver.result_rows
+            if not filled.rows:
+                raise no_returned_row(self.table)
+            results.append(await described_row(self.connection, filled, self.dialect, fields))
+        return results
 
     async def delete(self, keys: TableRows) -> None:
         """Delete the rows that equal one of the converted `keys` in all of its columns."""
         counts = await self._run_all(row_statements.deletes(self, keys, "%s"))
         self.counts.add(keys.count, sum(counts))
 
-    async def execute(self, statement: Statement, rows: Rows) -> None:
+    async def _execute_many(self, statement: Statement, rows: Rows) -> None:
         """Run a statement for each row of parameters, and raise an error with all refused ones."""
         from sqlalchemy import exc
 
@@ -162,7 +180,7 @@ class MysqlWriter(TableWriter):
 
     async def _are_all_new(self, rows: TableRows, match: Sequence[str]) -> bool:
         """Return whether every row is certain to be inserted, as in a first load."""
-        if len(match) != 1:
+        if len(match) != 1 or rows.count == 1:
             return not match
         keys = rows.columns[match[0]]
         is_integer = keys.kind is Kind.INTEGER and self.columns[match[0]].startswith(_INTEGER_TYPES)
@@ -184,9 +202,10 @@ class MysqlWriter(TableWriter):
             raise self._data_error(failure) from None
 
     async def _until_matched(self, driver: Any, attempts: Attempts) -> int:
-        for sql, values in attempts:
+        for number, (sql, values) in enumerate(attempts, 1):
             filled = sql % tuple(map(driver.escape, values))
             if count := await query(self.connection, driver, filled):
+                self.counts.updated += count if number < len(attempts) else 0
                 return count
         return 0
 

@@ -2,7 +2,7 @@
 
 # ruff: noqa: S608  # The statements contain only quoted names.
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache
 from operator import itemgetter
 from typing import Any, Final
@@ -41,21 +41,13 @@ def writes(
         yield ((update, for_update(values)), (insert, values)) if match else ((insert, values),)
 
 
-async def upsert_one(
-    writer: TableWriter,
-    row: Mapping[str, Any],
-    match: Sequence[str],
-    mark: str,
-    comparison: tuple[str, Any] | None = None,
-) -> int:
-    """Update the matching rows and return their number, or insert the row and return 0."""
-    ((update, insert),) = writes(writer, TableRows.of_row(row), match, mark)
-    count = (await writer.connection.exec_driver_sql(*update)).rowcount
-    if not count and comparison and await writer.is_stored(*comparison):
-        return 1
-    if not count:
-        writer.counts.add(1, (await writer.connection.exec_driver_sql(*insert)).rowcount)
-    return count
+def returning(
+    writer: TableWriter, rows: TableRows, columns: Iterable[str], mark: str
+) -> Iterator[Attempts]:
+    """Yield the statements that insert each row and return these columns."""
+    clause = f" RETURNING {quoted(writer.connection, *columns)}"
+    for ((insert, values),) in writes(writer, rows, (), mark):
+        yield ((insert + clause, values),)
 
 
 def comparisons(

@@ -8,10 +8,14 @@ from molecule.connectors.sql.batches import row_statements, tables
 from molecule.connectors.sql.batches.row_statements import Attempts
 from molecule.connectors.sql.batches.table_rows import TableRows
 from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter
+from molecule.connectors.sql.dialects.base import no_returned_row
+from molecule.connectors.sql.dialects.sqlite import column_types
 from molecule.connectors.sql.dialects.sqlite.dialect import parameters
 from molecule.connectors.sql.schema import precision
 from molecule.connectors.sql.schema.precision import Precision
 from molecule.connectors.sql.statement import Statement
+from molecule.connectors.sql.stored_results import TypedResult
+from molecule.connectors.sql.typed_rows import typed_row
 from molecule.data.batches.contract import REFUSED_ROWS_MAX, refuse_rows
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
@@ -48,21 +52,32 @@ class SqliteWriter(TableWriter):
         writes = row_statements.writes(self, rows, match, "?")
         if match and self.interception.may_skip_updates:
             pairs = zip(writes, row_statements.comparisons(self, rows, match), strict=True)
-            guarded = ((update, comparison, insert) for (update, insert), comparison in pairs)
-            await self._run_all(guarded, _upsert_unless_stored)
-        else:
-            await self._run_all(writes, _until_matched)
+            writes = ((update, comparison, insert) for (update, insert), comparison in pairs)
+        await self._run_all(writes, self._upsert if match else _execute)
 
-    async def upsert_row(self, row: Mapping[str, Any], match: Sequence[str]) -> int:
-        """Update the matching rows and return their number, or insert the row and return 0."""
-        comparison = None
-        if self.interception.may_skip_updates:
-            (comparison,) = row_statements.comparisons(self, TableRows.of_row(row), match)
-        return await row_statements.upsert_one(self, row, match, "?", comparison)
+    async def insert_returning(
+        self, rows: TableRows, returned: Mapping[str, str]
+    ) -> list[TypedResult]:
+        """Insert converted rows, and return each one's columns of `returned`, by field name."""
+        columns, fields = tables.quoted(self.connection, *returned.values()), list(returned)
+        query = f"SELECT {columns} FROM {tables.quoted_table(self.connection, self.table)}"  # noqa: S608 - quoted names
+        declared = await column_types.declared_types(self.connection, query)
+        results: list[TypedResult] = []
+
+        def insert(cursor: sqlite3.Cursor, attempts: Attempts) -> int:
+            if not (filled := cursor.execute(*attempts[0]).fetchall()):
+                raise no_returned_row(self.table)
+            checked = map(column_types.checked, declared, zip(*filled, strict=True))
+            types = {name: own for name, own in zip(fields, checked, strict=False) if own}
+            results.append(typed_row(self.dialect, fields, filled[0], types))
+            return 1
+
+        await self._run_all(row_statements.returning(self, rows, returned.values(), "?"), insert)
+        return results
 
     async def delete(self, keys: TableRows) -> None:
         """Delete the rows that equal one of the converted `keys` in all of its columns."""
-        refused, counts = await self._run(row_statements.deletes(self, keys, "?"), _until_matched)
+        refused, counts = await self._run(row_statements.deletes(self, keys, "?"), _execute)
         if refused:
             raise refused[min(refused)]
         self.counts.add(keys.count, sum(counts))
@@ -70,11 +85,11 @@ class SqliteWriter(TableWriter):
     async def find_refused_deletes(self, keys: TableRows, /) -> Refusals:
         """Return the keys for which `delete` fails."""
         deletes = row_statements.deletes(self, keys, "?", 1)
-        refused, counts = await self._run(deletes, _until_matched)
+        refused, counts = await self._run(deletes, _execute)
         self.counts.add_each(counts)
         return refused
 
-    async def execute(self, statement: Statement, rows: Rows) -> None:
+    async def _execute_many(self, statement: Statement, rows: Rows) -> None:
         """Run a statement for each row of parameters."""
         refused: Refusals = {}
         given = await self.parameter_rows(statement, rows)
@@ -118,22 +133,18 @@ class SqliteWriter(TableWriter):
         await driver._execute(run, driver._conn)  # noqa: SLF001
         return refused, counts
 
-
-def _until_matched(cursor: sqlite3.Cursor, attempts: Attempts) -> int:
-    for sql, values in attempts:
-        if count := cursor.execute(sql, values).rowcount:
+    def _upsert(self, cursor: sqlite3.Cursor, attempts: Attempts) -> int:
+        if count := cursor.execute(*attempts[0]).rowcount:
+            self.counts.updated += count
             return count
-    return 0
+        for comparison in attempts[1:-1]:
+            ((is_unchanged,),) = cursor.execute(*comparison).fetchall()
+            if is_unchanged is not None:
+                self.counts.updated += 1
+                return int(is_unchanged)
+        return cursor.execute(*attempts[-1]).rowcount
 
 
 def _execute(cursor: sqlite3.Cursor, attempts: Attempts) -> int:
     cursor.execute(*attempts[0]).fetchall()  # With RETURNING, the count follows the last row.
     return cursor.rowcount
-
-
-def _upsert_unless_stored(cursor: sqlite3.Cursor, attempts: Attempts) -> int:
-    update, comparison, insert = attempts
-    if count := cursor.execute(*update).rowcount:
-        return count
-    ((is_unchanged,),) = cursor.execute(*comparison).fetchall()
-    return cursor.execute(*insert).rowcount if is_unchanged is None else int(is_unchanged)

@@ -10,6 +10,7 @@ from molecule.connectors.sql.batches import tables
 from molecule.connectors.sql.batches.table_rows import TableRows
 from molecule.connectors.sql.batches.write_counts import WriteCounts, always_inserts, written_table
 from molecule.connectors.sql.dialects.base import ColumnType, Dialect, bound_row, is_identifier
+from molecule.connectors.sql.dialects.first_rows import FirstRows
 from molecule.connectors.sql.dialects.interception import Interception
 from molecule.connectors.sql.dialects.typed_parameters import fit_parameters
 from molecule.connectors.sql.dialects.value_conversion import modifiers
@@ -17,6 +18,8 @@ from molecule.connectors.sql.rows import table_clause
 from molecule.connectors.sql.schema import precision
 from molecule.connectors.sql.schema.precision import Precision
 from molecule.connectors.sql.statement import Statement
+from molecule.connectors.sql.stored_results import TypedResult
+from molecule.connectors.sql.typed_rows import described_row
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.model.errors import StepError
@@ -83,10 +86,31 @@ class TableWriter:
         listed = [dict(zip(*row, strict=True)) for row in rows.each()]
         if match:
             for row in listed:
-                await self.upsert_row(row, match)
+                self.counts.updated += await self._upsert_row(row, match)
             return
         for run in rows.runs((), list(rows.present)):
             await self._insert(listed[run.start : run.stop])
+
+    async def insert_returning(
+        self, rows: TableRows, returned: Mapping[str, str]
+    ) -> list[TypedResult]:
+        """Insert converted rows, and return each one's columns of `returned`, by field name.
+
+        Invariant: each row has its own statement. No database promises the order of the rows that
+        one statement returns, or in which it generates their keys.
+        """
+        results, fields = [], list(returned)
+        for row in rows.each():
+            filled = await self._insert_and_fetch(dict(zip(*row, strict=True)), returned)
+            results.append(await described_row(self.connection, filled, self.dialect, fields))
+        return results
+
+    async def _insert_and_fetch(
+        self, row: Mapping[str, Any], returned: Mapping[str, str]
+    ) -> FirstRows:
+        target = table_clause(self.table, {*row, *returned.values()})
+        wanted = [target.c[name] for name in returned.values()]
+        return await self.dialect.insert_row(self.connection, target, row, wanted)
 
     async def _insert(self, rows: list[dict[str, Any]]) -> None:
         insert, size = table_clause(self.table, rows[0]).insert(), _VALUES_MAX // len(rows[0]) or 1
@@ -100,32 +124,36 @@ class TableWriter:
             else:
                 await self._counted(len(some), insert, some)
 
-    async def _counted(self, sent: int, statement: Any, values: Any = None) -> int:
+    async def _counted(self, sent: int, statement: Any, values: Any = None) -> None:
         options = {"preserve_rowcount": True}
         result = await self.connection.execute(statement, values, execution_options=options)
         self.counts.add(sent, result.rowcount)
-        return max(result.rowcount, 0)
 
     async def delete(self, keys: TableRows) -> None:
         """Delete the rows that equal one of the converted `keys` in all of its columns."""
+        target = table_clause(self.table, keys.columns)
         for key in keys.each():
-            await self.delete_row(dict(zip(*key, strict=True)))
+            bound = bound_row(dict(zip(*key, strict=True)))
+            where = [target.c[name] == value for name, value in bound.items()]
+            await self._counted(1, target.delete().where(*where))
 
     async def execute(self, statement: Statement, rows: Rows) -> None:
         """Run a statement for each row of parameters."""
-        for values in rows.values():
-            await self.execute_row(statement, values)
+        # A document may output its row count, which only `run_statement` has for every statement.
+        await (self._execute_each if len(rows) == 1 else self._execute_many)(statement, rows)
+
+    async def _execute_each(self, statement: Statement, rows: Rows) -> None:
+        for values in map(self.dialect.marked_parameters, rows.values(), rows.row_types()):
+            result = await self.dialect.run_statement(self.connection, statement, values)
+            self.counts.add(1, result.rowcount)
+
+    async def _execute_many(self, statement: Statement, rows: Rows) -> None:
+        await self._execute_each(statement, rows)
 
     async def parameter_rows(self, statement: Statement, rows: Rows) -> Sequence[Mapping[str, Any]]:
         """Return the parameters of each row, for a writer that calls the driver itself."""
         values = await tables.computed(len(rows), rows.values)
         return await fit_parameters(self.dialect, self.connection, statement, values)
-
-    async def execute_row(self, statement: Statement, values: Mapping[str, Any]) -> int:
-        """Run a statement once, and return the number of changed rows."""
-        count = (await self.dialect.run_statement(self.connection, statement, values)).rowcount
-        self.counts.add(1, count)
-        return max(count, 0)
 
     async def find_refused_writes(
         self, _rows: TableRows, _match: Sequence[str], _cause: StepError, /
@@ -144,14 +172,10 @@ class TableWriter:
         return None
 
     def value(self, name: str, value: Any, declared: ColumnType) -> Any:
-        """Convert a value for the methods that write one row."""
+        """Convert a value of a single row for `write`."""
         return self.dialect.value(name, value, declared)
 
-    async def insert_row(self, row: Mapping[str, Any]) -> None:
-        """Insert one converted row."""
-        await self.write(TableRows.of_row(row), ())
-
-    async def upsert_row(self, row: Mapping[str, Any], match: Sequence[str]) -> int:
+    async def _upsert_row(self, row: Mapping[str, Any], match: Sequence[str]) -> int:
         """Update the matching rows and return their number, or insert the row and return 0."""
         from sqlalchemy import func, select
 
@@ -169,22 +193,6 @@ class TableWriter:
         if count == 0:
             await self._counted(1, target.insert().values(dict(row)))
         return count
-
-    async def is_stored(self, comparison: str, values: Any) -> bool:
-        """Return whether a row exists although its UPDATE has counted none, and count it.
-
-        The query returns whether the stored row has the new values, or null if there is none.
-        """
-        is_unchanged = (await self.connection.exec_driver_sql(comparison, values)).scalar()
-        if is_unchanged is not None:
-            self.counts.add(1, int(is_unchanged))
-        return is_unchanged is not None
-
-    async def delete_row(self, key: Mapping[str, Any]) -> int:
-        """Delete the rows that have the converted values of `key`, and return their number."""
-        target = table_clause(self.table, key)
-        where = [target.c[name] == value for name, value in bound_row(key).items()]
-        return await self._counted(1, target.delete().where(*where))
 
     async def driver(self) -> Any:
         """Return the driver's own connection."""

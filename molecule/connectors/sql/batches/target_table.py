@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
@@ -29,10 +29,8 @@ from molecule.connectors.sql.schema.column_types import Guess, combine
 from molecule.connectors.sql.schema.table_editor import TableEditor
 from molecule.connectors.sql.schema.widening import OwnType
 from molecule.data.batches.contract import refuse_rows, refused_rows
-from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_number import SAFE_INTEGER_MAX
-from molecule.data.types.field_types import FieldTypes, nest
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming import execution_ids
@@ -228,12 +226,6 @@ class TargetTable:
         for name, type_ in plan.added.items():
             await editor.add(name, type_)
         return [f"added columns: {', '.join(plan.added)}"]
-
-
-def rows_of(body: Any, types: FieldTypes) -> Rows:
-    """Return the row or the list of rows of one document's request."""
-    listed = body if isinstance(body, list) else [body]
-    return Rows(len(listed), whole=Column(listed, declared=nest(types)))
 
 
 def _with_widening_fix(error: StepError, plan: _Plan) -> StepError:

@@ -31,10 +31,15 @@ class WriteCounts:
     """The known indexes of uncounted records, among those that needed a statement."""
     is_new: Sequence[bool] = ()
     """Whether each record of a batch needed a statement. Empty if all did."""
+    changed: int = 0
+    """The sum of the row counts that `add` has received."""
+    updated: int = 0
+    """The stored rows that upserts of single rows have matched."""
     _sent: int = 0
 
     def add(self, sent: int, count: int) -> None:
         """Record the row count of a statement for `sent` records. It is negative if unknown."""
+        self.changed += max(count, 0)
         if count < 0:
             self.is_known = False
         elif count < sent:

@@ -146,10 +146,7 @@ class Dialect(ABC):
         """Insert a row and return the `wanted` columns as the database filled them."""
         result = await connection.execute(target.insert().values(bound_row(row)).returning(*wanted))
         if not (filled := FirstRows.of(result, 2)).rows:
-            raise statement_error(
-                f"returning: {target.name} returned no row, because a trigger or rule has "
-                "discarded or redirected it; check the table's triggers and rules"
-            )
+            raise no_returned_row(target.name)
         return filled
 
     def check_statement(self, statement: str) -> None:  # noqa: B027 - if DDL is transactional
@@ -378,6 +375,14 @@ def missing_table(name: str) -> StepError:
     """Return the error for a table that is not in the database's catalog."""
     message, cause = f"table {name} does not exist", FailureCause.MISSING_TABLE
     return StepError(message, error_class=ErrorClass.PERMANENT, cause=cause)
+
+
+def no_returned_row(table: str) -> StepError:
+    """Return the error for an insert of one row that has not returned that row."""
+    return statement_error(
+        f"returning: {table} returned no row, because a trigger or rule has "
+        "discarded or redirected it; check the table's triggers and rules"
+    )
 
 
 def transient_error(message: str, code: str, *, sent: bool) -> StepError:

@@ -7,7 +7,7 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.sql.dialects.sqlite import column_types as sqlite_types
-from molecule.data.types.field_types import Family, have_form
+from molecule.data.types.field_types import Family, FieldTypes, have_form
 
 if TYPE_CHECKING:
     from sqlalchemy import CursorResult
@@ -76,6 +76,14 @@ class ResultDescription:
         found = _BY_CLASS.get(classes.pop(), "") if len(classes) == 1 else ""
         has_zone = found.startswith("time") and any(cell and cell.tzinfo for cell in cells)
         return f"{found}tz" if has_zone else found
+
+
+def postgresql_types(names: Sequence[str], attributes: Sequence[Any]) -> FieldTypes:
+    """Return the types of a prepared statement's columns, under these names."""
+    types = dict(
+        zip(names, (POSTGRESQL_TYPES.get(one.type.oid) for one in attributes), strict=True)
+    )
+    return {name: declared for name, declared in types.items() if declared}
 
 
 def _mysql_type(field: Any) -> str:

@@ -4,27 +4,33 @@
 
 import re
 import time
-from collections.abc import Hashable, Mapping
+from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from molecule.component.contract import CallContext, Receipt
+from molecule.component.contract import CallContext
 from molecule.connectors.sql.batches import effect_ledger
+from molecule.connectors.sql.batches.postgresql import description
 from molecule.connectors.sql.batches.postgresql.writes import WITHOUT_RESULT
 from molecule.connectors.sql.batches.write_counts import WriteCounts, always_inserts, written_table
+from molecule.connectors.sql.batches.writing import Written
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import is_identifier
 from molecule.connectors.sql.dialects.first_rows import FirstRows
 from molecule.connectors.sql.dialects.interception import Interception
 from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType
+from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.dialects.postgresql.parameters import parameter_text, widened
-from molecule.connectors.sql.dialects.result_description import POSTGRESQL_TYPES
+from molecule.connectors.sql.dialects.result_description import postgresql_types
 from molecule.connectors.sql.prepared.session import OutdatedError, Session
 from molecule.connectors.sql.rows import read_rows
 from molecule.connectors.sql.statement import Statement, without_terminator
 from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
 from molecule.data.types.field_types import FieldTypes
 from molecule.model.errors import StepError
+
+if TYPE_CHECKING:
+    from sqlalchemy.ext.asyncio import AsyncConnection
 
 _QUICK_S: Final = 0.25
 """A slower query takes the general path, where the server can choose a parallel plan."""
@@ -34,6 +40,7 @@ _QUERY: Final = """
     LEFT JOIN (SELECT true, * FROM (\n{sql}\n) AS result LIMIT {limit}) AS found ON true
 """
 """The server evaluates the left side of this join first, and keeps the order of the right side."""
+_LIMITED: Final = "SELECT * FROM (\n{sql}\n) AS result LIMIT {limit}"
 _OWN_COLUMNS: Final = 2
 _WRITE: Final = """
     WITH "the written" AS (\n{sql}\n RETURNING 1) SELECT {is_current}, count(*) FROM "the written"
@@ -50,16 +57,28 @@ _Types = Mapping[str, PostgresqlType]
 
 
 async def read_at_most(
-    client: Sql, statement: Statement, values: Mapping[str, Any], call: CallContext, limit: int
+    client: Sql,
+    statement: Statement,
+    values: Mapping[str, Any],
+    call: CallContext,
+    limit: int,
+    *,
+    with_sizes: bool = False,
 ) -> TypedRows | None:
-    """Return the rows of a query in any database, or None if there are more than `limit`."""
-    query = _Query(statement, values, limit)
+    """Return the rows of a query in any database, or None if there are more than `limit`.
+
+    `with_sizes` asks for the types of a streamed result, which are more exact in PostgreSQL.
+    """
+    query, dialect = _Query(statement, values, limit, with_sizes), client.dialect
     outcome = await client.run_prepared(query, call) if statement.is_select else None
     if outcome is None:
         async with client.read_only(call) as connection:
             started_s = time.monotonic()
-            result = await client.dialect.run_statement(connection, statement, values, limit + 1)
-            rows = await read_typed_rows(connection, result, client.dialect, rows_max=limit)
+            if with_sizes and statement.is_select and isinstance(dialect, Postgresql):
+                rows = await query.run_unprepared(dialect, connection)
+            else:
+                result = await dialect.run_statement(connection, statement, values, limit + 1)
+                rows = await read_typed_rows(connection, result, dialect, rows_max=limit)
             outcome = rows, time.monotonic() - started_s
     rows, spent_s = outcome
     if spent_s < _QUICK_S:
@@ -76,8 +95,8 @@ async def execute(
     call: CallContext,
     *,
     exactly_once: bool,
-) -> tuple[int, Receipt | None] | None:
-    """Return a write's row count and receipt, or None if the general path must run it."""
+) -> Written | None:
+    """Run a write, or return None if the general path must run it."""
     if not WITHOUT_RESULT.match(statement.source):
         return None
     write = _Write(statement, values, exactly_once)
@@ -99,25 +118,29 @@ class _Query:
     statement: Statement
     values: Mapping[str, Any]
     limit: int
+    with_sizes: bool
 
     @property
     def key(self) -> Hashable:
-        return self.statement.source, self.limit
+        return self.statement.source, self.limit, self.with_sizes
 
     async def plan(self, session: Session, is_current: str) -> _QueryPlan | None:
         sql, parameters = await _with_casts(session, self.statement)
         if any(type_.has_fields for type_ in parameters.values()):
             return None
-        prepared = await session.driver.prepare(
-            _QUERY.format(is_current=is_current, sql=sql, limit=self.limit + 1)
-        )
-        columns = prepared.get_attributes()[_OWN_COLUMNS:]
-        types = {column.name: POSTGRESQL_TYPES.get(column.type.oid) for column in columns}
+        sql = _QUERY.format(is_current=is_current, sql=sql, limit=self.limit + 1)
+        prepared, modifiers = await description.prepare(session.driver, sql, is_kept=True)
+        columns, modifiers = prepared.get_attributes()[_OWN_COLUMNS:], modifiers[_OWN_COLUMNS:]
+        names = [column.name for column in columns]
+        if self.with_sizes:
+            types = await session.dialect.sized_types(session.connection, columns, modifiers)
+        else:
+            types = postgresql_types(names, columns)
         return _QueryPlan(
             prepared,
             parameters,
-            [column.name for column in columns],
-            {name: declared for name, declared in types.items() if declared},
+            names,
+            types,
             not _HARMLESS.issuperset(_BEFORE_PARENTHESIS.findall(self.statement.source.lower())),
         )
 
@@ -137,13 +160,31 @@ class _Query:
         if not is_current:
             raise OutdatedError
         fetched = [each[_OWN_COLUMNS:] for each in records if has_rows]
-        result = FirstRows(plan.names, fetched)
-        values = await read_rows(result, session.dialect, rows_max=self.limit)
+        return await self._rows(session.dialect, plan.names, plan.types, fetched), spent_s
+
+    async def run_unprepared(
+        self, dialect: Postgresql, connection: "AsyncConnection"
+    ) -> TypedRows | None:
+        """Run the query once in an open transaction, and report the sizes of its types."""
+        parameters = dict(await dialect.parameter_types(connection, self.statement))
+        parameters |= widened(self.statement, parameters, [self.values])
+        texts = [parameter_text(name, self.values[name], one) for name, one in parameters.items()]
+        sql = _LIMITED.format(sql=_cast_sql(self.statement, parameters), limit=self.limit + 1)
+        driver = (await connection.get_raw_connection()).driver_connection
+        prepared, modifiers = await description.prepare(driver, sql)
+        columns, fetched = prepared.get_attributes(), await prepared.fetch(*texts)
+        types = await dialect.sized_types(connection, columns, modifiers)
+        return await self._rows(dialect, [column.name for column in columns], types, fetched)
+
+    async def _rows(
+        self, dialect: Postgresql, names: list[str], types: FieldTypes, fetched: Sequence[Any]
+    ) -> TypedRows | None:
+        values = await read_rows(FirstRows(names, fetched), dialect, rows_max=self.limit)
         if values is None:
-            return None, spent_s
+            return None
         rows = TypedRows(values)
-        rows.names, rows.types, rows.fetched = plan.names, plan.types, fetched
-        return rows, spent_s
+        rows.names, rows.types, rows.fetched = names, types, fetched
+        return rows
 
 
 class _WritePlan(NamedTuple):
@@ -176,12 +217,12 @@ class _Write:
         may_skip = not always_inserts(self.statement.source)
         return _WritePlan(prepared, parameters, interception, may_skip)
 
-    async def run(self, session: Session, plan: _WritePlan) -> tuple[int, Receipt | None] | None:
+    async def run(self, session: Session, plan: _WritePlan) -> Written | None:
         texts = _texts(self.values, plan.parameters)
         if texts is None:
             return None
 
-        async def write() -> tuple[int, Receipt | None] | None:
+        async def write() -> Written | None:
             if self.exactly_once and not await effect_ledger.claim_if_new(session):
                 return None
             ((is_current, count),) = await plan.prepared.fetch(*texts)
@@ -189,7 +230,7 @@ class _Write:
                 raise OutdatedError
             counts = WriteCounts()
             counts.add(1, count)
-            return count, counts.receipt(1, plan.interception, may_skip=plan.may_skip)
+            return Written(counts.receipt(1, plan.interception, may_skip=plan.may_skip), count)
 
         return await session.in_transaction(write)
 
@@ -197,11 +238,15 @@ class _Write:
 async def _with_casts(session: Session, statement: Statement) -> tuple[str, _Types]:
     """Return the SQL with a string parameter for each name, and the parameters' types."""
     types = await session.dialect.parameter_types(session.connection, statement)
+    return _cast_sql(statement, types), types
+
+
+def _cast_sql(statement: Statement, types: _Types) -> str:
     casts = {
         name: f"CAST(CAST(${number} AS text) AS {type_.cast_target})"
         for number, (name, type_) in enumerate(types.items(), 1)
     }
-    return without_terminator(statement.substitute(casts.__getitem__)), types
+    return without_terminator(statement.substitute(casts.__getitem__))
 
 
 def _texts(values: Mapping[str, Any], types: _Types) -> list[str | None] | None:

@@ -7,13 +7,15 @@ from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
-from molecule.component.contract import CallContext, Receipt, Request
+from molecule.component.contract import CallContext, Receipt
 from molecule.connectors.sql.batches import effect_ledger, tables
 from molecule.connectors.sql.batches.fitting import TableWrite
 from molecule.connectors.sql.batches.postgresql import statements as postgresql_statements
+from molecule.connectors.sql.batches.postgresql.encoding import parameter_rows
 from molecule.connectors.sql.batches.postgresql.writes import IS_PLAIN, PostgresqlWriter
 from molecule.connectors.sql.batches.row_locks import lock_names
-from molecule.connectors.sql.batches.target_table import TargetTable, rows_of
+from molecule.connectors.sql.batches.target_table import TargetTable
+from molecule.connectors.sql.batches.writing import Written
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.interception import Interception
 from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType
@@ -21,7 +23,6 @@ from molecule.connectors.sql.dialects.postgresql.dialect import HAS_SNAPSHOT, LO
 from molecule.connectors.sql.dialects.postgresql.parameters import quoted_name
 from molecule.connectors.sql.prepared.session import TOO_LATE, OutdatedError, Session
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import FieldTypes
 from molecule.model.errors import StepError
 
 _DELAY_S_MAX: Final = 2.0
@@ -66,46 +67,14 @@ if the row exists.
 """
 
 
-class Written(NamedTuple):
-    """The outcome of a committed write."""
-
-    write: TableWrite
-    sent: int
-    updated: int
-
-    @property
-    def receipt(self) -> Receipt:
-        """The receipt. The server has confirmed each row."""
-        return Receipt(self.sent, self.sent)
-
-
-async def write_request(
-    client: Sql, table: TargetTable, request: Request, call: CallContext, *, exactly_once: bool
-) -> Written | None:
-    """Write a document's row or list of rows, or return None if the general path must."""
-    body, types = request.body, request.types
-    rows = rows_of(body, types) if isinstance(body, list) else body
-    return await _run(client, _Write(table, _fields(rows), rows, types, exactly_once), call)
-
-
 async def write_rows(
-    client: Sql, table: TargetTable, rows: Rows, call: CallContext
+    client: Sql, table: TargetTable, rows: Rows, call: CallContext, *, exactly_once: bool
 ) -> Written | None:
-    """Write the rows of several documents in order, or return None if the general path must."""
-    return await _run(client, _Write(table, _fields(rows), rows, {}), call)
-
-
-def _fields(rows: Rows | Mapping[str, Any]) -> tuple[str, ...]:
-    """Return the fields of the rows, or none if the rows are many or their fields differ."""
-    if not isinstance(rows, Rows):
-        return tuple(rows)
+    """Write a few rows that have the same fields, or return None if the general path must."""
     shapes = tables.shapes(rows) if 0 < len(rows) <= tables.FEW_ROWS else ()
-    return next(iter(shapes)) if len(shapes) == 1 else ()
-
-
-async def _run(client: Sql, write: "_Write", call: CallContext) -> Written | None:
-    if not write.fields or write.table.creates or write.table.new_columns == "add":
+    if len(shapes) != 1 or table.creates or table.new_columns == "add":
         return None
+    write = _Write(table, next(iter(shapes)), rows, exactly_once)
     written = await client.run_prepared(write, call)
     client.recent_calls.add(write.key)
     return written
@@ -123,9 +92,8 @@ class _Plan(NamedTuple):
 class _Write:
     table: TargetTable
     fields: tuple[str, ...]
-    rows: Rows | Mapping[str, Any]
-    types: FieldTypes
-    exactly_once: bool = False
+    rows: Rows
+    exactly_once: bool
 
     @property
     def key(self) -> Hashable:
@@ -163,13 +131,11 @@ class _Write:
     async def run(self, session: Session, plan: _Plan) -> Written | None:
         write = self._fitting(session, plan.columns)
         try:
-            values = await self._values(write, plan.written)
+            columns = (await write.fit(self.rows)).columns
         except StepError:  # The general path checks the rows against the table as it is now.
             return None
-        locks = []
-        if plan.match:
-            given = self.rows.values() if isinstance(self.rows, Rows) else [self.rows]
-            locks = lock_names(self.table.name, plan.match, given)
+        values = parameter_rows(map(columns.__getitem__, plan.written))
+        locks = lock_names(self.table.name, plan.match, self.rows.values()) if plan.match else []
 
         async def send(until_s: float = math.inf) -> Written | None:
             if self.exactly_once and not await effect_ledger.claim_if_new(session):
@@ -183,7 +149,8 @@ class _Write:
                 results = await plan.prepared.fetchmany([(*row, *more) for row in values])
             if len(results) < len(values):
                 raise OutdatedError
-            return Written(write, len(values), sum(result[0] for result in results))
+            updated = sum(result[0] for result in results)
+            return Written(Receipt(len(values), len(values)), updated=updated, notes=write.detail())
 
         # A separate commit keeps a failure definite, which a write that cannot be repeated needs.
         if len(values) > 1 or not plan.match or session.call.is_once or self.exactly_once:
@@ -192,14 +159,6 @@ class _Write:
         session.call.before_send()
         session.is_committing = True
         return await send(latest_s)
-
-    async def _values(self, write: TableWrite, names: Sequence[str]) -> list[list[str | None]]:
-        if not isinstance(self.rows, Rows):
-            row = write.fit_row(self.rows, self.types)
-            return [[row[name] for name in names]]
-        columns = (await write.fit(self.rows)).columns
-        rows = zip(*(columns[name].values for name in names), strict=True)
-        return [[None if value is None else str(value) for value in each] for each in rows]
 
     def _fitting(self, session: Session, columns: Mapping[str, PostgresqlType]) -> TableWrite:
         table = self.table

@@ -39,10 +39,10 @@ class _Recorder(asyncio.Protocol):
         self.driver_protocol.resume_writing()
 
 
-async def prepare(driver: Any, sql: str) -> tuple[Any, list[int]]:
-    """Return the unnamed prepared statement, and the type modifier of each of its columns."""
+async def prepare(driver: Any, sql: str, *, is_kept: bool = False) -> tuple[Any, list[int]]:
+    """Return the prepared statement, and the type modifier of each of its columns."""
     with _recording(driver) as received:
-        prepared = await driver.prepare(sql, name="")
+        prepared = await driver.prepare(sql, name=None if is_kept else "")
     return prepared, _type_modifiers(next(_messages(received, _ROW_DESCRIPTION), bytearray()))
 
 

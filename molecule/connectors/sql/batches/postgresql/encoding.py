@@ -1,6 +1,6 @@
 """Encode converted columns for PostgreSQL, mostly with operations on their whole JSON text."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from typing import Any, Final
 
 from molecule.data.rows.columns import Column, Kind
@@ -9,6 +9,12 @@ _SEPARATOR: Final = "\x1f"
 _NULL: Final = "\x1e"
 _SPLIT: Final = f"string_to_array({{}}, chr({ord(_SEPARATOR)}), chr({ord(_NULL)}))"
 _COPY_NULL: Final = rb"\N"
+
+
+def parameter_rows(columns: Iterable[Column]) -> list[tuple[str | None, ...]]:
+    """Return the string parameters of each row, given converted columns."""
+    rows = zip(*[column.values for column in columns], strict=True)
+    return [tuple([None if value is None else str(value) for value in row]) for row in rows]
 
 
 def copy_lines(columns: Collection[Column]) -> bytes:

@@ -21,6 +21,7 @@ from molecule.connectors.sql.dialects.postgresql.parameters import quoted_name
 from molecule.data.rows.columns import Column, Kind
 
 INSERT_ONE: Final = "INSERT INTO {table} ({columns}){overriding} VALUES ({given});"
+INSERT_RETURNING: Final = INSERT_ONE.removesuffix(";") + " RETURNING {returned}"
 UPDATE_ONE: Final = 'UPDATE {table} AS "the kept" SET {changes} WHERE {same};'
 DELETE_ONE: Final = 'DELETE FROM {table} AS "the kept" WHERE {same};'
 COMPARE_ONE: Final = 'SELECT bool_and({unchanged}) FROM {table} AS "the kept" WHERE {same}'

@@ -12,13 +12,17 @@ from molecule.connectors.sql.batches import tables
 from molecule.connectors.sql.batches.postgresql import loops, statements
 from molecule.connectors.sql.batches.postgresql.constraints import find_violations
 from molecule.connectors.sql.batches.postgresql.description import find_ineffective
-from molecule.connectors.sql.batches.postgresql.encoding import copy_lines, holds_plain_numbers
+from molecule.connectors.sql.batches.postgresql.encoding import (
+    copy_lines,
+    holds_plain_numbers,
+    parameter_rows,
+)
 from molecule.connectors.sql.batches.postgresql.keys import stored_keys
 from molecule.connectors.sql.batches.postgresql.statements import Statements
 from molecule.connectors.sql.batches.table_rows import TableRows
 from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter
 from molecule.connectors.sql.batches.write_counts import written_table
-from molecule.connectors.sql.dialects.base import split_table_name
+from molecule.connectors.sql.dialects.base import no_returned_row, split_table_name
 from molecule.connectors.sql.dialects.postgresql.catalog_types import NO_MODIFIER, PostgresqlType
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.dialects.postgresql.parameters import parameter_text, quoted_name
@@ -27,9 +31,12 @@ from molecule.connectors.sql.dialects.postgresql.values import (
     as_text,
     takes_as_written,
 )
+from molecule.connectors.sql.dialects.result_description import postgresql_types
 from molecule.connectors.sql.schema import precision
 from molecule.connectors.sql.schema.precision import Precision
 from molecule.connectors.sql.statement import Statement, without_terminator
+from molecule.connectors.sql.stored_results import TypedResult
+from molecule.connectors.sql.typed_rows import typed_row
 from molecule.data.batches.contract import refuse_rows
 from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Column, Kind
@@ -149,6 +156,9 @@ class PostgresqlWriter(TableWriter):
 
     async def write(self, rows: TableRows, match: Sequence[str]) -> None:
         """Upsert converted rows in order, or insert them if `match` is empty."""
+        if rows.count == 1 and not rows.present:
+            await self._write_one(rows, match)
+            return
         traits, repeats = _Traits(), rows.has_repeated_keys(match)
         # Rules do not work inside the WITH of an upsert.
         needs_loop = bool(match) and self.interception.has_rules
@@ -186,6 +196,9 @@ class PostgresqlWriter(TableWriter):
     async def delete(self, keys: TableRows) -> None:
         """Delete the rows that equal one of the converted `keys` in all of its columns."""
         match, every = list(keys.columns), range(keys.count)
+        if keys.count == 1:
+            self.counts.add(1, (await self._run_one(statements.DELETE_ONE, keys, match)).rowcount)
+            return
         if not (await self._prepare_planner(keys, match)).is_plain:
             await self._run(statements.DELETE, keys, match, every)  # A rule may forbid RETURNING.
             return
@@ -197,38 +210,59 @@ class PostgresqlWriter(TableWriter):
         """Return the string form of a value."""
         return as_text(name, value, declared)
 
-    async def insert_row(self, row: Mapping[str, Any]) -> None:
-        """Insert one converted row."""
-        self.counts.add(1, await self._run_one(statements.INSERT_ONE, row, ()))
+    async def insert_returning(
+        self, rows: TableRows, returned: Mapping[str, str]
+    ) -> list[TypedResult]:
+        """Insert converted rows, without waiting for the result of each row's statement."""
+        traits = await self._prepare_planner(rows, ()) if rows.present else _Traits()
+        runs = await tables.computed(rows.count, partial(rows.runs, (), traits.uniform(rows)))
+        if self.interception.has_rules:  # One statement could return two rows, and another none.
+            runs = [range(at, at + 1) for at in range(rows.count)]
+        results = []
+        for run in runs:
+            results += await self._insert_pipelined(rows.take(run), returned)
+        return results
 
-    async def upsert_row(self, row: Mapping[str, Any], match: Sequence[str]) -> int:
-        """Update the matching rows and return their number, or insert the row and return 0."""
-        count = await self._run_one(statements.UPDATE_ONE, row, match)
-        may_exist = not count and self.interception.may_skip_updates
-        if may_exist and await self.is_stored(*self._for_one(statements.COMPARE_ONE, row, match)):
-            return 1
-        if not count:
-            await self.insert_row(row)
-        return count
+    async def _insert_pipelined(
+        self, rows: TableRows, returned: Mapping[str, str]
+    ) -> list[TypedResult]:
+        columns, fields = tables.quoted(self.connection, *returned.values()), list(returned)
+        sql = self._for_one(statements.INSERT_RETURNING, rows, (), returned=columns)
+        values = await tables.computed(rows.count, partial(parameter_rows, rows.columns.values()))
+        prepared = await (await self.driver()).prepare(sql, name="")
+        # The protocol answers statements in order, and each returns at most one row.
+        filled = await prepared.fetchmany(values)
+        if len(filled) != rows.count:
+            raise no_returned_row(self.table)
+        types = postgresql_types(fields, prepared.get_attributes())
+        return await tables.computed(
+            rows.count, lambda: [typed_row(self.dialect, fields, row, types) for row in filled]
+        )
 
-    async def delete_row(self, key: Mapping[str, Any]) -> int:
-        """Delete the rows that have the converted values of `key`, and return their number."""
-        count = await self._run_one(statements.DELETE_ONE, key, list(key))
-        self.counts.add(1, count)
-        return count
+    async def _write_one(self, row: TableRows, match: Sequence[str]) -> None:
+        """Write one row with plain statements, whose plans the session keeps."""
+        if match and (count := (await self._run_one(statements.UPDATE_ONE, row, match)).rowcount):
+            self.counts.updated += count
+            return
+        if match and self.interception.may_skip_updates:
+            is_unchanged = (await self._run_one(statements.COMPARE_ONE, row, match)).scalar()
+            if is_unchanged is not None:
+                self.counts.add(1, int(is_unchanged))
+                self.counts.updated += 1
+                return
+        self.counts.add(1, (await self._run_one(statements.INSERT_ONE, row, ())).rowcount)
 
-    async def _run_one(self, template: str, row: Mapping[str, Any], match: Sequence[str]) -> int:
-        result = await self.connection.exec_driver_sql(*self._for_one(template, row, match))
-        return result.rowcount
+    async def _run_one(self, template: str, row: TableRows, match: Sequence[str]) -> Any:
+        (values,) = parameter_rows(row.columns.values())
+        return await self.connection.exec_driver_sql(self._for_one(template, row, match), values)
 
-    def _for_one(
-        self, template: str, row: Mapping[str, Any], match: Sequence[str]
-    ) -> tuple[str, tuple[Any, ...]]:
-        targets = tuple((name, self.columns[name].cast_target) for name in row)
-        sql = statements.for_one(template, self.table, targets, tuple(match), self.interception)
-        return sql, tuple(row.values())
+    def _for_one(self, template: str, rows: TableRows, match: Sequence[str], **parts: str) -> str:
+        types = tuple((name, self.columns[name].cast_target) for name in rows.columns)
+        return statements.for_one(
+            template, self.table, types, tuple(match), self.interception, **parts
+        )
 
-    async def execute(self, statement: Statement, rows: Rows) -> None:
+    async def _execute_many(self, statement: Statement, rows: Rows) -> None:
         """Run a statement for each row of parameters, without waiting for each result."""
         types, texts = await self._parameters(statement, rows)
         casts = {

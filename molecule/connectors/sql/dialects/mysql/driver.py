@@ -56,6 +56,11 @@ async def connect(*, needs_tls: bool, **options: Any) -> Any:
             """Return the columns of the last result, with more detail than a cursor gives."""
             return getattr(self._result, "fields", [])
 
+        @property
+        def result_rows(self) -> Sequence[Any]:
+            """Return the rows of the last result."""
+            return self._result.rows or ()
+
         async def open(self) -> "TlsCheckingConnection":
             await self._connect()
             return self

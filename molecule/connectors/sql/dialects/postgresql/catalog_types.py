@@ -71,6 +71,17 @@ class TypeCatalog:
 
     def __init__(self) -> None:
         self._built_in: dict[int, Sequence[Any]] = {}
+        self._names: dict[tuple[int, int], str] = {}
+
+    async def name(self, connection: "AsyncConnection", oid: int, modifier: int) -> str:
+        """Return a type as a column declares it, such as `numeric(9,2)`."""
+        name = self._names.get((oid, modifier))
+        if name is None:
+            result = await connection.exec_driver_sql("SELECT format_type($1, $2)", (oid, modifier))
+            name = str(result.scalar())
+            if oid < _FIRST_USER_OID:
+                self._names[oid, modifier] = name
+        return name
 
     async def describe(
         self, connection: "AsyncConnection", oid: int, modifier: int = NO_MODIFIER

@@ -313,6 +313,15 @@ class Postgresql(ServerDialect):
         """Return the type that the server expects for each parameter."""
         return await postgresql_parameters.parameter_types(connection, self._types, statement)
 
+    async def sized_types(
+        self, connection: "AsyncConnection", attributes: Sequence[Any], modifiers: Sequence[int]
+    ) -> FieldTypes:
+        """Return the types of a prepared statement's columns, with their lengths and scales."""
+        return {
+            one.name: await self._types.name(connection, one.type.oid, modifier)
+            for one, modifier in zip(attributes, modifiers, strict=True)
+        }
+
     def marked_parameters(self, values: Mapping[str, Any], types: FieldTypes) -> Mapping[str, Any]:
         """Also mark JSON's `null`, which a parameter of a JSON type keeps."""
         return {

@@ -19,25 +19,25 @@ _SCHEMA: Final = "SELECT sql FROM sqlite_master WHERE sql LIKE 'CREATE TABLE%' O
 _CACHE: Final = "molecule_declared_types"
 _CACHED_MAX: Final = 256
 _PARAMETER: Final = re.compile(r"""("[^"]*"|'[^']*')|\?""")
-_RETURNING: Final = re.compile(r'INSERT INTO ((?:"[^"]*"|[\w.])+) .* RETURNING (.*)', re.DOTALL)
 
 
 async def declared_types(connection: "AsyncConnection", sql: str) -> list[str]:
     """Return the type of each column, or no types if the statement cannot be a view."""
-    cache: dict[str, list[str]] = connection.info.setdefault(_CACHE, {})
-    if sql not in cache:
+    driver: Any = (await connection.get_raw_connection()).driver_connection
+    ((schema_version,),) = await driver.execute_fetchall("PRAGMA schema_version")
+    key = schema_version, sql
+    cache: dict[tuple[int, str], list[str]] = connection.info.setdefault(_CACHE, {})
+    if key not in cache:
         if len(cache) >= _CACHED_MAX:
             cache.clear()
         schema = (await connection.exec_driver_sql(_SCHEMA)).scalars().all()
-        cache[sql] = await asyncio.to_thread(_view_types, schema, sql)
-    return cache[sql]
+        cache[key] = await asyncio.to_thread(_view_types, schema, sql)
+    return cache[key]
 
 
 def _view_types(schema: Sequence[str], sql: str) -> list[str]:
     import sqlite3
 
-    if insert := _RETURNING.fullmatch(sql):
-        sql = insert.expand(r"SELECT \2 FROM \1")
     query = _PARAMETER.sub(lambda match: match[1] or "NULL", sql)
     with closing(sqlite3.connect(":memory:")) as copy, suppress(sqlite3.Error):
         for definition in schema:

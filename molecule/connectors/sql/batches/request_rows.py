@@ -1,0 +1,66 @@
+"""Relate the rows of a write to their documents, each of which has one row or a list of rows."""
+
+from bisect import bisect_right
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import accumulate, chain, repeat
+from typing import Any, TypeVar
+
+from molecule.component.contract import Request
+from molecule.connectors.sql.stored_results import TypedResult
+from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.field_types import nest, shared_fields
+
+_Value = TypeVar("_Value")
+
+
+@dataclass(frozen=True, slots=True)
+class RequestRows:
+    """The rows that one or more documents write, in order."""
+
+    bodies: Rows
+    """The request body of each document."""
+    rows: Rows
+    sizes: Sequence[int] | None = None
+    """The number of rows of each document, or None if no document has a list."""
+
+    @classmethod
+    def of(cls, bodies: Rows) -> "RequestRows":
+        """Return the rows of these request bodies."""
+        whole = bodies.whole
+        if whole is None or list not in map(type, whole.values):
+            return cls(bodies, bodies)
+        lists = [body if type(body) is list else (body,) for body in whole.values]
+        values, sizes = list(chain.from_iterable(lists)), list(map(len, lists))
+        rows = Rows(len(values)).with_typed_values(values, _repeated(bodies.row_types(), sizes))
+        return cls(bodies, rows, sizes)
+
+    def where(self, mask: Sequence[bool]) -> "RequestRows":
+        """Return the rows of the documents whose entry in `mask` is true."""
+        return self if all(mask) else self.of(self.bodies.where(mask))
+
+    def document_of(self, row: int) -> int:
+        """Return the index of the document that has a row."""
+        return row if self.sizes is None else bisect_right(list(accumulate(self.sizes)), row)
+
+    def by_document(self, results: list[TypedResult]) -> list[TypedResult]:
+        """Turn a result for each row into one for each document. A list of rows gets a list."""
+        if self.sizes is None:
+            return results
+        grouped, start = list[TypedResult](), 0
+        for body, size in zip(self.bodies.values(), self.sizes, strict=True):
+            own, start = results[start : start + size], start + size
+            values: list[Any] = [value for value, _ in own]
+            types = shared_fields([types for _, types in own], values)
+            grouped.append((values, types) if type(body) is list else own[0])
+        return grouped
+
+
+def bodies_of(request: Request) -> Rows:
+    """Return the request of one document in the form that a batch has."""
+    return Rows(1, whole=Column([request.body], declared=nest(request.types)))
+
+
+def _repeated(values: Sequence[_Value], counts: Sequence[int]) -> list[_Value]:
+    return list(chain.from_iterable(map(repeat, values, counts)))

@@ -1,0 +1,208 @@
+"""The implementation that `sql.insert`, `sql.upsert`, `sql.delete` and `sql.execute` share.
+
+A request writes the rows of one or more documents in one transaction.
+
+Invariant: a request that reports refused rows has written nothing.
+"""
+
+from abc import ABC, abstractmethod
+from dataclasses import replace
+from functools import partial
+from itertools import compress
+from typing import Final
+
+from molecule.component.capabilities import CoreCapabilities
+from molecule.component.config import Config
+from molecule.component.contract import CallContext, Receipt, Reply, Request, StepContext
+from molecule.connectors.sql import stored_results
+from molecule.connectors.sql.batches import effect_ledger, tables, writing
+from molecule.connectors.sql.batches.claims import Claims
+from molecule.connectors.sql.batches.fitting import TableWrite
+from molecule.connectors.sql.batches.request_rows import RequestRows, bodies_of
+from molecule.connectors.sql.batches.table_writer import Refusals
+from molecule.connectors.sql.batches.target_table import TargetTable
+from molecule.connectors.sql.batches.writing import Written
+from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.prepared import table_writes
+from molecule.connectors.sql.row_source import RowSource
+from molecule.connectors.sql.stored_results import TypedResult
+from molecule.connectors.sql.time_rules import DateOrderTraits, TimeRules, with_time_rules
+from molecule.data.batches.contract import blame_row, refuse_batches, refuse_rows, refused_rows
+from molecule.data.rows.row_batches import Rows
+from molecule.model.errors import StepError
+
+_ROW_CODES: Final = frozenset({"value", "integrity", "statement"})
+"""The errors that a row can cause. A trigger's own error counts as a rejected statement."""
+_LISTED_ROWS_MAX: Final = 100
+"""If the documents have more rows on average, each is worth a transaction of its own."""
+
+
+class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
+    """Runs the transaction and the effect ledger. A subclass supplies the action on the rows."""
+
+    default_output = "keep"
+    writes_batches = True
+
+    def __init__(self, config: Config, target: TargetTable) -> None:
+        self.time_rules = TimeRules.of(config)
+        self._target = target
+        self._exactly_once = config.boolean("exactly_once")
+
+    @with_time_rules
+    async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
+        """Write the row or the list of rows of one document."""
+        return self._reply(request, await self._write(client, bodies_of(request), call, alone=True))
+
+    @with_time_rules
+    async def perform_rows(self, client: Sql, rows: Rows, call: CallContext) -> Reply:
+        """Write the rows of several documents."""
+        written = await self._write(client, rows, call, alone=False)
+        reply = Reply(detail=written.detail(), receipt=written.receipt)
+        if not (results := written.results):
+            return reply
+        _, types = results[0]
+        return replace(
+            reply,
+            upcoming=tuple((value,) for value, _ in results),
+            types=types,
+            upcoming_types={at: own for at, (_, own) in enumerate(results) if own != types},
+        )
+
+    @abstractmethod
+    async def _apply(self, write: TableWrite, rows: Rows) -> list[TypedResult] | None:
+        """Write the rows. With `returns_results`, return the result of each."""
+
+    @abstractmethod
+    async def _find_refused(
+        self, write: TableWrite, rows: Rows, cause: StepError, /
+    ) -> Refusals | None:
+        """Try each row in order; see `TableWriter` for the result."""
+
+    async def _run_prepared(
+        self, _client: Sql, _rows: Rows, _call: CallContext, /
+    ) -> Written | None:
+        """Write the rows with a prepared statement, or return None without any effect."""
+        return None
+
+    async def _can_roll_back(self, write: TableWrite) -> bool:
+        return await write.writer.can_roll_back()
+
+    async def _receipt(self, write: TableWrite, sent: int) -> Receipt | None:
+        return write.writer.receipt(sent)
+
+    def _reply(self, _request: Request, written: Written, /) -> Reply:
+        """Return the reply for a document that was written alone."""
+        summary = "already done" if written.is_repeat else f"{written.changed} rows"
+        result = {"rows": written.changed, "repeated": written.is_repeat}
+        return Reply((result,), written.detail(summary), receipt=written.receipt)
+
+    async def _write(self, client: Sql, bodies: Rows, call: CallContext, *, alone: bool) -> Written:
+        """Write the documents. `alone` means that `call.effect_key` is that of the only one."""
+        given = await tables.computed(
+            len(bodies) if bodies.whole else 0, partial(RequestRows.of, bodies)
+        )
+        if not alone and len(given.rows) > _LISTED_ROWS_MAX * len(bodies):
+            raise refuse_batches("each document is a long list of rows already")
+        # A prepared statement claims only the call's own effect key.
+        if (alone or not self._exactly_once) and (
+            written := await self._run_prepared(client, given.rows, call)
+        ):
+            return written
+        try:
+            return await self._transact(client, given, call, alone=alone)
+        except StepError as cause:
+            if alone or cause.error_code not in _ROW_CODES or "row" in cause.facts:
+                raise
+            return await self._transact(client, given, call, alone=False, cause=cause)
+
+    async def _transact(
+        self,
+        client: Sql,
+        given: RequestRows,
+        call: CallContext,
+        *,
+        alone: bool,
+        cause: StepError | None = None,
+    ) -> Written:
+        """Run one transaction. With the `cause` of an earlier failure, it tries each row."""
+        async with self._target.transaction(client, call, given.rows) as write:
+            connection, counts = write.writer.connection, write.writer.counts
+            if not alone and not await self._can_roll_back(write):
+                raise refuse_batches("the table may have no transactions")
+            claims, new, results = None, given, None
+            if self._exactly_once:
+                claim = effect_ledger.claim if alone else effect_ledger.claim_rows
+                claims = await claim(client, connection, call)
+                new, counts.is_new = given.where(claims.is_new), claims.is_new
+                counts.already_written = len(given.rows) - len(new.rows)
+            try:
+                if new.rows and cause is not None:
+                    await self._try_each(write, new.rows, cause)
+                elif new.rows:
+                    results = await self._apply(write, new.rows)
+            except StepError as error:
+                if not (refused := refused_rows(error)):
+                    raise
+                if alone:
+                    raise refused[min(refused)] from None
+                raise _of_documents(dict(refused), new, claims) from None
+            results = new.by_document(results or []) if self.returns_results else []
+            if self.returns_results and claims is not None:
+                results = await stored_results.complete(client.dialect, connection, claims, results)
+            receipt = await self._receipt(write, len(given.rows))
+        return Written(
+            receipt, counts.changed, counts.updated, write.detail(), not new.bodies, results
+        )
+
+    async def _try_each(self, write: TableWrite, rows: Rows, cause: StepError) -> None:
+        """Write the rows strictly in order, or raise an error with all that are refused."""
+        refused = await self._find_refused(write, rows, cause)
+        if refused:
+            named = map(tables.with_column, refused.values(), rows.take(list(refused)).values())
+            raise refuse_rows(dict(zip(refused, named, strict=True)))
+        if refused is None or self.returns_results:  # The search fetches no results.
+            raise cause
+
+
+class TableWriteOperation(WriteOperation):
+    """Inserts the rows of `values`, or upserts them if the step has `match`."""
+
+    session_state = "generates"
+    batches_lists = True
+
+    def __init__(self, config: Config, source: RowSource) -> None:
+        super().__init__(config, TargetTable.of(config, source.match))
+        self.declare_dates(config, "values")
+        self._source = source
+
+    def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
+        """Return the row or the list of rows of each document."""
+        return self._source.rows_of_batch(rows, context, allows_lists=self.batches_lists)
+
+    async def _run_prepared(self, client: Sql, rows: Rows, call: CallContext, /) -> Written | None:
+        if self.returns_results:
+            return None
+        return await table_writes.write_rows(
+            client, self._target, rows, call, exactly_once=self._exactly_once
+        )
+
+    async def _apply(self, write: TableWrite, rows: Rows) -> list[TypedResult] | None:
+        await writing.write_list(write, rows)
+        return None
+
+    async def _find_refused(
+        self, write: TableWrite, rows: Rows, cause: StepError, /
+    ) -> Refusals | None:
+        return await writing.find_refused(write, rows, cause)
+
+
+def _of_documents(refused: Refusals, new: RequestRows, claims: Claims | None) -> StepError:
+    """Return the error of a batch, given the refused rows of its documents that are new."""
+    is_new = claims.is_new if claims else [True] * len(new.bodies)
+    indexes = list(compress(range(len(is_new)), is_new))
+    if new.sizes is None:
+        return refuse_rows({indexes[at]: error for at, error in refused.items()})
+    # A later row may conflict only with the other rows of the first refused list.
+    first = min(refused)
+    blame_row(refused[first], indexes[new.document_of(first)])
+    return refused[first]
