@@ -27,6 +27,7 @@ from molecule.engine.control import (
     persistent_variables,
     sequences,
     start_at_step,
+    step_runner,
     streaming,
 )
 from molecule.engine.flow import (
@@ -65,15 +66,14 @@ from molecule.engine.protocol.instructions import Instruction, StartTimer
 from molecule.engine.recovery import row_identity
 from molecule.engine.state.execution_variables import ExecutionVariables, Phase
 from molecule.engine.state.frames import (
-    Batched,
     Branches,
     Compensation,
     Effects,
     Foreach,
-    Local,
     Paths,
     Paused,
     Repeat,
+    Running,
     Sequence,
     Streamed,
     Try,
@@ -299,12 +299,10 @@ class Interpreter:
         if not isinstance(event, RequestHeld | RequestDelayed):
             run.add_work_time(event.duration_us)
         match event, frame:
-            case StepRan(), Local():
-                sequences.on_step_ran(run, frame, event)
-            case BatchesRan(), Local():
+            case BatchesRan(), Running(in_batches=False):
                 row_identity.on_matched(run, frame, event)
-            case BatchesRan(), Batched():
-                sequences.on_batches_ran(run, frame, event)
+            case StepRan() | BatchesRan(), Running():
+                step_runner.on_ran(run, frame, event)
             case PartsRead(), Streamed():
                 streaming.on_batch_read(run, frame, event)
             case RequestsPrepared(), Effects():
@@ -416,10 +414,10 @@ def _resume(run: Run, sequence: Sequence) -> None:
         case Streamed():
             if sequence.inner.inner is None and not run.is_closing and not sequence.dropped:
                 streaming.read_next(run, sequence.inner)
-        case Batched():
-            if sequences.may_continue(run, sequence):
+        case Running():
+            if step_runner.may_continue(run, sequence):
                 run.with_batches(
-                    sequence.inner.node, partial(sequences.resume_batched, run, sequence.inner)
+                    sequence.inner.node, partial(step_runner.resume, run, sequence.inner)
                 )
         case Compensation():
             pass  # its only child is resumed separately

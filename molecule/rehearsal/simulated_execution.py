@@ -25,7 +25,6 @@ from molecule.engine.interpreter import Interpreter
 from molecule.engine.protocol import rejected_records
 from molecule.engine.protocol.events import (
     BatchesRan,
-    BatchOutcome,
     Committed,
     Event,
     OpenIntent,
@@ -34,6 +33,7 @@ from molecule.engine.protocol.events import (
     RequestPerformed,
     RequestsPrepared,
     Started,
+    StepOutcome,
     StoredSignal,
     TimerFired,
 )
@@ -406,7 +406,7 @@ class SimulatedExecution:
         self._reach_crash_point("after", item)
         return BatchesRan(item.call, self._now_ms, 0, outputs, tuple(item.context.lines))
 
-    async def _record_list_effect(self, item: RunBatches, outcome: BatchOutcome) -> None:
+    async def _record_list_effect(self, item: RunBatches, outcome: StepOutcome) -> None:
         """Record the request that an operation such as `diff` sends for a list in memory."""
         failed = {row.document.id for row in outcome.failed}
         rows = [row for row in await self._lists.documents(item.documents) if row.id not in failed]

@@ -155,9 +155,12 @@ class StepNode:
     variables_read: frozenset[str] | None = None
     """The variables in the expressions of the step and its nested steps, or None if unknown."""
     capabilities: CoreCapabilities = field(init=False, compare=False, repr=False)
+    is_block: bool = field(init=False, compare=False, repr=False)
+    """Whether the engine runs nested steps for this one, instead of calling its component."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "capabilities", capabilities_of(self.component))
+        object.__setattr__(self, "is_block", self.spec.per.startswith("block"))
 
     def may_read(self, variable: str) -> bool:
         """Return whether the step's result may depend on `$variable`."""

@@ -11,7 +11,7 @@ from molecule.component.contract import Request
 from molecule.data.codec import lossless_json, payload
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import StepNode
-from molecule.engine.checkpoints import batch_codec, effect_codec, paused_codec, stream_codec
+from molecule.engine.checkpoints import effect_codec, paused_codec, running_codec, stream_codec
 from molecule.engine.checkpoints.variable_codec import VariableDecoder
 from molecule.engine.flow import compensation
 from molecule.engine.protocol import failures
@@ -91,7 +91,7 @@ class FrameDecoder:
         if "pending" in tree:
             return paused_codec.restore(sequence, node, tree, self.documents)
         if "batched" in tree:
-            return batch_codec.restore(sequence, node, tree, self.documents)
+            return running_codec.restore(sequence, node, tree, self.documents)
         if node.kind == "operation":
             return effect_codec.restore(
                 sequence, node, tree, documents=self.documents, request=self.request

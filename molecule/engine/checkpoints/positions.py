@@ -16,7 +16,7 @@ import orjson
 from molecule.component.contract import Request
 from molecule.data.codec import lossless_json
 from molecule.data.lists.document_lists import Block, DocumentList
-from molecule.engine.checkpoints import batch_codec, effect_codec, paused_codec, stream_codec
+from molecule.engine.checkpoints import effect_codec, paused_codec, running_codec, stream_codec
 from molecule.engine.checkpoints.frame_decoder import FrameDecoder
 from molecule.engine.checkpoints.stream_codec import RecordRange
 from molecule.engine.checkpoints.variable_codec import VariableDecoder, VariableEncoder
@@ -26,16 +26,15 @@ from molecule.engine.protocol.events import OpenIntent
 from molecule.engine.protocol.instructions import Blob
 from molecule.engine.state.frames import (
     NO_DOCUMENT,
-    Batched,
     Branches,
     Compensation,
     Effects,
     Foreach,
     Inner,
-    Local,
     Paths,
     Paused,
     Repeat,
+    Running,
     Scope,
     Sequence,
     Streamed,
@@ -315,7 +314,7 @@ class _FrameEncoder:
             tree["first"] = sequence.first
         if sequence.unmatched_depth is not None:
             tree["unmatched"] = sequence.unmatched_depth
-        if sequence.left and not isinstance(sequence.inner, Local):
+        if sequence.left and not sequence.restarts_step:
             tree["left"] = sequence.left
         if sequence.is_incomplete:
             tree["lacks"] = True
@@ -325,7 +324,7 @@ class _FrameEncoder:
             tree["dropped"] = True
         if self._variables is not None and (state := self._variables.of_step(sequence)):
             tree["variables"] = state
-        if sequence.inner is not None and not isinstance(sequence.inner, Local):
+        if sequence.inner is not None and not sequence.restarts_step:
             tree["inner"] = self._inner(sequence, sequence.inner)
         return tree
 
@@ -335,10 +334,8 @@ class _FrameEncoder:
                 return effect_codec.encode(
                     inner, self.documents, self._block, shares_input=self._shares_input
                 )
-            case Batched():
-                return batch_codec.encode(inner, self.documents)
-            case Local():
-                return {}
+            case Running():
+                return running_codec.encode(inner, self.documents)
             case Paused():
                 return paused_codec.encode(inner, self.documents)
             case Paths():

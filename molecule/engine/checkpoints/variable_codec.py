@@ -12,7 +12,7 @@ from molecule.data.lists.document_lists import DocumentList
 from molecule.data.types import typed_objects
 from molecule.data.types.typed_values import tagged
 from molecule.engine.state.execution_variables import ExecutionVariables, Phase
-from molecule.engine.state.frames import NO_DOCUMENT, Batched, Effects, Sequence
+from molecule.engine.state.frames import NO_DOCUMENT, Effects, Running, Sequence
 from molecule.expression.nothing import NOTHING
 from molecule.expression.state.indexed_cache import CacheLog, IndexedCache
 from molecule.expression.state.shared_state import UNKNOWN, SharedState
@@ -30,7 +30,9 @@ class VariableEncoder:
     def of_step(self, sequence: Sequence) -> dict[str, Any] | None:
         """Return the state that the sequence's running step needs, unless it is the current one."""
         state, frame, variables = sequence.state_at_start, sequence.inner, self._variables
-        if state is None or state is variables.current or not isinstance(frame, Effects | Batched):
+        if state is None or state is variables.current or not isinstance(frame, Effects | Running):
+            return None
+        if sequence.restarts_step:
             return None
         if frame.node.spec.changes_state or variables.definition.is_read_in([frame.node]):
             return self._state(state, variables.current)

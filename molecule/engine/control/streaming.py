@@ -11,29 +11,25 @@ from functools import partial
 
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OutputMode, StepNode
-from molecule.engine.accounting import failures as failure_accounting
+from molecule.engine.accounting import timeline
+from molecule.engine.control import step_results
 from molecule.engine.flow import (
-    body_retries,
     error_catching,
+    routing,
+    selection,
     step_accounting,
-    step_contexts,
     step_outcomes,
 )
 from molecule.engine.operations import child_executions
-from molecule.engine.protocol.events import PartsRead
+from molecule.engine.protocol.events import PartsRead, StepOutcome
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.protocol.instructions import ReadParts, StepNote
+from molecule.engine.protocol.instructions import ReadParts
 from molecule.engine.state.frames import Sequence, Streamed
 from molecule.engine.state.parents import Parents
 from molecule.engine.state.run_state import Run
 from molecule.engine.windowing import windows
 from molecule.formats.streaming_split import START
 from molecule.model.document import Document, Stored
-from molecule.model.effect import ErrorClass
-from molecule.model.records.journal import Kind
-
-BAD_RECORD = "bad_record"
-"""The error code of a record that cannot be read."""
 
 
 def should_stream(sequence: Sequence) -> bool:
@@ -66,15 +62,10 @@ def read_next(run: Run, block: Streamed) -> None:
         _complete(run, block)
         return
     document = block.inputs[block.next]
-    continuing: list[Document] | None = [document]
     if not block.cursor.next:
-        wanted = step_contexts.should_run(run, block.sequence, block.node, document)
-        if isinstance(wanted, Failure):
-            continuing = step_outcomes.apply_on_error(
-                run, block.sequence, block.node, document, wanted
-            )
+        wanted = selection.should_run(run, block.sequence, block.node, document)
         if wanted is not True:
-            _pass_unsplit(run, block, continuing)
+            _pass_unsplit(run, block, wanted or None)
             return
         run.register_parent(block.sequence, document)
     size = child_executions.read_batch_size(run, _next_step(block)) if block.steps else 1
@@ -85,32 +76,17 @@ def on_batch_read(run: Run, block: Streamed, event: PartsRead) -> None:
     """Handle a batch of records that has been read."""
     if run.is_closing or block.sequence.dropped:
         return
-    document, batch = block.inputs[block.next], event.parts
+    batch = event.parts
     if isinstance(batch, Failure):
-        _pass_unsplit(
-            run,
-            block,
-            step_outcomes.apply_on_error(run, block.sequence, block.node, document, batch),
-        )
+        _pass_unsplit(run, block, batch)
         return
-    run.count_output(block.node, len(batch.documents) + len(batch.bad))
-    step_accounting.on_streamed(run, block, batch.documents)
-    unread = [bad.document.with_typed(bad.fields or bad.document.value) for bad in batch.bad]
-    failure_accounting.on_bad_records(run, block.node, unread, Kind.REJECTED, BAD_RECORD)
-    for bad in batch.bad:
-        failure = Failure(
-            ErrorClass.DATA, BAD_RECORD, bad.reason, block.node.path, details=bad.details
-        )
-        # Once corrected and redriven, the record continues at the next step like the others.
-        run.dead_letter(bad.document, failure, stood_at=_next_step(block).path, counts=True)
-        body_retries.on_dead_letter(block.sequence, bad.document)
-        step_outcomes.mark_lost(block.sequence, bad.document)
+    step_accounting.on_streamed(run, block, batch)
+    # Once corrected and redriven, a bad record continues at the next step like the others.
+    step_outcomes.dead_letter_streamed(run, block.sequence, batch, _next_step(block).path)
     block.batch_start, block.cursor, block.is_last = block.cursor, batch.cursor, batch.is_last
-    if batch.documents:
-        _start_batch(run, block, DocumentList(batch.documents))
-    else:
-        _finish_batch(block)
-        read_next(run, block)
+    outcome = StepOutcome(list(batch.documents), produced=len(batch.documents))
+    if step_results.apply(run, block, outcome):
+        _pass_on(run, block, outcome.onward)
 
 
 def on_batch_ended(run: Run, block: Streamed, child: Sequence) -> None:
@@ -136,26 +112,23 @@ def _finish_batch(block: Streamed) -> None:
         block.next, block.cursor, block.is_last = block.next + 1, START, False
 
 
-def _pass_unsplit(run: Run, block: Streamed, continuing: list[Document] | None) -> None:
-    """Pass `continuing` to the `foreach` in place of the current document's records.
+def _pass_unsplit(run: Run, block: Streamed, failure: Failure | None) -> None:
+    """Finish the current document, which has failed in the `split` or else bypasses it."""
+    outcome = routing.route(block.node, [block.inputs[block.next]], [failure])
+    if step_results.apply(run, block, outcome):
+        block.is_last = True
+        _pass_on(run, block, outcome.onward)
 
-    This is used if the document bypassed the `split` or failed in it. An empty list skips the
-    document, and None means that the whole step has failed.
-    """
-    if continuing is None:
-        return
-    block.is_last = True
-    if continuing:
-        _start_batch(run, block, DocumentList(continuing))
+
+def _pass_on(run: Run, block: Streamed, documents: list[Document]) -> None:
+    """Start the `foreach` with these documents, or read on if there are none."""
+    if documents:
+        block.emitted += len(documents)
+        block.inner = Sequence(block.steps, DocumentList(documents), block, "parts")
+        run.ready.append(block.inner)
     else:
         _finish_batch(block)
         read_next(run, block)
-
-
-def _start_batch(run: Run, block: Streamed, documents: DocumentList) -> None:
-    block.emitted += len(documents)
-    block.inner = Sequence(block.steps, documents, block, "parts")
-    run.ready.append(block.inner)
 
 
 def _next_step(block: Streamed) -> StepNode:
@@ -165,16 +138,7 @@ def _next_step(block: Streamed) -> StepNode:
 
 def _complete(run: Run, block: Streamed) -> None:
     sequence = block.sequence
-    block.started_at_ms = block.started_at_ms or run.now_ms
-    note = StepNote(
-        block.node.path,
-        block.node.type,
-        block.started_at_ms,
-        max(0, run.now_ms - block.started_at_ms) * 1_000,
-        len(block.inputs),
-        block.emitted,
-    )
-    run.record_in_timeline(sequence, block.node, note)
+    timeline.record(run, block)
     if block.emitted and block.steps:
         sequence.index += 1  # skip the `foreach`, which has already processed the records
     run.complete(sequence, block.outputs)

@@ -6,7 +6,7 @@ from molecule.data.batches.contract import LongListStep
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OutputMode, StepNode, WhenEmpty
 from molecule.engine.control import streaming
-from molecule.engine.flow import step_contexts
+from molecule.engine.flow import selection
 from molecule.engine.operations import batch_writes, dispatch_results
 from molecule.engine.state.frames import Scope, Sequence
 from molecule.engine.state.run_state import Run
@@ -24,6 +24,14 @@ def needs_documents(run: Run, sequence: Sequence, node: StepNode) -> bool:
         or dispatch_results.awaits_executions(node)
         or streaming.should_stream(sequence)
     )
+
+
+def is_called_with_batches(run: Run, node: StepNode) -> bool:
+    """Return False for a step that sends requests for its batches, or that lets them bypass it."""
+    if node.kind != "operation":
+        return not pauses(node)
+    is_supported = run.facts.has_key_sets or not node.capabilities.claims_keys
+    return is_supported and takes_whole_batches(node)
 
 
 def takes_whole_batches(node: StepNode) -> bool:
@@ -76,7 +84,7 @@ def unpack(run: Run, sequence: Sequence, node: StepNode) -> bool:
 
 def _selected(run: Run, sequence: Sequence, node: StepNode, batch: Document) -> list[Document]:
     def bypasses(document: Document) -> bool:
-        return step_contexts.should_run(run, sequence, node, document) is False
+        return selection.should_run(run, sequence, node, document) is False
 
     parts: list[Document] = []
     start = 0

@@ -12,7 +12,7 @@ from typing import Final
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import StepNode, WhenEmpty
-from molecule.engine.flow import step_contexts
+from molecule.engine.flow import selection, step_contexts
 from molecule.engine.state.frames import Sequence
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
@@ -28,7 +28,7 @@ def apply_when_empty(run: Run, sequence: Sequence) -> None:
         if node.when_empty not in _HANDLES_EMPTY:
             continue
         document = _placeholder(run, sequence, node)
-        if step_contexts.should_run(run, sequence, node, document) is not False:
+        if selection.should_run(run, sequence, node, document) is not False:
             sequence.index, sequence.documents = place, DocumentList([document])
             return
 

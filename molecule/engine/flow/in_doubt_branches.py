@@ -83,7 +83,9 @@ def detach(run: Run, sequence: Sequence, document: Document) -> Sequence:
             inner = Repeat(above, block.node, alone, block.scope, block.round, inner=copy)
             inner.parents, inner.started_at_ms = block.parents, block.started_at_ms
         case Streamed():
-            inner = Streamed(above, block.node, alone, block.scope, is_last=True, emitted=1)
+            inner = Streamed(
+                above, block.node, alone, block.scope, is_last=True, emitted=1, produced=1
+            )
             inner.inner, inner.parents = copy, block.parents
             inner.started_at_ms = block.started_at_ms
         case Paths():

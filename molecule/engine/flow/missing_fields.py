@@ -14,7 +14,7 @@ from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.field_checks import FieldCheck, FieldRead, FieldSource, SourceKind
 from molecule.definition.process.model import ProcessDefinition
 from molecule.engine.accounting import entries
-from molecule.engine.flow import step_accounting
+from molecule.engine.flow import selection
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Sequence, Streamed
 from molecule.engine.state.run_state import Run
@@ -93,7 +93,7 @@ def _still_absent(
 
 
 def _selected(run: Run, sequence: Sequence) -> Iterator[Part]:
-    select = step_accounting.selector(run, sequence, sequence.documents.items)
+    select = selection.selector(run, sequence, sequence.documents.items)
     for part in entries.parts(run, sequence.documents.items):
         wanted = select(part)
         yield part.where(wanted) if isinstance(part, Rows) else list(compress(part, wanted))

@@ -1,18 +1,14 @@
 """Account for the start of an execution and for the output of each step."""
 
-from collections.abc import Callable
-from collections.abc import Sequence as SequenceOf
-
 from molecule.data.lists import packed_lists
 from molecule.data.lists.document_lists import DocumentList
-from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import StepFlow, StepNode
 from molecule.engine.accounting import business_keys, entries, list_changes, removals
-from molecule.engine.flow import step_contexts
-from molecule.engine.state.frames import Batched, Effects, Foreach, Paths, Sequence, Streamed, walk
+from molecule.engine.flow import selection, step_contexts
+from molecule.engine.state.frames import Effects, Foreach, Paths, Running, Sequence, Streamed, walk
 from molecule.engine.state.run_state import Run
+from molecule.formats.streaming_split import Parts
 from molecule.model.document import Document, count_documents
-from molecule.model.errors import StepError
 from molecule.model.records import field_counts
 from molecule.model.records.journal import Kind
 from molecule.model.records.tally import Role
@@ -49,7 +45,7 @@ def start_again(run: Run) -> None:
                 ledger.inputs += max(frame.inputs.count - frame.next * frame.size, 0)
             case Paths():
                 ledger.inputs += sum(listed.count for listed in frame.waiting.values())
-            case Batched():
+            case Running():
                 ledger.inputs += sequence.count - sequence.left
             case _ if len(list(walk(sequence))) == 1:
                 ledger.inputs, sequence.left = ledger.inputs + sequence.count, 0
@@ -100,43 +96,17 @@ def on_matched(run: Run, node: StepNode, outputs: DocumentList, *, is_reread: bo
         business_keys.record_output(run, flow, tuple(outputs))
 
 
-def on_streamed(run: Run, block: Streamed, records: SequenceOf[Document]) -> None:
+def on_streamed(run: Run, block: Streamed, parts: Parts) -> None:
     """Account for the next records of a stored document."""
     ledger, path, is_first = run.ledger, block.node.path, not block.cursor.next
+    records = parts.documents
+    run.count_output(block.node, len(records) + len(parts.bad))
     ledger.count(path, "done", is_first)
     ledger.count(path, "produced", len(records))
     if ledger.journal is not None and (flow := ledger.flow.steps.get(path)):
         if is_first:
             entries.add(run, entries.heading(run, flow, Kind.READ), [block.inputs[block.next]])
         business_keys.record_output(run, flow, records)
-
-
-def selector(
-    run: Run, sequence: Sequence, items: SequenceOf[Document]
-) -> Callable[[Rows | list[Document]], list[bool]]:
-    """Return a function that evaluates the current step's `when` later, for parts of `items`."""
-    node = sequence.steps[sequence.index]
-    if (when := node.when) is None:
-        return lambda part: [True] * len(part)
-    shared = step_contexts.for_batch(run, sequence, node, items[0]).names
-    is_shared = step_contexts.share_names(run, sequence, items)
-    names_of = step_contexts.NameResolver(run, sequence).names
-
-    def holds(document: Document) -> bool:
-        try:
-            return when.is_true(document, names_of(document))
-        except StepError:
-            return False
-
-    def select(part: Rows | list[Document]) -> list[bool]:
-        if not (isinstance(part, Rows) and is_shared):
-            return list(map(holds, part.documents() if isinstance(part, Rows) else part))
-        results = when.condition_over(
-            part, part.properties, shared.with_properties(part.properties)
-        )
-        return [value is True for value in results.values]
-
-    return select
 
 
 def _count_change(run: Run, flow: StepFlow, before: int, after: int) -> None:
@@ -179,4 +149,6 @@ def _record_change(run: Run, sequence: Sequence, flow: StepFlow, outputs: list[D
     elif sequence.groups:
         list_changes.record_groups(run, head, inputs, sequence.groups[-1])
     else:
-        list_changes.record_one_group(run, flow, inputs, outputs, selector(run, sequence, inputs))
+        list_changes.record_one_group(
+            run, flow, inputs, outputs, selection.selector(run, sequence, inputs)
+        )

@@ -1,4 +1,4 @@
-"""Build the context in which a step runs, and evaluate `when` conditions and effect keys.
+"""Build the context in which a step runs, and its effect keys.
 
 Invariant: every value is derived from checkpointed state and the execution's fixed properties, so a
 repeated step sees the same values.
@@ -11,7 +11,7 @@ from molecule.component.contract import StepContext
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.lists.document_lists import DocumentList, lineage
 from molecule.definition.process import step_roles
-from molecule.definition.process.model import StepNode, WhenEmpty
+from molecule.definition.process.model import StepNode
 from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
 from molecule.engine.flow import list_keys, variable_access
 from molecule.engine.protocol import failures
@@ -31,7 +31,6 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.run_state import Run
 from molecule.expression.names import NOT_KEPT, NULL, Names, error_in
 from molecule.model.document import Document
-from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId, EffectKey
 
@@ -168,25 +167,6 @@ def share_names(run: Run, sequence: Sequence, items: Iterable[Document]) -> bool
 def with_properties(shared: Names, properties: dict[str, Any]) -> Names:
     """Return the variables for a document, given those of `for_batch`."""
     return shared.with_properties(properties)
-
-
-def should_run(run: Run, sequence: Sequence, node: StepNode, document: Document) -> bool | Failure:
-    """Evaluate the step's `when` and `when_empty`; False means the document bypasses the step."""
-    skipped = run.facts.skipped
-    if skipped and (node.path in skipped or f"{node.path} {document.id}" in skipped):
-        return False
-    if node.when is None and node.when_empty is not WhenEmpty.FAIL:
-        return True
-    if node.spec.changes_state and not document.id.endswith(empty_id_suffix(node)):
-        return True  # The step's call evaluates `when`, between the documents' changes.
-    try:
-        holds = node.when is None or node.when.is_true(document, names(run, sequence, document))
-    except StepError as error:
-        return failures.from_error(error).at(node.path)
-    if holds and node.when_empty is WhenEmpty.FAIL and document.id.endswith(empty_id_suffix(node)):
-        message = "no document reached this step (when_empty: fail)"
-        return Failure(ErrorClass.DATA, EMPTY, message, node.path)
-    return holds
 
 
 def empty_id_suffix(node: StepNode) -> str:

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Any
 
 from molecule.component import failed_records
-from molecule.component.contract import Emit, FailedRecord, Reply
+from molecule.component.contract import FailedRecord, Reply
 from molecule.component.http_response import Answer
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.types import typed_objects
@@ -35,6 +35,7 @@ from molecule.engine.protocol.failures import MAY_NOT_RECUR, OUTPUT_ERROR_CODE, 
 from molecule.engine.state.frames import Effects, Foreach, Paths, Scope, Sequence
 from molecule.engine.state.run_state import Run
 from molecule.formats.reported_rows import LocatedReply
+from molecule.formats.streaming_split import Parts
 from molecule.model.document import Batch, Document, Stored, as_result
 from molecule.model.effect import ErrorClass
 from molecule.model.naming.ids import DocumentId
@@ -139,16 +140,6 @@ def with_documents(
             ]
 
 
-def routed(node: StepNode, document: Document, emitted: tuple[Emit, ...]) -> list[Emit] | Failure:
-    """Return the documents emitted for one input, with `output` applied to those without a path."""
-    in_paths = [emit for emit in emitted if emit.path in node.paths]
-    here = [emit.document for emit in emitted if emit.path not in node.paths]
-    onward = [] if in_paths and not here else with_documents(node, document, here)
-    if isinstance(onward, Failure):
-        return onward
-    return in_paths + [Emit(None, item) for item in onward]
-
-
 def respond(run: Run, answers: Iterable[Answer]) -> tuple[str, ...]:
     """Queue a step's HTTP responses, and return a line for the timeline if any is ignored."""
     return (ANSWERED,) if False in [run.answer(answer) for answer in answers] else ()
@@ -251,6 +242,18 @@ def dead_letter_records(
         failure = rejected_records.failure_of(record, node.path)
         run.dead_letter(rejected, failure, stood_at=stood_at, counts=counts, records=block)
         body_retries.on_dead_letter(sequence, child)
+
+
+def dead_letter_streamed(run: Run, sequence: Sequence, parts: Parts, stood_at: str) -> None:
+    """Dead-letter the unreadable records of a stored document, whatever `on_error` is."""
+    node, code = sequence.steps[sequence.index], failed_records.BAD_RECORD
+    unread = [bad.document.with_typed(bad.fields or bad.document.value) for bad in parts.bad]
+    failure_accounting.on_bad_records(run, node, unread, Kind.REJECTED, code)
+    for bad in parts.bad:
+        failure = Failure(ErrorClass.DATA, code, bad.reason, node.path, details=bad.details)
+        run.dead_letter(bad.document, failure, stood_at=stood_at, counts=True)
+        body_retries.on_dead_letter(sequence, bad.document)
+        mark_lost(sequence, bad.document)
 
 
 def mark_lost(sequence: Sequence, document: Document, *, is_wanted: bool = False) -> None:

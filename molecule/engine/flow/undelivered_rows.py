@@ -20,11 +20,10 @@ from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import StepNote
 from molecule.engine.state.frames import (
     BODY,
-    Batched,
     Branches,
     Foreach,
-    Local,
     Paths,
+    Running,
     Scope,
     Sequence,
     Try,
@@ -51,10 +50,8 @@ def on_error_applied(
         return
     if isinstance(frame, Scope):
         is_alone = frame.inputs.count == 1 or (isinstance(frame, Try) and bool(frame.uncaught))
-    elif isinstance(frame, Local):
-        is_alone = node.spec.per != "list" or bool(frame.refused)
     else:
-        is_alone = not (isinstance(frame, Batched) and frame.failure is not None)
+        is_alone = not (isinstance(frame, Running) and frame.failure is not None)
     is_handled = is_kept or (is_alone and _is_row_error(run, failure))
     if is_handled and is_alone and failure.step == node.path:
         return

@@ -9,7 +9,7 @@ has one without the other.
 
 from molecule.definition.process.model import StepNode
 from molecule.engine.state.execution_variables import ExecutionVariables
-from molecule.engine.state.frames import Batched, Compensation, Effects, Local, Scope, Sequence
+from molecule.engine.state.frames import Compensation, Effects, Running, Scope, Sequence
 from molecule.engine.state.run_state import Run
 from molecule.expression.state.shared_state import SharedState
 from molecule.model.effect import Effect
@@ -57,13 +57,13 @@ def visible_state(variables: ExecutionVariables, sequence: Sequence) -> SharedSt
     The steps of `verify` and `undo` see the variables that their effect saw.
     """
     frame, block = sequence.inner, sequence.parent
-    if isinstance(frame, Local | Batched) and frame.node.spec.changes_state:
+    if isinstance(frame, Running) and frame.node.spec.changes_state:
         return variables.draft
     while isinstance(block, Scope):
         block = block.sequence.parent
     if isinstance(block, Effects):
         return visible_state(variables, block.sequence)
-    is_running = isinstance(frame, Effects | Batched)
+    is_running = isinstance(frame, Effects | Running)
     state = (sequence.state_at_start if is_running else None) or variables.current
     if isinstance(block, Compensation) and "variables" in block.current.value:
         undone = variables.unpack(block.current.value["variables"])

@@ -14,7 +14,7 @@ from molecule.engine.flow import step_contexts
 from molecule.engine.protocol.events import StoredSignal
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Awaited
-from molecule.engine.state.frames import Local
+from molecule.engine.state.frames import Running
 from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import Run
 from molecule.model import instants
@@ -30,7 +30,7 @@ _SHOW_LIMIT: Final = "approval_show_bytes_max"
 _DIGITS: Final = 16
 
 
-def check_size(run: Run, frame: Local, question: Question) -> Failure | None:
+def check_size(run: Run, frame: Running, question: Question) -> Failure | None:
     """Return a failure if the question's `show` text exceeds the size limit, else None."""
     allowed = run.limits.approval_show_bytes_max
     size = len(question.show.encode())
@@ -40,7 +40,7 @@ def check_size(run: Run, frame: Local, question: Question) -> Failure | None:
     return Failure(ErrorClass.LIMIT, _SHOW_LIMIT, message, frame.node.path)
 
 
-def decision_signal(run: Run, frame: Local, document: Document) -> Awaited:
+def decision_signal(run: Run, frame: Running, document: Document) -> Awaited:
     """Return the signal that delivers the decision for this document."""
     key = step_contexts.effect_key(run, frame.sequence, frame.node, document)
     digest = hashlib.sha256(str(key).encode()).hexdigest()

@@ -24,10 +24,12 @@ from molecule.data.types.field_types import (
 )
 from molecule.definition.process.model import OnError, OutputMode
 from molecule.engine.accounting import failures as failure_accounting
+from molecule.engine.accounting import timeline
 from molecule.engine.flow import (
     compensation,
     dead_letter_parents,
     error_catching,
+    selection,
     step_contexts,
     step_outcomes,
 )
@@ -457,7 +459,7 @@ def _finish_batch(run: Run, frame: Effects, state: Batching, reply: Reply | None
             rows = batch_lookups.with_lost_results(run, frame, rows, state.refused)
         settled = rejected_rows.settle(run, frame, state, rows)
         if settled is None:
-            operation_progress.record_in_timeline(run, frame)
+            timeline.record(run, frame)
             frame.stage = Stage.IDLE
             return
         outputs = settled
@@ -719,7 +721,7 @@ def _prepare(run: Run, frame: Effects) -> None:
     for document in documents:
         if is_batch(document):
             break
-        wanted = step_contexts.should_run(run, sequence, node, document)
+        wanted = selection.should_run(run, sequence, node, document)
         if run.held.repeats and wanted is True:
             wanted = repeated_changes.should_send(run, frame, document)
         request = wanted if isinstance(wanted, Failure) else _UNPREPARED if wanted else None
@@ -775,7 +777,7 @@ def _fail_document(run: Run, frame: Effects, document: Document, failure: Failur
         node = replace(node, on_error=OnError.FAIL)
     outputs = step_outcomes.apply_on_error(run, frame.sequence, node, document, failure)
     if outputs is None:
-        operation_progress.record_in_timeline(run, frame)
+        timeline.record(run, frame)
         frame.stage = Stage.IDLE
         return False
     operation_progress.finish_document(frame, outputs)

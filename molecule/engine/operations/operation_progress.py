@@ -9,8 +9,8 @@ from typing import Any
 from molecule.component.contract import Request
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OutputMode
+from molecule.engine.accounting import timeline
 from molecule.engine.operations import batch_writes, dispatch_results, table_writes, waits
-from molecule.engine.protocol.instructions import StepNote
 from molecule.engine.state.frames import (
     NO_DOCUMENT,
     NO_KEY,
@@ -144,28 +144,7 @@ def complete(run: Run, frame: Effects) -> None:
         sequence.inner = paused = dispatch_results.wait_for_executions(frame)
         waits.resume(run, paused)
         return
-    record_in_timeline(run, frame)
+    timeline.record(run, frame)
     run.complete(
         sequence, frame.outputs if frame.batching is None else batch_writes.joined(frame.outputs)
-    )
-
-
-def record_in_timeline(run: Run, frame: Effects) -> None:
-    """Add the step's entry to the timeline."""
-    failure = frame.failed
-    run.record_in_timeline(
-        frame.sequence,
-        frame.node,
-        StepNote(
-            frame.node.path,
-            frame.node.type,
-            frame.started_at_ms,
-            frame.duration_us,
-            count_documents(frame.sequence.documents) + frame.removed,
-            count_documents(frame.outputs),
-            frame.retries,
-            failure.message if failure else "",
-            failure.code if failure else "",
-            frame.detail,
-        ),
     )

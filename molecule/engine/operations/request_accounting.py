@@ -8,7 +8,7 @@ from molecule.component.contract import Receipt, Reply
 from molecule.definition.process.model import StepFlow
 from molecule.definition.process.record_flow import FILE_CONNECTORS
 from molecule.engine.accounting import entries
-from molecule.engine.flow import step_accounting
+from molecule.engine.flow import selection, step_accounting
 from molecule.engine.recovery import repeated_changes
 from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
@@ -94,7 +94,7 @@ def on_batch_written(
         if ledger.journal is not None:
             entries.add(run, _delivery(run, flow, reply), items)
         return
-    head, select = _delivery(run, flow, reply), step_accounting.selector(run, frame.sequence, items)
+    head, select = _delivery(run, flow, reply), selection.selector(run, frame.sequence, items)
 
     def work() -> None:
         (part,) = entries.parts(run, items)

@@ -8,19 +8,20 @@ Invariant: a paused frame is stored in the checkpoint, so its due time and try c
 change of owner.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from typing import Final
 
 from molecule.component.approval_pause import Question
 from molecule.component.contract import Pause
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OutputMode
+from molecule.engine.accounting import timeline
 from molecule.engine.flow import step_outcomes
 from molecule.engine.operations import approvals, child_executions, dispatch_results, signal_checks
-from molecule.engine.protocol.events import Outcome, StoredSignal
+from molecule.engine.protocol.events import StoredSignal
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.protocol.instructions import Awaited, StepNote
-from molecule.engine.state.frames import Effects, Local, Paused
+from molecule.engine.protocol.instructions import Awaited
+from molecule.engine.state.frames import Effects, Paused, Running
 from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
@@ -90,11 +91,11 @@ def recheck_gate(frame: Effects) -> None:
         frame.due_ms = 0
 
 
-def start(run: Run, frame: Local, results: Mapping[int, Outcome]) -> None:
+def start(run: Run, frame: Running) -> None:
     """Pause the documents for which the step requested it, and keep the results of the others."""
     paused = Paused(frame.sequence, frame.node, started_at_ms=run.now_ms)
     for place, document in enumerate(frame.sequence.documents):
-        outcome = results.get(place)
+        outcome = frame.results[place]
         if isinstance(outcome, Question):
             outcome = approvals.check_size(run, frame, outcome) or outcome
         if isinstance(outcome, Pause):
@@ -105,7 +106,7 @@ def start(run: Run, frame: Local, results: Mapping[int, Outcome]) -> None:
                 run, frame.sequence, frame.node, document, outcome
             )
             if outputs is None:
-                _record_in_timeline(run, paused)
+                timeline.record(run, paused)
                 return
             paused.outputs[place] = DocumentList(outputs)
         elif isinstance(outcome, tuple):
@@ -194,7 +195,7 @@ def reason_of(frame: Effects | Paused) -> WaitReason:
     return WaitReason.SIGNAL if names else WaitReason.TIMER
 
 
-def _pending(run: Run, frame: Local, document: Document, pause: Pause) -> Pending:
+def _pending(run: Run, frame: Running, document: Document, pause: Pause) -> Pending:
     awaits = Awaited(pause.signal, pause.correlation) if pause.signal else None
     question = pause if isinstance(pause, Question) else None
     if question is not None:
@@ -228,7 +229,7 @@ def _on_due(run: Run, frame: Paused, place: int) -> None:
     frame.failed = failure
     outputs = step_outcomes.apply_on_error(run, frame.sequence, frame.node, document, failure)
     if outputs is None:
-        _record_in_timeline(run, frame)
+        timeline.record(run, frame)
         frame.sequence.inner = None
         return
     frame.outputs[place] = DocumentList(outputs)
@@ -264,14 +265,14 @@ def _release(
         outputs = step_outcomes.apply_on_error(run, frame.sequence, frame.node, document, outputs)
     del frame.pending[place]
     if outputs is None:
-        _record_in_timeline(run, frame)
+        timeline.record(run, frame)
         frame.sequence.inner = None
         return
     frame.outputs[place] = DocumentList(outputs)
 
 
 def _complete(run: Run, frame: Paused) -> None:
-    _record_in_timeline(run, frame)
+    timeline.record(run, frame)
     onward = DocumentList()
     for place, document in enumerate(frame.sequence.documents):
         if place in frame.outputs:
@@ -279,27 +280,6 @@ def _complete(run: Run, frame: Paused) -> None:
         else:
             onward.append(document)
     run.complete(frame.sequence, onward)
-
-
-def _record_in_timeline(run: Run, frame: Paused) -> None:
-    if frame.node.spec.per.startswith("block"):
-        return  # the delay of a `repeat`, which writes its own entry when it ends
-    failure = frame.failed
-    run.record_in_timeline(
-        frame.sequence,
-        frame.node,
-        StepNote(
-            frame.node.path,
-            frame.node.type,
-            frame.started_at_ms,
-            max(0, run.now_ms - frame.started_at_ms) * 1_000,
-            frame.sequence.count,
-            sum(len(documents) for documents in frame.outputs.values()),
-            error=failure.message if failure else "",
-            error_code=failure.code if failure else "",
-            detail=frame.detail,
-        ),
-    )
 
 
 def _earliest(waiting: Iterable[Pending]) -> int:

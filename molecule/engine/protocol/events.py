@@ -95,19 +95,19 @@ class StepRan:
 
 @dataclass(frozen=True, slots=True)
 class FailedRow:
-    """A document of a batch, with its failure."""
+    """An input of a step, with its failure."""
 
     document: Document
     failure: Failure
 
 
 SELECTED: Final = ""
-"""The path, in a `BatchOutcome`, of the documents that enter a block or leave through `return`."""
+"""The path, in a `StepOutcome`, of the documents that enter a block or leave through `return`."""
 
 
 @dataclass(slots=True)
-class BatchOutcome:
-    """Where the documents of a `RunBatches` go."""
+class StepOutcome:
+    """Where the documents of one call of a step go."""
 
     onward: list[Document] = field(default_factory=list)
     """The input of the next step, with the failed documents if `on_error` is `continue`."""
@@ -118,6 +118,8 @@ class BatchOutcome:
     answers: Sequence[Answer] = ()
     bypassed: int = 0
     """The number of documents whose `when` is false."""
+    produced: int = 0
+    """The number of documents that the step has emitted, before `output` is applied."""
     ends: bool = False
     pauses: bool = False
     repeats: dict[str, Changes] = field(default_factory=dict)
@@ -131,7 +133,7 @@ class BatchesRan:
     call: int
     at_ms: int
     duration_us: int
-    outputs: BatchOutcome | Failure
+    outputs: StepOutcome | Failure
     notes: tuple[str, ...] = ()
 
 

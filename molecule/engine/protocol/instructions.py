@@ -211,6 +211,8 @@ class RunBatches:
     failure: Failure | None = None
     """The failure that every selected document gets instead of running the step."""
     keeps_parents: bool = False
+    keeps_childless: bool = False
+    """Whether a document without output counts as a parent."""
     key_ends: tuple[str, str] = ("", "")
     """The text before and after a document's id in its effect key."""
     carry: Literal["", "start", "resume"] = ""

@@ -22,12 +22,12 @@ from molecule.engine.recovery import version_checks
 from molecule.engine.state.execution_variables import Phase
 from molecule.engine.state.frames import (
     NO_KEY,
-    Batched,
     Effects,
     Foreach,
     Joint,
     Paths,
     Paused,
+    Running,
     Scope,
     Sequence,
     Streamed,
@@ -171,7 +171,7 @@ def rewind(run: Run) -> int:
         # A streaming step includes the `foreach` after it.
         end = sequence.index + 1 + (len(inner.steps) if isinstance(inner, Streamed) else 0)
         current.extend(step.path for step in sequence.steps[:end][-1:])
-        if isinstance(inner, Batched) and sequence is run.failed_sequence:
+        if isinstance(inner, Running) and inner.in_batches and sequence is run.failed_sequence:
             sequence.inner = None  # Its output already has some rows of the batch that failed.
         elif isinstance(inner, Effects):
             inner.key, inner.request, inner.failed = NO_KEY, None, None

@@ -9,7 +9,7 @@ from molecule.engine.protocol.events import BatchesRan
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import MatchRows, StepNote
 from molecule.engine.recovery import resume_points
-from molecule.engine.state.frames import Foreach, Local, Sequence
+from molecule.engine.state.frames import Foreach, Running, Sequence
 from molecule.engine.state.run_state import Run
 from molecule.model.naming.ids import EffectKey
 
@@ -45,7 +45,7 @@ def start_matching(run: Run, sequence: Sequence, input_depth: int) -> bool:
     parent = documents[0].id.rpartition(".")[0] if is_one_of_many else ""
     name = EffectKey(f"{node.path}/{parent}{step_contexts.iterations_at(run, sequence)}")
     context = step_contexts.for_batch(run, sequence, node, documents[0])
-    sequence.inner = frame = Local(sequence, node)
+    sequence.inner = frame = Running(sequence, node)
     call = MatchRows(
         run.next_number(),
         node,
@@ -59,7 +59,7 @@ def start_matching(run: Run, sequence: Sequence, input_depth: int) -> bool:
     return True
 
 
-def on_matched(run: Run, frame: Local, event: BatchesRan) -> None:
+def on_matched(run: Run, frame: Running, event: BatchesRan) -> None:
     """Continue with the matched rows."""
     sequence, node, outcome = frame.sequence, frame.node, event.outputs
     if sequence.dropped:

@@ -2,8 +2,7 @@
 
 A `Sequence` walks a list of steps and holds at most one frame for its current step:
 
-* `Local`: a pure step is running.
-* `Batched`: a pure step is running on a long list.
+* `Running`: a step that sends no requests is being called.
 * `Effects`: an operation sends requests, one at a time.
 * `Paused`: documents wait for a time or a signal.
 * A block: `Paths`, `Foreach`, `Streamed`, `Try`, `Repeat` or `Branches`.
@@ -26,6 +25,7 @@ from molecule.data.types.field_types import (
     FieldTypes,
 )
 from molecule.definition.process.model import StepNode
+from molecule.engine.protocol.events import Outcome
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.child_execution_steps import parent_steps
 from molecule.engine.state.id_set import IdSet
@@ -95,45 +95,51 @@ class Sequence:
             self.first = self.documents[0].id if self.documents else NO_DOCUMENT
 
     @property
+    def restarts_step(self) -> bool:
+        """Whether the current step is one call, of which a checkpoint holds nothing."""
+        return isinstance(self.inner, Running) and not self.inner.in_batches
+
+    @property
     def count(self) -> int:
         """The number of documents that have reached the current step."""
         return self.documents.count + (self.inner.removed if isinstance(self.inner, Effects) else 0)
 
 
+@dataclass(slots=True, eq=False, kw_only=True)
+class CallTotals:
+    """The results of a step's calls so far, for its timeline entry."""
+
+    bypassed: int = 0
+    produced: int = 0
+    failed: Failure | None = None
+    """The first failure."""
+    started_at_ms: int = 0
+    detail: str = ""
+
+
 @dataclass(slots=True, eq=False)
-class Local:
-    """The frame of a pure step that is running on the documents for which `when` is true."""
-
-    sequence: Sequence
-    node: StepNode
-    chosen: list[int] = field(default_factory=list)
-    """The indexes of the documents given to the step; the others bypass it unchanged."""
-    refused: dict[int, Failure] = field(default_factory=dict)
-    """The failures of documents whose `when` could not be evaluated, by index."""
-
-
-@dataclass(slots=True, eq=False)
-class Batched:
-    """The frame of a pure step whose input contains batches; see `control/pure_steps.py`.
+class Running(CallTotals):
+    """The frame of a step that sends no requests; see `control/step_runner.py`.
 
     `next` is the index of the first unfinished input, and the running call has `taken` inputs.
     """
 
-    sequence: "Sequence"
+    sequence: Sequence
     node: StepNode
+    in_batches: bool = False
+    """Whether the calls take batches. Otherwise there is one call, which a new owner repeats."""
     next: int = 0
     taken: int = 0
+    chosen: Iterable[int] = ()
+    """For a list in memory, the indexes of the documents that the call has."""
+    results: list[Outcome | None] = field(default_factory=list)
+    """For a list in memory, the result of each document, or None if it bypasses the step."""
     outputs: DocumentList = field(default_factory=DocumentList)
     routed: dict[str, DocumentList] = field(default_factory=dict)
     """The documents for each of the step's paths."""
-    bypassed: int = 0
     failure: Failure | None = None
     """The failure of a list step, which is being applied to each of its documents."""
-    failed: Failure | None = None
-    """The first failure, for the timeline."""
-    started_at_ms: int = 0
     duration_us: int = 0
-    detail: str = ""
 
 
 class Stage(StrEnum):
@@ -379,7 +385,7 @@ class Foreach:
 
 
 @dataclass(slots=True, eq=False)
-class Streamed:
+class Streamed(CallTotals):
     """The frame of a step that splits stored documents while the following `foreach` runs.
 
     `next` counts the finished inputs, and `emitted` the documents passed to the `foreach`. `inner`
@@ -403,7 +409,6 @@ class Streamed:
     detached: set[DocumentId] = field(default_factory=set)
     lost: IdSet = field(default_factory=IdSet)
     is_copy: bool = False
-    started_at_ms: int = 0
 
     @property
     def steps(self) -> tuple[StepNode, ...]:
@@ -531,7 +536,7 @@ class Compensation:
 Scope = Paths | Foreach | Try | Repeat | Branches | Streamed
 """A block with a `scope` number, which its copies on detached branches share."""
 Block = Scope | Effects | Compensation
-Inner = Local | Batched | Effects | Paused | Compensation | Scope
+Inner = Running | Effects | Paused | Compensation | Scope
 
 
 def children(inner: Inner) -> Iterator[Sequence]:
@@ -545,7 +550,7 @@ def children(inner: Inner) -> Iterator[Sequence]:
         case Effects():
             if inner.verify is not None:
                 yield inner.verify
-        case Local() | Batched() | Paused():
+        case Running() | Paused():
             pass
 
 

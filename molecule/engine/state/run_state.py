@@ -36,13 +36,12 @@ from molecule.engine.state.child_execution_steps import child_steps
 from molecule.engine.state.execution_variables import ExecutionVariables
 from molecule.engine.state.failure_percentage import FailureShare
 from molecule.engine.state.frames import (
-    Batched,
     Compensation,
     Effects,
     Foreach,
     IntentGroup,
-    Local,
     Paused,
+    Running,
     Scope,
     Sequence,
     Streamed,
@@ -249,7 +248,7 @@ class Run:
         self.resumable: list[Effects] = []
         """The operations that have loaded their next documents."""
         self.raised: deque[tuple[Sequence, Failure]] = deque()
-        self.calls: dict[int, Local | Batched | Effects | Streamed] = {}
+        self.calls: dict[int, Running | Effects | Streamed] = {}
         self.timers: dict[int, Effects | Paused] = {}
         self.paused: dict[Effects | Paused, int] = {}
         """The frames waiting for a time, a signal or the leader, with their due time or 0
@@ -381,7 +380,7 @@ class Run:
 
     def call(
         self,
-        frame: Local | Batched | Effects | Streamed,
+        frame: Running | Effects | Streamed,
         instruction: Call,
     ) -> None:
         """Emit an instruction whose result event is delivered to `frame`."""
@@ -527,7 +526,7 @@ class Run:
     def fail_step(self, sequence: Sequence, failure: Failure) -> None:
         """Fail the sequence's current step as a whole, which reverts its changes to variables."""
         frame, before = sequence.inner, sequence.state_at_start
-        is_writer = isinstance(frame, Local | Batched) and frame.node.spec.changes_state
+        is_writer = isinstance(frame, Running) and frame.node.spec.changes_state
         if is_writer and self.variables is not None and before is not None:
             self.variables.current = before
         self.raised.append((sequence, failure))
@@ -550,14 +549,14 @@ class Run:
         sent request must be determined. Child executions are still awaited, and compensation
         continues.
         """
-        frames: set[Effects | Local | Batched | Paused] = set()
+        frames: set[Effects | Running | Paused] = set()
         waiting = list(sequences)
         while waiting:
             sequence = waiting.pop()
             sequence.dropped, self.ledger.is_interrupted = True, 1
             if isinstance(sequence.inner, Paused) and sequence.inner.is_part:
                 continue
-            if isinstance(sequence.inner, Effects | Local | Batched | Paused):
+            if isinstance(sequence.inner, Effects | Running | Paused):
                 frames.add(sequence.inner)
             elif sequence.inner is not None and not isinstance(sequence.inner, Compensation):
                 waiting.extend(children(sequence.inner))

@@ -14,7 +14,7 @@ from molecule.data.codec import payload
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.protocol import failures
-from molecule.engine.protocol.events import BatchOutcome, Event, RequestFailed, RequestPerformed
+from molecule.engine.protocol.events import Event, RequestFailed, RequestPerformed, StepOutcome
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import (
     Commit,
@@ -189,7 +189,7 @@ class ReplayedExecution(SimulatedExecution):
         self._reads.reserve(count_documents(documents) * _WRITE_OVERHEAD_BYTES)
         return await super()._result_documents(documents)
 
-    async def _record_list_effect(self, item: RunBatches, outcome: BatchOutcome) -> None:
+    async def _record_list_effect(self, item: RunBatches, outcome: StepOutcome) -> None:
         """Record nothing, because `diff` and `dedup` only save progress."""
 
     async def _perform(self, item: PerformRequest) -> Event:

@@ -20,6 +20,7 @@ from molecule.definition.process import step_roles
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.control import repair_profiles
+from molecule.engine.flow import selection
 from molecule.engine.interpreter import Interpreter
 from molecule.engine.protocol import events, instructions
 from molecule.engine.protocol.failures import Failure
@@ -130,7 +131,7 @@ class _Prediction:
         for document in joint.documents:
             context = replace(joint.context, names=joint.names_of(document))
             try:
-                is_wanted = step.when is None or step.when.is_true(document, context.names)
+                is_wanted = selection.holds(step, document, context.names)
             except StepError:
                 raise _Unpredictable from None
             if is_wanted and f"{step.path} {document.id}" not in skipped:

@@ -29,6 +29,7 @@ from molecule.component.extension_types import with_list_types, with_types
 from molecule.component.paging import perform_all
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import StepNode
+from molecule.engine.flow import selection
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import FailedRow, Outcome, StepRan
 from molecule.engine.protocol.failures import Failure
@@ -67,7 +68,9 @@ def run_step(instruction: RunStep, stop_at: float = math.inf) -> tuple[Outcome, 
     if len(instruction.documents) > 1 and step.capabilities.runs_scripts_ahead:
         step.component.run_scripts_ahead(instruction.documents, instruction.contexts)
     outcomes: list[Outcome] = []
-    process = partial(_change_state, step) if step.spec.changes_state else step.component.process
+    process = (
+        partial(_change_state, step) if selection.is_deferred(step) else step.component.process
+    )
     for document, context in zip(instruction.documents, instruction.contexts, strict=True):
         outcome = _outcome(step, _guarded(step, partial(process, document, context)))
         outcomes.append(
@@ -80,7 +83,7 @@ def run_step(instruction: RunStep, stop_at: float = math.inf) -> tuple[Outcome, 
 
 def _change_state(step: StepNode, document: Document, context: StepContext) -> Any:
     """Run a step whose `when` must see the changes that it made for earlier documents."""
-    if step.when is not None and not step.when.is_true(document, context.names):
+    if not selection.holds(step, document, context.names):
         return Emit(None, document)
     return step.component.process(document, context)
 

@@ -12,6 +12,7 @@ from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_equality import ExactKey
 from molecule.definition.process import step_roles
 from molecule.definition.process.model import OnError, StepNode
+from molecule.engine.flow import selection
 from molecule.engine.protocol import failures, rejected_records
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import JointList, JointWrite
@@ -45,7 +46,7 @@ class JointSource:
             rows = part.rows
             wanted = [True] * len(rows)
             if self._step.when is not None:
-                result = self._step.when.condition_over(rows, rows.properties, part.names)
+                result = selection.of_rows(self._step, rows, part.names)
                 wanted = [value is True for value in result.values]
                 for index, error in result.errors.items():
                     self._refuse_document(part.positions[index], failures.from_error(error))

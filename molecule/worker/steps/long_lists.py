@@ -12,7 +12,7 @@ from molecule.component.contract import JointRequests, PartStore, Reply
 from molecule.data.lists.list_builder import ListBuilder
 from molecule.data.rows import long_results
 from molecule.engine.flow.delivered_claims import DeliveredRows
-from molecule.engine.protocol.events import BatchOutcome
+from molecule.engine.protocol.events import StepOutcome
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import (
     BatchWrite,
@@ -87,12 +87,12 @@ class LongLists:
         store = self.store
         if isinstance(item, ContinueWithBatches):
             await self._in_thread(item.work, store)
-            return BatchOutcome()
+            return StepOutcome()
         parts = self._part_store()
         if isinstance(item, MatchRows):
             matching = RowMatching(item, store, self._cluster.key_sets(item.name), parts.keep)
             matched = await self._in_thread(matching.run)
-            return matched if isinstance(matched, Failure) else BatchOutcome(list(matched))
+            return matched if isinstance(matched, Failure) else StepOutcome(list(matched))
         item = replace(item, context=replace(item.context, parts=parts))
         exchanges = count()
 

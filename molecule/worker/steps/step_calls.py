@@ -16,8 +16,9 @@ from molecule.data.lists.list_operations import Lists
 from molecule.data.lists.list_writer import store_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_equality import ExactKey
+from molecule.engine.flow import routing
 from molecule.engine.protocol import failures
-from molecule.engine.protocol.events import BatchOutcome, FailedRow
+from molecule.engine.protocol.events import FailedRow, StepOutcome
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import RunBatches
 from molecule.formats.reading import MEMORY_LIMIT
@@ -31,7 +32,7 @@ from molecule.worker.steps import component_calls, row_steps
 from molecule.worker.steps.carried_state import CarriedState
 from molecule.worker.steps.list_claims import ListClaims
 
-Outputs = BatchOutcome | Failure
+Outputs = StepOutcome | Failure
 _REJECTED_ROW_BYTES: Final = 2_000
 
 
@@ -89,12 +90,12 @@ class _ListCall:
     """The input of a list step that `when` selects, and the documents that do not take part."""
 
     def __init__(self, item: RunBatches, store: BatchStore) -> None:
-        self._item, self._store, self._outcome = item, store, BatchOutcome()
+        self._item, self._store, self._outcome = item, store, StepOutcome()
         self._rejected: dict[str, FailedRow] = {}
         self._passed: list[Document] = []
         self.chosen = [] if item.step.when else list(item.documents)
         for rows in merging.tables(store, item.documents) if item.step.when else ():
-            mask = row_steps.selection(item, rows, self._outcome)
+            mask = row_steps.select(item, rows, self._outcome)
             self.chosen += store_rows(store, row_steps.rows_with(rows, mask, result=True))
             self._passed += store_rows(store, row_steps.rows_with(rows, mask, result=False))
 
@@ -127,7 +128,7 @@ class _ListCall:
         failure = failures.from_error(error).at(self._item.step.path)
         self._rejected.setdefault(document.id, FailedRow(document, failure))
 
-    def finish(self, outputs: Iterable[Rows | Document]) -> BatchOutcome:
+    def finish(self, outputs: Iterable[Rows | Document]) -> StepOutcome:
         """Store the step's output, with the documents that bypassed the step in their places."""
         item, outcome, lists = self._item, self._outcome, Lists(self._store)
         produced, inputs = lists.writer().extend(outputs).finish(), DocumentList(item.documents)
@@ -137,6 +138,8 @@ class _ListCall:
             position = lists.index(inputs).position
             outcome.failed += self._rejected.values()
             outcome.failed.sort(key=lambda row: position(row.document.id))
-        passed = lists.merge_in_order(inputs, self._passed, row_steps.continuing(item, outcome))
+        outcome.produced = count_documents(produced)
+        continuing = routing.continuing(item.step, outcome.failed)
+        passed = lists.merge_in_order(inputs, self._passed, continuing)
         outcome.onward = list(lists.interleave(inputs, passed, produced))
         return outcome

@@ -10,6 +10,7 @@ from molecule.data.batches.mapping import keys_and_errors
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_equality import is_identical
 from molecule.definition.process.model import StepNode
+from molecule.engine.flow import selection
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import BatchWrite, JointWrite, PerformRequest
@@ -78,7 +79,7 @@ def joint_requests(item: PerformRequest, write: JointWrite, store: BatchStore) -
         names = write.names_of(document)
         context = context if names is context.names else replace(context, names=names)
         try:
-            if step.when is None or step.when.is_true(document, names):
+            if selection.holds(step, document, names):
                 yield step.component.prepare(document, context)
         except StepError as error:
             if not write.fails_alone(document, failures.from_error(error)):
@@ -95,7 +96,7 @@ def _prepare_columns(
     """Prepare all rows at once, or return None if any may fail."""
     context = context_for(write.context, rows.properties)
     if step.when is not None:
-        wanted = step.when.condition_over(rows, rows.properties, context.names)
+        wanted = selection.of_rows(step, rows, context.names)
         if wanted.errors:
             return None
         rows, indexes = rows.where(wanted.values), list(compress(indexes, wanted.values))
@@ -134,7 +135,7 @@ def _prepare_each(
             properties = document.properties
             context = context_for(write.context, properties)
         try:
-            if step.when is not None and not step.when.is_true(document, context.names):
+            if not selection.holds(step, document, context.names):
                 continue
             requests[index] = step.component.prepare(document, context)
             own_key = step.effect_key.text(document, context.names) if step.effect_key else ""

@@ -12,6 +12,7 @@ from molecule.connectors.support.warehouses.target import WriteMode
 from molecule.definition.process.model import RowShape, StepNode
 from molecule.definition.process.replication.expression_facts import is_same_for_table, is_volatile
 from molecule.definition.resources.build_results import RunnableProcess
+from molecule.engine.flow import selection
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
@@ -63,7 +64,7 @@ class TableRoutes:
     def transform(self, steps: Sequence[StepNode], row: Document) -> Document | None:
         """Return what the steps of a route make of a row, or None if they drop it."""
         for step in steps:
-            is_chosen = step.when is None or step.when.is_true(row, self._context.names)
+            is_chosen = selection.holds(step, row, self._context.names)
             if step.capabilities.applies_changes:
                 return row if is_chosen else None
             if is_chosen:
@@ -96,7 +97,7 @@ class TableRoutes:
         """Return the route after a step, or None if no row of the table gets that far."""
         volatile, changes = self._shape.volatile, field_changes_of(step.component)
         is_certain = is_same_for_table(step.when, volatile)
-        if is_certain and step.when and not step.when.is_true(self.sample, self._context.names):
+        if is_certain and not selection.holds(step, self.sample, self._context.names):
             return route
         passed = replace(route, steps=(*route.steps, step))
         if changes is None:

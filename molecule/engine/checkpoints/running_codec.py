@@ -6,16 +6,17 @@ from typing import Any
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
-from molecule.engine.state.frames import Batched, Sequence
+from molecule.engine.state.frames import Running, Sequence
 
 
-def encode(frame: Batched, documents: Callable[[DocumentList], list[Any]]) -> dict[str, Any]:
+def encode(frame: Running, documents: Callable[[DocumentList], list[Any]]) -> dict[str, Any]:
     """Encode the frame as JSON data. A call that is running is made again after a restore."""
     return {
         "batched": frame.next,
         "outputs": documents(frame.outputs),
         "routed": [[name, documents(listed)] for name, listed in frame.routed.items()],
         "bypassed": frame.bypassed,
+        "produced": frame.produced,
         "failure": frame.failure.to_dict() if frame.failure else None,
         "failed": frame.failed.to_dict() if frame.failed else None,
         "started": frame.started_at_ms,
@@ -28,12 +29,13 @@ def restore(
     node: StepNode,
     tree: Mapping[str, Any],
     documents: Callable[[list[Any]], DocumentList],
-) -> Batched:
+) -> Running:
     """Rebuild the frame from its JSON data in a checkpoint."""
-    return Batched(
+    frame = Running(
         sequence,
         node,
-        tree["batched"],
+        in_batches=True,
+        next=tree["batched"],
         outputs=documents(tree["outputs"]),
         routed={name: documents(listed) for name, listed in tree.get("routed", ())},
         bypassed=tree.get("bypassed", 0),
@@ -42,3 +44,7 @@ def restore(
         started_at_ms=tree["started"],
         duration_us=tree["spent"],
     )
+    # Release 0.5.0 did not store this count.
+    output_count = sum(listed.count for listed in (frame.outputs, *frame.routed.values()))
+    frame.produced = tree.get("produced", max(output_count - frame.bypassed, 0))
+    return frame

@@ -1,0 +1,40 @@
+"""Write the timeline entry for one run of a step. Traces and step metrics derive from it."""
+
+from molecule.engine.protocol.instructions import StepNote
+from molecule.engine.state.frames import Effects, Paused, Running, Streamed
+from molecule.engine.state.run_state import Run
+
+
+def record(run: Run, frame: Running | Streamed | Effects | Paused) -> None:
+    """Add the entry of the frame's step, with the failure that the frame has kept."""
+    node, failure, received, retries = frame.node, frame.failed, frame.sequence.count, 0
+    started_at_ms = frame.started_at_ms
+    match frame:
+        case Running():
+            received, produced = received - frame.bypassed, 0 if node.is_block else frame.produced
+            duration_us = frame.duration_us
+        case Effects():
+            received = frame.sequence.documents.count + frame.removed
+            produced, duration_us, retries = frame.outputs.count, frame.duration_us, frame.retries
+        case Streamed():
+            received, produced = len(frame.inputs) - frame.bypassed, frame.produced
+            started_at_ms = started_at_ms or run.now_ms
+            duration_us = max(0, run.now_ms - started_at_ms) * 1_000
+        case Paused():
+            if node.is_block:
+                return  # the delay of a `repeat`, which writes its own entry when it ends
+            produced = sum(map(len, frame.outputs.values()))
+            duration_us = max(0, run.now_ms - started_at_ms) * 1_000
+    note = StepNote(
+        node.path,
+        node.type,
+        started_at_ms,
+        duration_us,
+        received,
+        produced,
+        retries,
+        failure.message if failure else "",
+        failure.code if failure else "",
+        frame.detail,
+    )
+    run.record_in_timeline(frame.sequence, node, note)
