@@ -28,6 +28,7 @@ from tests.bench import (
     documents,
     failures,
     idle,
+    kernels,
     large_file,
     machine,
     manual,
@@ -148,6 +149,7 @@ _SELF_CONTAINED: Final = {
     transaction.NAME: transaction.measure,
     idle_tables.NAME: idle_tables.measure,
     replay.NAME: replay.measure,
+    kernels.NAME: kernels.measure,
 }
 """The workloads that start whatever they need in a folder."""
 _ALL: Final = (*WORKLOADS, STANDALONE, growth.NAME, *_SELF_CONTAINED)
@@ -193,6 +195,7 @@ _DESCRIPTIONS: Final = {
     "replica-transaction": "memory for replicating a transaction of 5,000,000 rows (one node)",
     "replica-tables": "CPU time for replicating 1,000 tables, of which 10 change (one node)",
     "replay": "replaying 10,000 executions: CPU, memory and an API's latency (one node)",
+    "kernels": "column kernels, relative to one document at a time (no cluster)",
 }
 _ALIASES: Final = {f"W{number}": name for number, name in enumerate(_DESCRIPTIONS, start=1)}
 """Invariant: a new workload goes last in `_DESCRIPTIONS`, so that these keep their meaning."""

@@ -124,3 +124,13 @@ steps:
         b'{"a":"2"}',
         b'{"a":"7"}',
     ]
+
+
+@pytest.mark.parametrize("on_error", ["fail", "drop"])
+def test_the_timeline_has_the_error_of_a_streamed_split(on_error: str) -> None:
+    steps = f"steps: [{{id: rows, type: split, format: csv, on_error: {on_error}}}]"
+    execution = stored(steps, "a,a\n1,2\n")
+    execution.run()
+    (note,) = execution.kept.notes
+    assert (note.documents_in, note.documents_out) == (1, 0)
+    assert "invalid CSV header" in note.error
