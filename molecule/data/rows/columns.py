@@ -277,6 +277,7 @@ class _Slice(Column):
     def __init__(self, whole: Column, span: slice) -> None:
         kind = whole._kind  # noqa: SLF001
         super().__init__([], None if kind is Kind.ANY else kind, whole.declared)
+        self._values = None
         self._source: tuple[Column, slice] | None = whole, span
 
     @property

@@ -251,6 +251,8 @@ class Rows:
 
     def where(self, mask: Sequence[object]) -> "Rows":
         """Return the rows whose entry in `mask` is true."""
+        if not any(mask):
+            return self.slice(0, 0)  # This decodes no column.
         return (
             self
             if all(mask)

@@ -1,9 +1,9 @@
 """The `sort` step: sort the list of documents."""
 
-from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections import Counter, deque
+from collections.abc import Iterable, Iterator, Sequence
 from decimal import Decimal
-from itertools import compress
+from itertools import chain, compress
 from typing import Any, Final
 
 from molecule.component.capabilities import CoreCapabilities
@@ -15,13 +15,19 @@ from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.data.batches.contract import LongList
 from molecule.data.batches.list_step import BatchListStep, reject_rows
 from molecule.data.batches.mapping import evaluate_column
+from molecule.data.lists import external_sort
 from molecule.data.lists.external_sort import ExternalSort, document_fields
+from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.data.rows.columns import Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.expression.names import Names
 from molecule.model.errors import StepError
+from molecule.steps.lists.spilled_rows import memory_bytes
+
+_Keyed = tuple[Rows, list[Sequence[Any]]]
+"""Rows and the columns by which they sort, of which the last is their position in the list."""
 
 _KINDS: Final[dict[type, str]] = {str: "text", bool: "boolean"} | dict.fromkeys(
     (int, float, ExactNumber), "number"
@@ -88,8 +94,18 @@ class Sort(BatchListStep, CoreCapabilities):
 
     def process_long_list(self, source: LongList) -> Iterator[Rows]:
         """Sort by all keys at once, with each converted so that it sorts in ascending order."""
-        readers = [_KeyReader(key, source) for key in self._keys]
-        records, position = ExternalSort(source.spill), 0
+        batches, used_bytes = self._keyed(source), 0
+        held: deque[_Keyed] = deque()
+        for rows, keys in batches:
+            held.append((rows, keys))
+            used_bytes += memory_bytes(source, rows)
+            if used_bytes > external_sort.MEMORY_BYTES_MAX // 2:
+                released = (held.popleft() for _ in range(len(held)))
+                return _sorted_externally(source, chain(released, batches))
+        return _sorted_in_memory(held)
+
+    def _keyed(self, source: LongList) -> Iterator[_Keyed]:
+        readers, position = [_KeyReader(key, source) for key in self._keys], 0
         for rows in source.batches():
             columns: list[Sequence[Any]] = []
             errors: dict[int, StepError] = {}
@@ -98,11 +114,26 @@ class Sort(BatchListStep, CoreCapabilities):
                 columns += [[value is None for value in values], values]
                 errors = failed | errors
             reject_rows(source, rows, errors)
-            columns += [range(position, position + len(rows)), *document_fields(rows)]
-            is_valid = (index not in errors for index in range(len(rows)))
-            records.add(compress(zip(*columns, strict=True), is_valid), source.row_bytes(rows))
-            position += len(rows)
-        return records.documents()
+            is_valid = [index not in errors for index in range(len(rows))]
+            if valid := rows.where(is_valid):
+                keys = [list(compress(column, is_valid)) for column in columns]
+                yield valid, [*keys, range(position, position + len(valid))]
+                position += len(valid)
+
+
+def _sorted_in_memory(batches: Sequence[_Keyed]) -> Iterator[Rows]:
+    """Sort only the keys, so that the columns are not taken apart."""
+    records = chain.from_iterable(zip(*keys, strict=True) for _, keys in batches)
+    order = [record[-1] for record in sorted(records)]
+    rows = Rows.concat([rows for rows, _ in batches])
+    return (rows.take(order[at : at + BATCH_ROWS]) for at in range(0, len(order), BATCH_ROWS))
+
+
+def _sorted_externally(source: LongList, batches: Iterable[_Keyed]) -> Iterator[Rows]:
+    records = ExternalSort(source.spill)
+    for rows, keys in batches:
+        records.add(zip(*keys, *document_fields(rows), strict=True), source.row_bytes(rows))
+    return records.documents()
 
 
 class _KeyReader:
