@@ -19,6 +19,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey,
 from molecule.component.contract import CallContext, Reply, Request
 from molecule.data.codec import lossless_json
 from molecule.data.lists.document_lists import lineage
+from molecule.data.types.typed_values import plain
 from molecule.definition.imported import examples, file_writer
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.protocol import failures
@@ -357,7 +358,7 @@ def readable(value: Any) -> Any:
         return {str(name): readable(item) for name, item in value.items()}
     if isinstance(value, list | tuple):
         return [readable(item) for item in value]
-    return value
+    return plain(value)
 
 
 def _raise_error(answer: Any) -> None:

@@ -31,7 +31,7 @@ from molecule.data.types.field_types import (
 class Typed:
     """The base of all tagged values. Create them with `tagged`."""
 
-    declared: str
+    declared: str = ""
 
 
 class TypedString(Typed, str):  # noqa: SLOT000 - its tag is an attribute

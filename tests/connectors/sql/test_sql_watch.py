@@ -12,6 +12,7 @@ import pytest_asyncio
 
 from molecule.connectors.sql import watched_rows as row_sources
 from molecule.connectors.sql.connector import Sql
+from molecule.data.types.field_types import nest
 from molecule.model.errors import StepError
 from molecule.model.runtime import trigger_offsets
 from tests.components import postgresql_server
@@ -135,6 +136,7 @@ async def test_changes_are_taken_in_their_order_and_deleted(
     (first, *_) = cluster.executions.values()
     result = first.documents[0].properties["trigger"]
     assert result == {"name": "sql.watch", "table": "changes", "key": 1}
+    assert result.declared == nest({"key": first.documents[0].types[CHANGES["key"]]})
 
 
 @pytest.mark.parametrize("per", ["row", "batch"])

@@ -4,6 +4,8 @@ import pytest
 
 from molecule.data.codec import payload
 from molecule.data.rows import row_batches
+from molecule.data.types.exact_equality import is_identical
+from molecule.data.types.typed_values import tagged
 from molecule.model.document import Batch, Document, Stored
 from molecule.node.erasure.content import plain_text
 from molecule.node.erasure.content.record_ids import RecordIds
@@ -65,6 +67,15 @@ def test_a_number_counts_only_in_the_key_field_and_the_types_stay():
     given = [Document(str(at), value, types=types) for at, value in enumerate(values)]
     (kept,) = rewritten(a_removal("42"), *given)
     assert (kept, kept.types) == (given[1], types)
+
+
+def test_the_remaining_items_keep_their_tags_and_no_tag_names_the_person():
+    items = [{"patient": PERSON}, {"day": tagged("2026-03-01", "date")}, {"day": "2026-03-01"}]
+    types = {PERSON: "date", "amount": "numeric"}
+    given = Document("0", [*items, {"patient": "b"}]).with_properties(dict.fromkeys(types), types)
+    (kept,) = rewritten(a_removal(), given)
+    assert is_identical(kept.value, given.value[1:])
+    assert kept.properties.declared == '{"amount":"numeric"}'
 
 
 def test_a_batch_loses_a_row_that_its_list_does_not_refer_to():

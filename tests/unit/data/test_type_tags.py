@@ -1,0 +1,100 @@
+"""Tags survive the codec, change nothing else, and convert to and from the forms of 0.5.0."""
+
+from dataclasses import replace
+
+import orjson
+import pytest
+
+from molecule.data.codec import payload, shared_values
+from molecule.data.rows import row_batches
+from molecule.data.rows.row_batches import Rows
+from molecule.data.types.exact_equality import is_identical
+from molecule.data.types.typed_objects import tag_of, types_of
+from molecule.data.types.typed_values import plain, tagged
+from molecule.model.document import Batch, Document, DocumentRef
+from molecule.model.encoding.secret_matcher import SecretMatcher
+from molecule.worker.node_client.cluster_operations import ClusterOperations
+from tests.fakes.executions import a_process
+from tests.fakes.keyed_execution import KeyedExecution, Replica
+
+MIXED = [tagged(9.5, "numeric"), 9.5, {"$bytes": tagged("2026-03-01", "date")}, b"\n"]
+TYPES = {"amount": "numeric", "none": "jsonb not null", "photo": "bytea"}
+FIELDS = {"amount": 9.5, "none": None, "photo": "/9g="}
+DOCUMENT = Document("0", MIXED).with_properties(FIELDS, TYPES)
+RELEASED = FIELDS | {"$types": '{"photo":"bytea"}'}
+HOLDER = Document("0", Batch(DocumentRef("", 0), 2, 0))
+
+
+def test_tags_are_kept_at_any_depth():
+    assert is_identical(payload.unpack(payload.pack(MIXED)), MIXED)
+    assert is_identical(payload.decode_documents(payload.encode_documents([DOCUMENT])), (DOCUMENT,))
+
+
+def test_digests_and_the_api_do_not_see_tags():
+    assert payload.encode_value(MIXED) == payload.encode_value(plain(MIXED))
+    untyped = payload.encode_documents([Document("0", plain(MIXED), properties=FIELDS)])
+    assert payload.without_types(payload.encode_documents([DOCUMENT])) == untyped
+
+
+def test_a_plug_in_reads_plain_properties_and_its_copy_keeps_bytes():
+    assert orjson.dumps(DOCUMENT.properties) == orjson.dumps(FIELDS)
+    assert type(DOCUMENT.properties["amount"]) is float
+    assert tag_of({**DOCUMENT.properties}["photo"]) == "bytea"
+
+
+def test_redaction_keeps_tags():
+    assert is_identical(SecretMatcher().value(DOCUMENT.properties), DOCUMENT.properties)
+
+
+def test_a_dead_letter_converts_to_and_from_the_released_form():
+    parent = tagged({"day": "2026-03-01"}, '{"day":"date"}')
+    stored = payload.without_tags(
+        payload.encode_documents([DOCUMENT.with_properties({"$parent": parent})])
+    )
+    (entry,) = orjson.loads(stored)
+    assert entry["properties"] == RELEASED | {"$parent": parent}
+    assert entry["types"] == {"$parent": '{"day":"date"}'}
+    (opened,) = payload.decode_documents(stored)
+    assert is_identical(opened.properties.pop("$parent"), parent)
+    assert (opened.properties, opened.types) == (FIELDS, {})
+    assert types_of(opened.properties) == {"photo": "bytea"}
+
+
+def test_a_cache_entry_converts_to_and_from_the_released_form():
+    entry = Document("", 1, properties={"own": DOCUMENT.properties})
+    stored = payload.without_tags(payload.encode_documents([entry]))
+    assert orjson.loads(stored)[0]["properties"] == {"own": RELEASED}
+    assert types_of(payload.decode_documents(stored)[0].properties["own"]) == {"photo": "bytea"}
+
+
+def test_a_batch_converts_to_and_from_the_released_form():
+    def stored(first):
+        rows = Rows.of_documents([first, Document("1", None)])
+        return row_batches.decode(row_batches.encode(rows), HOLDER)
+
+    assert orjson.loads(stored(DOCUMENT).own.json)[0][1] == RELEASED
+    assert is_identical(stored(DOCUMENT).documents()[0], DOCUMENT)
+    opened = stored(replace(DOCUMENT, properties=RELEASED)).documents()[0].properties
+    assert (opened, types_of(opened)) == (FIELDS, {"photo": "bytea"})
+
+
+@pytest.mark.parametrize("rules", [9, 10])
+async def test_a_queue_item_has_the_released_form_until_the_upgrade_is_finalized(rules):
+    replica = Replica(rules=rules)
+    token = replica.start("e1")
+    client = ClusterOperations(KeyedExecution(replica, "e1", None, ()), "e1", token, 0, rules=rules)
+    text = shared_values.encode(DOCUMENT.properties)
+    await client.put_item("q", text, key="", delay_ms=0, effect_key="put")
+    (item,) = next(iter(replica.state.item_queues.values())).items.values()
+    wrapped = {"$field_types": TYPES, "value": FIELDS}
+    assert orjson.loads(item.value) == (wrapped if rules == 9 else FIELDS)
+    assert shared_values.decode_item(item.value, item.tags) == (FIELDS, TYPES)
+
+
+def test_the_condition_and_the_size_limit_of_a_key_table_ignore_types():
+    put = "type: table.put, table: t, key: '1'"
+    condition = f"if: equals, equals: {orjson.dumps(FIELDS).decode()}"
+    process = a_process(f"steps: [{{id: a, {put}}}, {{id: b, {put}, {condition}}}]")
+    replica = Replica(table_row_bytes_max=len(orjson.dumps(FIELDS)) + 1)
+    finish = KeyedExecution(replica, "e1", process, (Document("0", FIELDS, types=TYPES),)).run()
+    assert finish.state == "COMPLETED", finish.failure
