@@ -92,6 +92,17 @@ _DEADLINE_PASSED_MS = 1
 _NO_INPUT = DocumentId("0")
 """The ancestor of `when_empty` placeholder documents if the execution has no input."""
 
+_NotSent = RequestHeld | RequestDelayed
+_CallResult = (
+    StepRan
+    | BatchesRan
+    | PartsRead
+    | RequestsPrepared
+    | RequestPerformed
+    | RequestFailed
+    | _NotSent
+)
+
 
 class Interpreter:
     """Interprets one attempt of one execution, one event at a time.
@@ -152,20 +163,12 @@ class Interpreter:
 
     def _apply(self, event: Event) -> None:
         run = self._run
+        if isinstance(event, _CallResult):
+            self._on_call_result(event)
+            return
         match event:
             case Started():
                 self._start(event)
-            case (
-                StepRan()
-                | BatchesRan()
-                | PartsRead()
-                | RequestsPrepared()
-                | RequestPerformed()
-                | RequestFailed()
-                | RequestHeld()
-                | RequestDelayed()
-            ):
-                self._on_call_result(event)
             case RowsRead():
                 progress.on_rows_read(run, event)
             case Committed():
@@ -282,27 +285,18 @@ class Interpreter:
             if run.paused.pop(frame, None) is not None:
                 waits.resume(run, frame)
 
-    def _on_call_result(
-        self,
-        event: StepRan
-        | BatchesRan
-        | PartsRead
-        | RequestsPrepared
-        | RequestPerformed
-        | RequestFailed
-        | RequestHeld
-        | RequestDelayed,
-    ) -> None:
+    def _on_call_result(self, event: _CallResult) -> None:
         run = self._run
         frame = run.calls.pop(event.call, None)
         invariant(frame is not None, "received a result for an unknown call", call=event.call)
-        if not isinstance(event, RequestHeld | RequestDelayed):
+        if not isinstance(event, _NotSent):
             run.add_work_time(event.duration_us)
         match event, frame:
-            case BatchesRan(), Running(in_batches=False):
-                row_identity.on_matched(run, frame, event)
             case StepRan() | BatchesRan(), Running():
-                step_runner.on_ran(run, frame, event)
+                if isinstance(event, StepRan) or frame.in_batches:
+                    step_runner.on_ran(run, frame, event)
+                else:
+                    row_identity.on_matched(run, frame, event)
             case PartsRead(), Streamed():
                 streaming.on_batch_read(run, frame, event)
             case RequestsPrepared(), Effects():

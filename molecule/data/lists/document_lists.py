@@ -175,7 +175,10 @@ class DocumentList:
     @property
     def count(self) -> int:
         """The number of documents, including all that a batch stands for."""
-        return len(self.items) + (self._batched_rows - self._batches if self.has_batches else 0)
+        length = len(self.items)
+        if length == self._counted_until or self.has_batches:
+            return length + self._batched_rows - self._batches
+        return length
 
     def between(self, start: int, stop: int) -> list[Document]:
         """Return the documents and the parts of batches from position `start` up to `stop`."""

@@ -65,8 +65,11 @@ def outcome_of(run: Run, frame: Running, event: StepRan | BatchesRan) -> StepOut
     if node.spec.per == "list":
         outcome = _list_outcome(run, frame, event)
     else:
-        for index, result in zip(frame.chosen, event.outcomes, strict=True):
-            frame.results[index] = result
+        if len(event.outcomes) == frame.taken:
+            frame.results = list(event.outcomes)
+        else:
+            for index, result in zip(frame.chosen, event.outcomes, strict=True):
+                frame.results[index] = result
         keeps = routing.keeps_childless(run.process.definition, node)
         documents = frame.sequence.documents.items
         outcome = routing.route(node, documents, frame.results, keeps_childless=keeps)
@@ -137,18 +140,20 @@ def _collectors(run: Run, frame: Running, *, is_whole: bool) -> dict[str, Any]:
 def _list_outcome(run: Run, frame: Running, event: StepRan) -> StepOutcome:
     """Return a list step's output, with the documents that took no part in their places."""
     inputs, result = frame.sequence.documents, event.outcomes[0]
-    rejected = {row.document.id: row.failure for row in reversed(event.rejected)}
     if isinstance(result, Failure):
         frame.failure = result
     if not isinstance(result, tuple):
         for index in frame.chosen:
             frame.results[index] = result
         return routing.route(frame.node, inputs.items, frame.results)
+    produced = [emit.document for emit in result]
+    if len(frame.chosen) == frame.taken and not event.rejected:
+        return StepOutcome(produced, produced=len(produced))
+    rejected = {row.document.id: row.failure for row in reversed(event.rejected)}
     for index in frame.chosen:
         frame.results[index] = rejected.get(inputs.items[index].id, ())
     others = [one != () for one in frame.results]
     outcome = routing.route(frame.node, compress(inputs, others), compress(frame.results, others))
-    produced = [emit.document for emit in result]
     outcome.produced = len(produced)
     outcome.onward = list(run.lists.interleave(inputs, outcome.onward, produced))
     return outcome

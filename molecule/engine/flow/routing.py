@@ -29,8 +29,11 @@ def route(
         if isinstance(result, tuple):
             outcome.produced += len(result)
             only = result[0] if replaces and len(result) == 1 else None
-            if only is not None and only.path is None and only.document.id == document.id:
-                outcome.onward.append(only.document)
+            if only is not None and only.document.id == document.id:
+                if only.path is None or only.path not in step.paths:
+                    outcome.onward.append(only.document)
+                else:
+                    outcome.routed.setdefault(only.path, []).append(only.document)
             elif selects:
                 outcome.routed.setdefault(SELECTED, []).extend([one.document for one in result])
             else:

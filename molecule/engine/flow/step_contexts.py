@@ -69,12 +69,12 @@ class NameResolver:
                 )
             answer = compensation.current.value["result"]
             self._result = NULL if answer is None else answer
-        parents = (*enclosing_parents(sequence), run.parents)
+        parents = (*enclosing_parents(sequence), run.parents) if is_nested else (run.parents,)
         # The effect being compensated happened before any document was split a second time.
         self._parents = [
             registry.first if compensation is not None else registry.get
             for registry in parents
-            if registry.listed
+            if registry.listed.items
         ]
         self._last: Names | None = None
         self._parent_id = ""
@@ -143,7 +143,7 @@ def for_documents(
 ) -> tuple[StepContext, ...]:
     """Return the step context of each document."""
     resolver, path, tables = NameResolver(run, sequence), node.path, run.process.tables
-    return tuple(StepContext(path, resolver.names(document), tables) for document in documents)
+    return tuple([StepContext(path, resolver.names(document), tables) for document in documents])
 
 
 def for_batch(run: Run, sequence: Sequence, node: StepNode, first: Document) -> StepContext:

@@ -12,7 +12,7 @@ Invariant: only the interpreter changes frames, and each frame holds everything 
 """
 
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any, Final
@@ -130,7 +130,7 @@ class Running(CallTotals):
     """Whether the calls take batches. Otherwise there is one call, which a new owner repeats."""
     next: int = 0
     taken: int = 0
-    chosen: Iterable[int] = ()
+    chosen: Collection[int] = ()
     """For a list in memory, the indexes of the documents that the call has."""
     results: list[Outcome | None] = field(default_factory=list)
     """For a list in memory, the result of each document, or None if it bypasses the step."""

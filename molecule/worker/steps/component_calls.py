@@ -26,6 +26,7 @@ from molecule.component.contract import (
     StepContext,
 )
 from molecule.component.extension_types import with_list_types, with_types
+from molecule.component.http_response import Answer
 from molecule.component.paging import perform_all
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import StepNode
@@ -58,9 +59,7 @@ def run_step(instruction: RunStep, stop_at: float = math.inf) -> tuple[Outcome, 
     step = instruction.step
     if step.spec.per == "list":
         context = instruction.contexts[0]
-        result = _guarded(
-            step, partial(step.component.process_list, instruction.documents, context)
-        )
+        result = _guarded(step, step.component.process_list, instruction.documents, context)
         outcome = _outcome(step, result)
         if isinstance(outcome, tuple):
             outcome = with_list_types(step.component, instruction.documents, outcome)
@@ -72,7 +71,7 @@ def run_step(instruction: RunStep, stop_at: float = math.inf) -> tuple[Outcome, 
         partial(_change_state, step) if selection.is_deferred(step) else step.component.process
     )
     for document, context in zip(instruction.documents, instruction.contexts, strict=True):
-        outcome = _outcome(step, _guarded(step, partial(process, document, context)))
+        outcome = _outcome(step, _guarded(step, process, document, context))
         outcomes.append(
             with_types(step.component, document, outcome) if isinstance(outcome, tuple) else outcome
         )
@@ -108,13 +107,18 @@ def step_event(
     instruction: RunStep, outcomes: tuple[Outcome, ...], *, at_ms: int, spent_us: int
 ) -> StepRan:
     """Return the event that reports a local step, with its log lines and HTTP responses."""
-    lines = tuple(line for context in instruction.contexts for line in context.lines)
-    answers = tuple(answer for context in instruction.contexts for answer in context.answers)
-    rejected = [
-        FailedRow(document, failures.from_error(error).at(instruction.step.path))
-        for document, error in instruction.contexts[0].rejected or ()
-    ]
-    return StepRan(instruction.call, at_ms, spent_us, outcomes, lines, answers, tuple(rejected))
+    lines: list[str] = []
+    answers: list[Answer] = []
+    for context in instruction.contexts:
+        lines += context.lines
+        answers += context.answers
+    event = StepRan(instruction.call, at_ms, spent_us, outcomes, tuple(lines), tuple(answers))
+    if rejected := instruction.contexts[0].rejected:
+        event.rejected = tuple(
+            FailedRow(document, failures.from_error(error).at(instruction.step.path))
+            for document, error in rejected
+        )
+    return event
 
 
 async def perform(
@@ -167,15 +171,17 @@ def unexpected_error(step: StepNode, error: Exception) -> Failure:
 
 
 def _prepare(step: StepNode, document: Document, context: StepContext) -> Request | Failure:
-    result = _guarded(step, partial(step.component.prepare, document, context))
+    result = _guarded(step, step.component.prepare, document, context)
     if isinstance(result, Request | Failure):
         return result
     return _broken_component(step, f"returned {error_text.kind_of(result)} instead of a Request")
 
 
-def _guarded(step: StepNode, call: Callable[[], Any]) -> Any:
+def _guarded(
+    step: StepNode, method: Callable[..., Any], given: object, context: StepContext
+) -> Any:
     try:
-        return call()
+        return method(given, context)
     except StepError as error:
         return failures.from_error(error).at(step.path)
     except Exception as error:  # noqa: BLE001 - third-party code may raise anything
@@ -183,17 +189,13 @@ def _guarded(step: StepNode, call: Callable[[], Any]) -> Any:
 
 
 def _outcome(step: StepNode, result: Any) -> Outcome:
-    match result:
-        case Emit():
-            return (result,)
-        case Failure() | EndExecution() | Pause():
-            return result
-        case list() | tuple() if all(isinstance(item, Emit) for item in result):
-            return tuple(result)
-        case _:
-            return _broken_component(
-                step, f"returned {error_text.kind_of(result)} instead of documents"
-            )
+    if isinstance(result, Emit):
+        return (result,)
+    if isinstance(result, list | tuple) and all(isinstance(item, Emit) for item in result):
+        return tuple(result)
+    if isinstance(result, Failure | EndExecution | Pause):
+        return result
+    return _broken_component(step, f"returned {error_text.kind_of(result)} instead of documents")
 
 
 def _broken_component(step: StepNode, problem: str) -> Failure:
