@@ -47,6 +47,12 @@ def test_the_engine_and_the_worker_know_no_step_by_name():
     assert [found for one in files for found in name_comparisons(one)] == []
 
 
+def test_one_module_evaluates_when():
+    evaluation = re.compile(r"\bwhen\.(is_true|condition_over)\(")
+    paths = [one.path for one in sources("molecule") if evaluation.search(one.text)]
+    assert paths == ["molecule/engine/flow/selection.py"]
+
+
 def test_a_built_in_class_with_a_core_capability_has_the_base_class():
     core = CAPABILITIES - set(dir(Capabilities))
     for component in built_in_components().components():

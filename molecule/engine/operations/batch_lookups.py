@@ -7,7 +7,7 @@ from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import NO_TYPES, FieldTypes, nest
 from molecule.definition.process.model import OutputMode
-from molecule.engine.flow import step_contexts, step_outcomes
+from molecule.engine.flow import selection, step_outcomes
 from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
@@ -35,7 +35,7 @@ def with_lost_results(run: Run, frame: Effects, rows: Rows, refused: Collection[
     """Apply `output` to the rows of a write that has happened, but whose reply is unknown."""
     documents = rows.documents()
     for index, given in enumerate(documents):
-        is_selected = step_contexts.should_run(run, frame.sequence, frame.node, given) is True
+        is_selected = selection.should_run(run, frame.sequence, frame.node, given) is True
         if is_selected and index not in refused:
             documents[index] = _with_values(run, frame, given, None, NO_TYPES)
     return Rows.of_documents(documents)
