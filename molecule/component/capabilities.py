@@ -4,11 +4,14 @@ A `Spec` describes a type of component. Capabilities describe one configured ins
 """
 
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.clients.queue_clients import EndSubscription
 from molecule.component.listener_protocols import ListenerApi
 from molecule.data.types.shapes import UNKNOWN, Shape
+
+if TYPE_CHECKING:
+    from molecule.expression.expression import Expressions
 
 
 class Capabilities:
@@ -132,6 +135,8 @@ class CoreCapabilities(Capabilities):
     """The results of the step's expressions reach nothing but the timeline."""
     maps_fields: bool = False
     """The step computes its output fields from the expressions in its setting `to`."""
+    row_mapping: "Expressions | None" = None
+    """The only expressions of `process_rows` or `prepare_rows`, which pass them to `map_rows`."""
     discards_documents: bool = False
     """The step may drop a document, or replace it by a report, without an error."""
     drops_unmatched: bool = False

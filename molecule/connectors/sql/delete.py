@@ -64,6 +64,7 @@ class SqlDelete(WriteOperation):
         target = TargetTable(check_table_name(config.text("table")), rounding="allow")
         super().__init__(config, target)
         self._source = RowSource(config)
+        self.row_mapping = self._source.mapping
         self.writes = declared_writes.of_table(
             WriteKind.DELETE, self._target.name, self._source.match
         )

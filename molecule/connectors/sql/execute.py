@@ -75,6 +75,7 @@ class SqlExecute(WriteOperation):
         super().__init__(config, TargetTable())
         self.declare_dates(config, "parameters")
         self._statement = Statement(config)
+        self.row_mapping = config.expressions("parameters")
         self.writes = UNDECLARED
         if config.boolean("detect_refresh"):
             statement = config.text("statement")

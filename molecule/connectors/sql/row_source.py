@@ -13,7 +13,7 @@ from molecule.data.batches.mapping import evaluate_column, map_rows
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import FieldTypes, unnest
-from molecule.expression.expression import data_error
+from molecule.expression.expression import Expressions, data_error
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 
@@ -36,6 +36,11 @@ class RowSource:
             raise InvalidConfig("match: must name at least one column")
         if self._values and not set(self.match) <= set(self._as_in_match(dict(self._values.items))):
             raise InvalidConfig("match: each of its columns must also be in values")
+
+    @property
+    def mapping(self) -> Expressions | None:
+        """The expression of each column, if the step lists them."""
+        return self._values
 
     def rows(self, document: Document, context: StepContext) -> tuple[Row | list[Row], FieldTypes]:
         """Return the document's row or list of rows with their types, or raise a data error."""

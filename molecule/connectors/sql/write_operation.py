@@ -174,6 +174,7 @@ class TableWriteOperation(WriteOperation):
         super().__init__(config, TargetTable.of(config, source.match))
         self.declare_dates(config, "values")
         self._source = source
+        self.row_mapping = source.mapping
 
     def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
         """Return the row or the list of rows of each document."""

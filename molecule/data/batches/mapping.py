@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from molecule.data.batches.column_plans import plan_for
 from molecule.data.batches.contract import RowsOutcome
+from molecule.data.batches.own_parents import OwnParents
 from molecule.data.batches.result_types import typed_results
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
@@ -71,6 +72,14 @@ def names_for(document: Document, rows: Rows, shared: Names) -> Names:
     return shared if rows.own is None else shared.with_properties(document.properties)
 
 
+def takes_own_parents(expressions: Expressions, count: int) -> bool:
+    """Return whether `map_rows` can evaluate this many rows with `OwnParents`."""
+    return not any(
+        _RANDOM.search(one.source) or (one.compiled and one.compiled.calls_scripts(count))
+        for one in expressions.items.values()
+    )
+
+
 def evaluate_columns(
     expressions: Expressions, rows: Rows, names: Names
 ) -> tuple[list[Column], dict[int, StepError]]:
@@ -79,8 +88,9 @@ def evaluate_columns(
     errors: dict[int, StepError] = {}
     if sum(bool(_RANDOM.search(one.source)) for one in expressions.items.values()) > 1:
         return _evaluate_together(expressions, rows, names)
-    for expression in expressions.items.values():
-        column, failed = evaluate_column(expression, rows, names)
+    own = names.evaluate(expressions.items, rows) if isinstance(names, OwnParents) else {}
+    for name, expression in expressions.items.items():
+        column, failed = own.get(name) or evaluate_column(expression, rows, names)
         columns.append(column)
         errors = {**failed, **errors}
     return columns, errors

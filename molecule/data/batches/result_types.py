@@ -43,7 +43,7 @@ def typed_results(expression: Expression, rows: Rows, results: list[Any], names:
         )
         for row, result in zip(rows.documents(), results, strict=True)
     ]
-    return _column([value for value, _ in typed], [declared for _, declared in typed])
+    return result_column([value for value, _ in typed], [declared for _, declared in typed])
 
 
 def _by_column(
@@ -57,7 +57,7 @@ def _by_column(
             if name is not None and admits(declared := rows.types.get(name, ""), defaults)
         }
         chosen = choice.selector.over(rows, rows.properties, names).values
-        return _column(results, [types.get(at, "") for at in chosen])
+        return result_column(results, [types.get(at, "") for at in chosen])
     if type(results[0]) is not dict or expression.reads_properties:
         return None
     if any(one.kind is Kind.ANY and _has_containers(one.values) for one in rows.fields().values()):
@@ -72,7 +72,8 @@ def _has_containers(values: list[Any]) -> bool:
     return not {dict, list}.isdisjoint(map(type, values))
 
 
-def _column(results: list[Any], types: list[str]) -> Column:
+def result_column(results: list[Any], types: list[str]) -> Column:
+    """Return a column of results, which may include `NOTHING`, given the type of each."""
     column = Column.of_typed([None if result is NOTHING else result for result in results], types)
     column.values[:] = results
     return column

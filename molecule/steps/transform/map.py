@@ -109,6 +109,7 @@ class Map(CoreCapabilities):
             if self._fields and not self._merge:
                 self.output_types.require_mapped(self._fields)
         self.fails_alone = self._conforms = self._schema is not None or bool(types)
+        self.row_mapping = self._fields
         self._reshapes = bool(self._nesting or self._flatten)
 
     @property

@@ -10,13 +10,15 @@ from typing import Final
 
 from molecule.component.contract import StepContext
 from molecule.data.batches.contract import RowsOutcome, RowsStep
+from molecule.data.batches.mapping import takes_own_parents
+from molecule.data.batches.own_parents import OwnParents
 from molecule.data.lists import merging
 from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.list_operations import Lists
 from molecule.data.lists.list_writer import BatchAccess, ListWriter, store_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_equality import ExactKey
-from molecule.definition.process.model import OutputMode
+from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.flow import block_results, routing, selection
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import SELECTED, FailedRow, Outcome, StepOutcome
@@ -32,6 +34,18 @@ _DOCUMENTS_PER_CALL: Final = 1_024
 def context_for(shared: StepContext, properties: Mapping[str, object]) -> StepContext:
     """Return the context of documents with these properties. It shares the logged lines."""
     return replace(shared, names=shared.names.with_properties(properties))
+
+
+def batch_context(
+    step: StepNode, shared: StepContext, rows: Rows, names_of: selection.NamesOf | None
+) -> StepContext | None:
+    """Return the context for a step's batch method, or None if each row needs its own."""
+    context, mapping = context_for(shared, rows.properties), step.capabilities.row_mapping
+    if names_of is None:
+        return context
+    if mapping is None or step.may_read("error") or not takes_own_parents(mapping, len(rows)):
+        return None
+    return replace(context, names=OwnParents.of(context.names, names_of))
 
 
 def contexts(item: RunBatches, documents: Sequence[Document]) -> list[StepContext]:
@@ -114,14 +128,15 @@ def _run_columns(item: RunBatches, rows: Rows) -> RowsOutcome | None:
     if step.is_block or (step.spec.returns and step.capabilities.ends_path):
         is_checked = rows.columns is not None or not block_results.into_field(step)
         return RowsOutcome(Rows(0), paths={SELECTED: rows}) if is_checked else None
-    is_plain = step.output.mode is OutputMode.REPLACE and item.names_of is None
+    is_plain = step.output.mode is OutputMode.REPLACE
     # The SDK promises an extension rows that share their properties.
     if (
         is_plain
         and isinstance(step.component, RowsStep)
         and (rows.own is None or step.built_in_type)
     ):
-        return step.component.process_rows(rows, context_for(item.context, rows.properties))
+        context = batch_context(step, item.context, rows, item.names_of)
+        return None if context is None else step.component.process_rows(rows, context)
     return None
 
 

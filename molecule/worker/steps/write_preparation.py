@@ -20,7 +20,7 @@ from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.worker.spilling.batch_store import BatchStore
 from molecule.worker.steps import step_calls
-from molecule.worker.steps.row_steps import context_for
+from molecule.worker.steps.row_steps import batch_context, context_for
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +65,7 @@ def prepare(step: StepNode, write: BatchWrite, store: BatchStore) -> PreparedWri
         for index, value in zip(indexes, rows.values(), strict=True):
             if value is not None and not isinstance(value, dict):
                 raise data_error("the output needs an object", row=index)
-    by_column = None if write.names_of else _prepare_columns(step, write, rows, indexes)
+    by_column = _prepare_columns(step, write, rows, indexes)
     return by_column or _prepare_each(step, write, rows, indexes)
 
 
@@ -94,9 +94,11 @@ def _prepare_columns(
     step: StepNode, write: BatchWrite, rows: Rows, indexes: Sequence[int]
 ) -> PreparedWrite | None:
     """Prepare all rows at once, or return None if any may fail."""
-    context = context_for(write.context, rows.properties)
+    context = batch_context(step, write.context, rows, write.names_of)
+    if context is None or (write.names_of and step.effect_key):
+        return None
     if step.when is not None:
-        wanted = selection.of_rows(step, rows, context.names)
+        wanted = selection.of_rows(step, rows, write.names_of or context.names)
         if wanted.errors:
             return None
         rows, indexes = rows.where(wanted.values), list(compress(indexes, wanted.values))

@@ -30,12 +30,23 @@ def process(*steps):
 
 
 TOTAL = "{id: a, type: map, to: {id: id, total: '$mul(price, 2)', tags: tags, 'all[]': note}%s}"
+PAIRS = """{id: a, type: split, path: '[{"n": 1}, {"n": 2}]'}"""
+FROM_PARENT = (
+    "{id: b, type: map, to: {n: n, total: '$mul($parent.price, 2)', x: %s}, on_error: dead_letter}"
+)
 
 
 @pytest.mark.parametrize(
     ("steps", "state", "count"),
     [
         ([], "COMPLETED", ROWS),
+        ([PAIRS, FROM_PARENT % "$parent.tags"], "COMPLETED", 2 * ROWS - 4),
+        ([PAIRS, FROM_PARENT % "{sum: n + $parent.id}"], "COMPLETED", 2 * ROWS - 4),
+        (
+            [PAIRS, "{id: s, type: set, set: {n: n}}", FROM_PARENT % "$properties.n + $parent.id"],
+            "COMPLETED",
+            2 * ROWS - 4,
+        ),
         ([TOTAL % ""], "FAILED", 0),
         ([TOTAL % ", on_error: dead_letter"], "COMPLETED", ROWS - 2),
         ([TOTAL % ", on_error: fail_document"], "FAILED", 0),

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from molecule.data.codec import payload
+from molecule.model.encoding import key_sets
 
 pytestmark = pytest.mark.slow
 
@@ -160,3 +161,13 @@ async def test_a_try_does_not_repeat_an_undeclared_statement_before_written_rows
         state="FAILED",
     )
     assert shop.ids() == [1, 2, 3]
+
+
+async def test_a_read_record_has_the_entries_that_earlier_releases_look_for(shop, monkeypatch):
+    parts, encode = [], key_sets.encode
+    monkeypatch.setattr(key_sets, "encode", lambda each: parts.append(encode(each)) or parts[-1])
+    await shop.run(READ, INSERT)
+    assert sorted(key_sets.decode(b"".join(parts))) == sorted(
+        (key_sets.digest(b'["0",{"id":%d,"n":%d}]' % tuple(row)), number.to_bytes(16))
+        for number, row in enumerate(shop.rows("orders"))
+    )
