@@ -215,7 +215,7 @@ def _statement(connection: "DuckDBPyConnection", request: Mapping[str, Any]) -> 
     if not request.get("scales"):
         return written
     with suppress(_import_duckdb().Error):
-        exact = with_exact_sums(connection, written, request["scales"])
+        exact = with_exact_sums(connection.execute, written, request["scales"])
         names = connection.sql(written).columns
         if exact != written and len(set(map(str.lower, names))) == len(names):
             exact = f"FROM ({exact}) AS result({', '.join(map(quoted, names))})"

@@ -3,22 +3,18 @@
 Only `sum(column)` in a query that reads the table directly is rewritten. Its result stays a float.
 """
 
-from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any
 
 import orjson
 
-if TYPE_CHECKING:
-    from duckdb import DuckDBPyConnection
-
+_Execute = Callable[[str, list[str]], Any]
 _Node = dict[str, Any]
 
 
-def with_exact_sums(
-    connection: "DuckDBPyConnection", statement: str, scales: Mapping[str, int]
-) -> str:
+def with_exact_sums(execute: _Execute, statement: str, scales: Mapping[str, int]) -> str:
     """Return the statement with exact sums of the columns that have these decimal places."""
-    tree, places = _parsed(connection, statement), {at.lower(): one for at, one in scales.items()}
+    tree, places = _parsed(execute, statement), {at.lower(): one for at, one in scales.items()}
     nodes = list(_nodes(tree))
     local = {one["key"].lower() for node in nodes for one in node.get("cte_map", {}).get("map", ())}
     sums = [
@@ -29,7 +25,7 @@ def with_exact_sums(
         if (name := _summed_column(node)) in places
     ]
     for node, scale in sums:
-        casts = _parsed(connection, f"SELECT x::VARCHAR::DECIMAL(38,{scale}), x::VARCHAR::DOUBLE")
+        casts = _parsed(execute, f"SELECT x::VARCHAR::DECIMAL(38,{scale}), x::VARCHAR::DOUBLE")
         inner, outer = casts["statements"][0]["node"]["select_list"]
         (argument,) = node["arguments"]
         inner["child"]["child"], argument["expression"] = argument["expression"], inner
@@ -37,9 +33,7 @@ def with_exact_sums(
         node.clear()
         node.update(outer)
     return (
-        _call(connection, "json_deserialize_sql", orjson.dumps(tree).decode())
-        if sums
-        else statement
+        _call(execute, "json_deserialize_sql", orjson.dumps(tree).decode()) if sums else statement
     )
 
 
@@ -65,9 +59,9 @@ def _nodes(tree: Any, skipped: str = "") -> Iterator[_Node]:
         yield from _nodes(child, skipped)
 
 
-def _parsed(connection: "DuckDBPyConnection", statement: str) -> Any:
-    return orjson.loads(_call(connection, "json_serialize_sql", statement))
+def _parsed(execute: _Execute, statement: str) -> Any:
+    return orjson.loads(_call(execute, "json_serialize_sql", statement))
 
 
-def _call(connection: "DuckDBPyConnection", function: str, text: str) -> str:
-    return str(connection.execute(f"SELECT {function}(?)", [text]).fetchall()[0][0])
+def _call(execute: _Execute, function: str, text: str) -> str:
+    return str(execute(f"SELECT {function}(?)", [text]).fetchall()[0][0])
