@@ -45,6 +45,8 @@ _JOBS: Final = {
 _EVENTS: Final = {
     "Default settings": "Broker to database, default settings",
     "`per: batch`": "Broker to database, `per: batch`",
+    "Deletes and repeated keys": "Broker to database, with deletes and repeated keys",
+    "`per: message`": "Broker to database, `per: message`",
     "Broker to HTTP": "Broker to HTTP",
     "Webhook to database": "Webhook to database",
     "GET with one query": "`GET` with one query",
@@ -142,6 +144,7 @@ def _events(result: Result) -> str:
     rows = [
         (title, median(f"{name}: rate"), median(f"{name}: CPU time"))
         for name, title in _EVENTS.items()
+        if _has_rate(result, name)
     ]
     headings = ("Process", "Messages or requests per second", "CPU time, relative to a script")
     return (
@@ -149,6 +152,10 @@ def _events(result: Result) -> str:
         "the database, the relative CPU time of a script that commits 100 messages at once is "
         f"{median('Script with 100')}, and that of mq-bridge 1.2 is {median('`mq-bridge`')}."
     )
+
+
+def _has_rate(result: Result, pattern: str) -> bool:
+    return any(figure["name"] == f"{pattern}: rate" for figure in result["figures"])
 
 
 def _failover(result: Result) -> str:
@@ -252,7 +259,10 @@ def _headline_rows() -> Iterator[tuple[str, str]]:
     for name, title in (
         ("Default settings", "Messages from a broker to a database, default settings"),
         ("`per: batch`", "The same with `per: batch`"),
+        ("Deletes and repeated keys", "The same with deletes and repeated keys"),
     ):
+        if not _has_rate(events, name):
+            continue
         rate = results.figure(events, f"{name}: rate")["median"]
         cost = results.figure(events, f"{name}: CPU time")["median"]
         yield title, f"{rate:,} per second, at {cost} times the CPU time of a plain script"

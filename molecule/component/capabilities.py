@@ -57,6 +57,8 @@ class Capabilities:
     # Operations that write
     writes_batches: bool = False
     """The operation implements `BatchOperation` for this configuration."""
+    adapts_target: bool = False
+    """The operation creates or changes columns to fit all the rows of a request."""
     writes_jointly: bool = False
     """One request writes all documents of the step; see `JointOperation`."""
     joins_rows: bool = False
@@ -155,6 +157,10 @@ class CoreCapabilities(Capabilities):
     """The write's `perform_rows` returns one value for each document in `Reply.upcoming`."""
     batches_lists: bool = False
     """`perform_rows` also takes documents whose request body is a list of rows."""
+
+    # Message batches
+    writes_in_order: bool = False
+    """The operation implements `OrderedOperation` for this configuration."""
 
     # State in the cluster
     cursor: object = None

@@ -7,9 +7,9 @@ Invariant: a trigger acknowledges an event at its source only after `submit` has
 same event always has the same idempotency key.
 """
 
-from collections.abc import Awaitable, Callable, Hashable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Literal, Protocol
+from typing import Any, Literal, Protocol, runtime_checkable
 
 from molecule.component.clients.queue_clients import QueuedItem
 from molecule.component.contract import Table
@@ -25,9 +25,9 @@ TRIGGER_PROPERTY = "trigger"
 """The document property that holds a trigger's metadata. Expressions see it as `$trigger`."""
 PER_MESSAGE = Field.choice(
     "Whether to start one execution per `message`, or one per [`batch`](message-batches.md) of "
-    "the messages that are waiting.",
-    ("message", "batch"),
-    default="message",
+    "the messages that are waiting. `auto` batches if the result is certain to be the same.",
+    ("message", "batch", "auto"),
+    default="auto",
 )
 """The field `per` of a message trigger."""
 DefaultOrder = Literal["none", "key", "source"]
@@ -308,6 +308,15 @@ class TriggerContext(Protocol):
     def tell_missed(self, times: int) -> None:
         """Call `report_missed` by its former name."""
         self.report_missed(times)
+
+
+@runtime_checkable
+class KnowsSubmissions(Protocol):
+    """A `TriggerContext` that has the history of the process's earlier versions."""
+
+    async def submitted_keys(self, keys: Sequence[str]) -> Collection[str]:
+        """Return those of the idempotency keys that have an execution."""
+        ...
 
 
 class Trigger(Protocol):

@@ -20,7 +20,7 @@ from molecule.config import Limits
 from molecule.definition import package_marks
 from molecule.definition.imported import packaging
 from molecule.definition.imported.components import ImportedConnectors
-from molecule.definition.process import guard_steps, message_batches
+from molecule.definition.process import guard_steps
 from molecule.definition.process.checks import rate_limit_checks, volatile_checks
 from molecule.definition.process.default_order import default_order
 from molecule.definition.process.model import ProcessDefinition
@@ -221,8 +221,7 @@ def open_package(
             limits,
             definition.trigger.component,
             default_order=default_order(definition),
-            may_reorder=definition.trigger.batches_messages
-            and message_batches.may_reorder(definition.steps),
+            may_reorder=definition.batching.may_reorder,
         ),
     )
 

@@ -72,6 +72,8 @@ class Description:
     """The `schema`, `version` and `kind` of each named schema that it contains."""
     routes: tuple[str, ...] = field(default=(), kw_only=True)
     """The notification routes that it names."""
+    batching: str = field(default="", kw_only=True)
+    """Whether its message trigger batches, and the reason if it does not."""
     openapi: str = ""
     """The OpenAPI description of its `http.listen` trigger, as JSON."""
     versioned_settings: Mapping[str, Mapping[str, object]] = field(default_factory=dict)
@@ -195,6 +197,7 @@ def _describe(
         ),
         routes=tuple(name for _, name, _, _ in route_checks.references_of(definition)),
         openapi=_openapi(definition) if with_openapi and trigger == "http.listen" else "",
+        batching=definition.batching.explanation,
         versioned_settings=dict(_versioned_settings(definition, roots)),
     )
 

@@ -79,6 +79,7 @@ from molecule.engine.state.frames import (
     Try,
     walk,
 )
+from molecule.engine.state.message_writes import MessageWrites
 from molecule.engine.state.run_state import ExecutionFacts, Run, StepObserver
 from molecule.engine.windowing import progress, windows
 from molecule.engine.windowing.continuations import Suspension
@@ -131,6 +132,11 @@ class Interpreter:
     def is_suspended(self) -> bool:
         """Whether another thread may be changing the execution's state."""
         return self._suspension is not None
+
+    @property
+    def message_writes(self) -> MessageWrites:
+        """The record that the worker fills during a request, and that checkpoints preserve."""
+        return self._run.message_writes
 
     def delivered_rows(self) -> list[delivered_claims.DeliveredRows]:
         """Return the rows that keep their `dedup` claims if the execution ends now."""

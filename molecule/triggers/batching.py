@@ -6,11 +6,10 @@ from typing import Final
 from molecule.component.triggering import Stamp, TriggerSubmission
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
+from molecule.model.naming.queue_names import BATCH_KEY
 
 MESSAGES_MAX: Final = 1_000
 BYTES_MAX: Final = 4 * 1024 * 1024
-_CONCURRENCY_KEY: Final = "batch"
-"""Any two batches may have messages with the same key, so ordered batches share one key."""
 
 
 class BatchBoundary:
@@ -49,7 +48,7 @@ def combine(parts: Sequence[TriggerSubmission], key: str) -> TriggerSubmission:
     return TriggerSubmission(
         documents,
         key,
-        Stamp(_CONCURRENCY_KEY if is_ordered else "", track),
+        Stamp(BATCH_KEY if is_ordered else "", track),
         content=key,
         queue=first.queue,
         item=first.item,

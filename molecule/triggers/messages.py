@@ -12,9 +12,11 @@ import base64
 import hashlib
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
+from itertools import compress
 from typing import Any, Final, Literal
 
 from molecule.component.config import Config
@@ -24,6 +26,7 @@ from molecule.component.triggering import (
     TRIGGER_PROPERTY,
     BadRecord,
     GroupRecord,
+    KnowsSubmissions,
     Stamp,
     SubmissionRefused,
     TriggerContext,
@@ -38,7 +41,7 @@ from molecule.formats.codecs.codec import Decode
 from molecule.formats.codecs.errors import Misfit, Undecodable
 from molecule.formats.decompression import decompress
 from molecule.formats.layouts import read_layout
-from molecule.formats.reading import read_all
+from molecule.formats.reading import parse_json, read_all
 from molecule.formats.schema_field import SCHEMA, schema_of
 from molecule.formats.zip_archives import MEMBERS, members_pattern
 from molecule.model.document import Document
@@ -87,6 +90,8 @@ DEAD_LETTERS_PER_ENTRY: Final = 50
 """Maximum number of dead letters in one log entry."""
 PART_BYTES: Final = 8 * 1024 * 1024
 """Size of the parts into which a message that is too large for one dead letter is split."""
+_SMALL_BYTES: Final = 256 * 1024
+"""A JSON message below this size cannot exceed a memory limit."""
 _KEY_LENGTH_MAX: Final = 100
 PERMANENT_REJECTIONS: Final = frozenset({"limit_exceeded", "invalid_input"})
 """Reason codes of rejections caused by the message itself, which no retry can fix."""
@@ -147,13 +152,14 @@ class Intake:
     """Parses and submits messages. It is built from the values of `FIELDS`."""
 
     is_batched = False
-    """True with `per: batch`."""
+    """True with `per: batch`, which the parser also sets if `per: auto` finds no obstacle."""
+    _is_plain_json = False
+    _receipts: Receipts | None = None
 
     def __init__(self, config: Config, trigger: str, *, may_use_registry: bool = False) -> None:
         """Read the settings for the trigger type `trigger`. Raises `InvalidConfig`."""
         self._trigger = trigger
         self.is_batched = "per" in config and config.text("per") == "batch"
-        self._receipts: Receipts | None = None
         self._fetch_size = 0
         self._compression = config.text("compression")
         self._dedup = config.optional_expression("dedup")
@@ -175,6 +181,9 @@ class Intake:
             schema=schema,
             # An extension for release 0.2.0 may declare its own fields, without `members`.
             members=members_pattern(config) if "members" in config else "",
+        )
+        self._is_plain_json = (format_, self._compression) == ("json", "none") and (
+            self._declared.layout is None and schema is None
         )
 
     @cached_property
@@ -199,7 +208,7 @@ class Intake:
 
     async def rewind(self, context: TriggerContext, sequence: str) -> None:
         """Accept the messages of `sequence` again, because an operator has rewound the source."""
-        if self.is_batched:
+        if self.is_batched or isinstance(context, KnowsSubmissions):
             receipts, self._receipts = await self._load_receipts(context), None
             await receipts.rewind(sequence)
             self._receipts = receipts
@@ -225,7 +234,7 @@ class Intake:
             prepared = (
                 documents
                 if isinstance(documents, str)
-                else _submission(context, message, documents)
+                else _submission(context, message, documents, is_batched=self.is_batched)
             )
             entries.append((message, prepared))
         await (self._take_batches if self.is_batched else self._take_each)(context, entries)
@@ -233,6 +242,10 @@ class Intake:
     async def _take_each(self, context: TriggerContext, entries: Sequence[_Entry]) -> None:
         dead_letters: list[BadRecord] = []
         pending: list[_PendingSubmission] = []
+        if entries and isinstance(context, KnowsSubmissions):
+            # An earlier version may have committed these messages in a batch.
+            receipts = await self._load_receipts(context)
+            entries = entries if receipts.is_empty else _without_duplicates(receipts, entries)
         for message, prepared in entries:
             if isinstance(prepared, str):
                 dead_letters += self._dead_letters(message, prepared)
@@ -246,7 +259,15 @@ class Intake:
     async def _take_batches(self, context: TriggerContext, entries: Sequence[_Entry]) -> None:
         # After an exception, the last commit's outcome is unknown and the receipts are read again.
         receipts, self._receipts = await self._load_receipts(context), None
-        for batch in _batches(_without_duplicates(receipts, entries)):
+        new = _without_duplicates(receipts, entries)
+        if new and isinstance(context, KnowsSubmissions) and receipts.may_precede(len(new)):
+            # An earlier version may have started an execution for each of these messages.
+            keys = [_key(context, message, _stamp_of(prepared)) for message, prepared in new]
+            known = await context.submitted_keys(keys)
+            for message, _ in compress(new, (key in known for key in keys)):
+                context.report_duplicate(f"the message {message.id}")
+            new = list(compress(new, (key not in known for key in keys)))
+        for batch in _batches(new):
             await self._commit_batch(receipts, batch)
         has_places = bool(entries) and all(message.has_place for message, _ in entries)
         await receipts.prune(has_broker_ids=has_places and self._dedup is None)
@@ -283,6 +304,14 @@ class Intake:
             return message.problem
         if message.is_tombstone:
             return [self._document(message, 0, None)]
+        if (
+            self._is_plain_json
+            and not (message.decode or message.prefix_bytes)
+            and len(message.content) < _SMALL_BYTES
+        ):
+            # The general reader handles other charsets, and describes errors.
+            with suppress(ValueError):
+                return [self._document(message, 0, parse_json(message.content))]
         documents: list[Document] = []
         try:
             compression = "none" if message.decoded_as else self._compression
@@ -429,7 +458,15 @@ def with_ordering_key(stamp: Stamp, key: str) -> Stamp:
     # Hash long keys, because every voter stores the key until the execution finishes.
     if len(key) > _KEY_LENGTH_MAX:
         key = hashlib.sha256(key.encode()).hexdigest()
-    return replace(stamp, concurrency_key=key)
+    # `replace` takes several times as long, for every message.
+    return Stamp(
+        key,
+        stamp.track,
+        stamp.idempotency_key,
+        stamp.default_order,
+        stamp.may_reorder,
+        stamp.dedup_window_ms,
+    )
 
 
 def with_default_order(stamp: Stamp, *, key: str = "", source: str = "") -> Stamp:
@@ -493,8 +530,12 @@ class _PendingSubmission:
     submission: TriggerSubmission
 
 
+def _stamp_of(prepared: TriggerSubmission | str) -> Stamp:
+    return Stamp() if isinstance(prepared, str) else prepared.stamp
+
+
 def _receipt(message: Message, prepared: TriggerSubmission | str) -> Receipt:
-    stamp = Stamp() if isinstance(prepared, str) else prepared.stamp
+    stamp = _stamp_of(prepared)
     digest = ""
     if stamp.idempotency_key or not message.sequence:
         digest = digest_of(_identity(message, stamp))
@@ -550,7 +591,7 @@ def _decompress(content: bytes, compression: str) -> bytes:
 
 
 def _submission(
-    context: TriggerContext, message: Message, documents: Sequence[Document]
+    context: TriggerContext, message: Message, documents: Sequence[Document], *, is_batched: bool
 ) -> TriggerSubmission | str:
     # A context that an extension wrote for release 0.2.0, such as a test double, has only `door`.
     stamper = getattr(context, "stamper", None) or context.door
@@ -558,8 +599,7 @@ def _submission(
         stamp = stamper.stamp(documents, now_ms=context.now_ms())
     except StepError as error:
         return error.message
-    kind = "dedup" if stamp.idempotency_key else "message"
-    key = key_of(context, kind, _identity(message, stamp))
+    key = "" if is_batched else _key(context, message, stamp)
     stamp = with_ordering_key(stamp, message.ordering_key)
     stamp = with_default_order(stamp, key=message.key, source=message.source)
     return TriggerSubmission(
@@ -569,8 +609,14 @@ def _submission(
         content=key,
         traceparent=_traceparent(message),
         came_at_ms=message.came_at_ms,
-        names_event=kind == "message" and message.has_place,
+        names_event=not stamp.idempotency_key and message.has_place,
     )
+
+
+def _key(context: TriggerContext, message: Message, stamp: Stamp) -> str:
+    """Return the idempotency key of a message that has an execution of its own."""
+    kind = "dedup" if stamp.idempotency_key else "message"
+    return key_of(context, kind, _identity(message, stamp))
 
 
 def _traceparent(message: Message) -> str:

@@ -22,6 +22,8 @@ _PAGE_DIGESTS_MIN: Final = 128
 _DIGESTS_MAX: Final = 200_000
 _REDELIVERABLE_MAX: Final = 4 * batching.MESSAGES_MAX
 """An id that the broker assigned recurs only in the last, unacknowledged fetch."""
+_REDELIVERY_MS: Final = 120_000
+"""The time within which a broker returns the messages that a predecessor did not acknowledge."""
 _SEQUENCES_MAX: Final = 1_000
 _ROUNDING_MS: Final = 2
 
@@ -55,6 +57,19 @@ class Receipts:
         self._pages: deque[dict[str, int]] = deque()
         self._expiry_ms: dict[str, int] = {}
         """The digests of `_pages` and `_latest`."""
+        self._received = self._first_received_ms = 0
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether no message is known from a batch."""
+        return not (self._positions or self._expiry_ms)
+
+    def may_precede(self, count: int) -> bool:
+        """Count new messages, and return whether an earlier run may have received them too."""
+        now_ms, received = self.context.now_ms(), self._received
+        self._first_received_ms = self._first_received_ms or now_ms
+        self._received += count
+        return received < _REDELIVERABLE_MAX and now_ms < self._first_received_ms + _REDELIVERY_MS
 
     async def load(self) -> None:
         """Read the progress record and its pages."""

@@ -32,7 +32,7 @@ class PlannedProcess(OpenShape):
     """The change that `apply` would make to one process.
 
     `change` is `new`, `changed` (a different version), `switched` (only its trigger is turned on or
-    off) or `unchanged`.
+    off) or `unchanged`. `batching` says whether a message trigger batches, and if not, why.
     """
 
     process: str
@@ -45,6 +45,7 @@ class PlannedProcess(OpenShape):
     trigger_was_on: bool
     listener: str
     listener_was: str
+    batching: str = ""
     connections: list[TargetShape]
     effects: list[TouchShape]
     missing: list[str]

@@ -41,6 +41,10 @@ def _print_plan(plan: Mapping[str, Any]) -> None:
     if touched:
         print("\nsteps with effects:")
         output.print_table(touched, _EFFECT_COLUMNS)
+    if consumers := [entry for entry in changed if entry.get("batching")]:
+        print("\nmessage batches:")
+        for entry in consumers:
+            print(output.escape_control_characters(f"  {entry['process']}: {entry['batching']}"))
     print_destinations(plan.get("destinations", ()))
     _print_sites(plan.get("sites", ()))
     print_placement_advice(plan.get("placement", ()))

@@ -25,6 +25,9 @@ FIRST_RELEASE: Final = 5
 LANGUAGE_DEFAULTS: Final = 10
 """The rules version from which a file's language version alone selects its defaults."""
 
+ORDERED_WRITES: Final = 10
+"""The rules version from which a batch of messages may repeat a key, whatever its writes are."""
+
 REPLICATED_ROWS: Final = 10
 """The rules version from which the steps of a replication see changes as rows."""
 

@@ -12,6 +12,7 @@ from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
 from molecule.cluster.state.records.concurrency_key import KeyName
 from molecule.model.naming.ids import ExecutionId
+from molecule.model.naming.queue_names import BATCH_KEY
 from molecule.model.runtime.execution_states import ExecutionState, WaitReason
 
 _RETRY_WITHIN_MS: Final = 10 * 60_000
@@ -51,6 +52,21 @@ def backlog_of(state: ClusterState, name: DeploymentName, *, queued_max: int) ->
         if count >= min(share.open, share.held + queued_max):
             break
     return Backlog(share.held, max(0, count - share.held))
+
+
+def predecessor(state: ClusterState, name: DeploymentName, *, is_batched: bool) -> str:
+    """Return an unfinished execution that the trigger would overtake after a change of `per`.
+
+    Batches and single messages have different concurrency keys, so no key orders the two.
+    """
+    share, active = state.shares.get(name), state.deployments[name].version
+    if share is None or not share.open:
+        return ""
+    others = [KeyName(*name, BATCH_KEY)]
+    if is_batched:
+        others = [key for key in state.key_queues if key[:2] == name and key.key != BATCH_KEY]
+    queued = (id_ for key in others for id_ in state.key_queues.get(key, ()))
+    return next((id_ for id_ in queued if state.executions[id_].version != active), "")
 
 
 def _advancing(state: ClusterState, name: DeploymentName) -> Iterator[ExecutionId]:

@@ -271,6 +271,25 @@ class Nats:
                 self._pending.discard(pending)
 
 
+def read_received_directly(subscription: Any) -> None:
+    """Make a pull subscription return a message that has already arrived without waiting.
+
+    The library starts two tasks and a timer for each, which costs more than parsing it.
+    """
+    inbox, wait = subscription._sub, subscription._next_msg  # noqa: SLF001
+    received = inbox._pending_queue  # noqa: SLF001
+
+    async def next_message(timeout_s: float | None, connection_lost: asyncio.Future[None]) -> Any:
+        if received.empty() or connection_lost.done():
+            return await wait(timeout_s, connection_lost)
+        message = received.get_nowait()
+        inbox._pending_size -= len(message.data)  # noqa: SLF001
+        received.task_done()
+        return message
+
+    subscription._next_msg = next_message  # noqa: SLF001
+
+
 def original_headers(message: "Msg") -> Mapping[str, str]:
     """Return all headers that a stream message was published with."""
     return getattr(message, _ORIGINAL_HEADERS_ATTRIBUTE, None) or message.headers or {}

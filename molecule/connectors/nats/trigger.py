@@ -19,7 +19,7 @@ from molecule.component.config import Config
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
-from molecule.connectors.nats.connector import Nats, original_headers
+from molecule.connectors.nats.connector import Nats, original_headers, read_received_directly
 from molecule.connectors.support.target_errors import refused
 from molecule.expression.names import Names
 from molecule.model.document import Document
@@ -107,6 +107,7 @@ class NatsStream:
             delivered = await self._submit_unacknowledged(context, streams, consumer, id_prefix)
             position = consumer.delivered.stream_seq if consumer.delivered else 0
             subscription = await streams.pull_subscribe_bind(group, stream)
+            read_received_directly(subscription)
             infos, read_info = client.stream_infos[stream], partial(streams.stream_info, stream)
             idle_polls_left = 0
             try:

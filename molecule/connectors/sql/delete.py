@@ -58,11 +58,13 @@ class SqlDelete(WriteOperation):
     """Deletes matching rows. It never runs without a condition or with a missing value."""
 
     effect = Effect.IDEMPOTENT
+    writes_in_order = True
 
     def __init__(self, config: Config) -> None:
         # A key must find the row that a write with `rounding: allow` has stored for it.
         target = TargetTable(check_table_name(config.text("table")), rounding="allow")
         super().__init__(config, target)
+        self.table_action = self.table_action._replace(deletes=True)
         self._source = RowSource(config)
         self.row_mapping = self._source.mapping
         self.writes = declared_writes.of_table(

@@ -82,6 +82,7 @@ class SqlInsert(TableWriteOperation):
         self.writes = declared_writes.of_table(WriteKind.APPEND, self._target.name)
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
         self.returns_results = bool(self._returning)
+        self.writes_in_order = not self._returning
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the row or list of rows."""

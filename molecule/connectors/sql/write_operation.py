@@ -6,6 +6,7 @@ Invariant: a request that reports refused rows has written nothing.
 """
 
 from abc import ABC, abstractmethod
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import compress
@@ -15,7 +16,7 @@ from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Receipt, Reply, Request, StepContext
 from molecule.connectors.sql import stored_results
-from molecule.connectors.sql.batches import effect_ledger, tables, writing
+from molecule.connectors.sql.batches import effect_ledger, interleaving, tables, writing
 from molecule.connectors.sql.batches.claims import Claims
 from molecule.connectors.sql.batches.fitting import TableWrite
 from molecule.connectors.sql.batches.request_rows import RequestRows, bodies_of
@@ -28,6 +29,7 @@ from molecule.connectors.sql.row_source import RowSource
 from molecule.connectors.sql.stored_results import TypedResult
 from molecule.connectors.sql.time_rules import DateOrderTraits, TimeRules, with_time_rules
 from molecule.data.batches.contract import blame_row, refuse_batches, refuse_rows, refused_rows
+from molecule.data.batches.ordered_writes import Change, OrderedReply
 from molecule.data.rows.row_batches import Rows
 from molecule.model.errors import StepError
 
@@ -47,6 +49,8 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
         self.time_rules = TimeRules.of(config)
         self._target = target
         self._exactly_once = config.boolean("exactly_once")
+        self.adapts_target = target.adapts
+        self.table_action = interleaving.TableAction(target, self.time_rules, self._exactly_once)
 
     @with_time_rules
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
@@ -67,6 +71,12 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
             types=types,
             upcoming_types={at: own for at, (_, own) in enumerate(results) if own != types},
         )
+
+    async def perform_in_order(
+        self, client: Sql, changes: Sequence[Change], call: CallContext
+    ) -> OrderedReply:
+        """Write the documents of several steps in the given order."""
+        return await interleaving.write(client, changes, call)
 
     @abstractmethod
     async def _apply(self, write: TableWrite, rows: Rows) -> list[TypedResult] | None:
@@ -168,6 +178,7 @@ class TableWriteOperation(WriteOperation):
     """Inserts the rows of `values`, or upserts them if the step has `match`."""
 
     session_state = "generates"
+    writes_in_order = True
     batches_lists = True
 
     def __init__(self, config: Config, source: RowSource) -> None:

@@ -7,12 +7,14 @@ Invariant: every version accepts the same settings, and no component learns the 
 """
 
 import re
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from typing import Final, Literal
 
 from molecule.component.registry import Component
+from molecule.component.spec import Field
+from molecule.component.triggering import PER_MESSAGE
 from molecule.config import Limits
 from molecule.definition.syntax import safe_yaml
 from molecule.definition.syntax.findings import Findings
@@ -43,6 +45,8 @@ class Default:
     """A sentence for users that says what the values do."""
     applies: Callable[[YamlNode], bool] = lambda _: True
     """Whether the setting is valid and matters, given the owner's YAML."""
+    declaration: Field | None = field(default=None, compare=False)
+    """If set, the row covers only the components that have this very field."""
 
     @property
     def keys(self) -> tuple[str, ...]:
@@ -369,6 +373,16 @@ DEFAULTS: Final[tuple[Default, ...]] = (
     ),
     Default(
         owner="trigger",
+        path="per",
+        declaration=PER_MESSAGE,
+        version_1="message",
+        version_2="auto",
+        release_0_5="message",
+        effect="With `auto`, waiting messages share an execution if the result is the same, and a "
+        "message that fails then becomes a dead letter.",
+    ),
+    Default(
+        owner="trigger",
         types=("*.watch",),
         path="if_duplicate",
         version_1="warn",
@@ -435,6 +449,8 @@ def defaults_of(owner: Owner, type_: str, fields: Collection[str]) -> Iterator[D
     """Yield the rows for a step type, a trigger type or the options, which has these fields."""
     for row in DEFAULTS:
         is_declared = row.owner == owner and row.path.partition(".")[0] in fields
+        if is_declared and row.declaration is not None:
+            is_declared = isinstance(fields, Mapping) and fields[row.path] is row.declaration
         if is_declared and any(fnmatchcase(type_, pattern) for pattern in row.types):
             yield row
 

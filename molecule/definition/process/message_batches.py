@@ -1,12 +1,40 @@
-"""Check a process whose trigger delivers independent messages as one list (`per: batch`)."""
+"""Decide whether a trigger delivers independent messages as one list, and check such a process."""
 
 from collections.abc import Sequence
 from itertools import combinations
+from typing import Final
 
-from molecule.definition.process.model import Options, StepNode
+from molecule.definition.process.checks import batch_obstacles
+from molecule.definition.process.model import BatchingPlan, Options, ProcessDefinition, StepNode
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
 from molecule.model.effect import Effect
+
+_BATCHED: Final = "waiting messages share an execution, and one that fails becomes a dead letter"
+
+
+def plan(definition: ProcessDefinition, *, is_automatic: bool) -> BatchingPlan:
+    """Return the plan of a process whose trigger batches."""
+    steps = definition.steps
+    obstacle = next(batch_obstacles.of_ordered_writes(steps), None)
+    if is_automatic:
+        # Even a single step's bulk statement may accept a row that the database would refuse alone.
+        return BatchingPlan(orders_writes=obstacle is None, explanation=_BATCHED)
+    if not _may_reorder(steps):
+        return BatchingPlan(explanation=_BATCHED)
+    if obstacle:
+        explanation = (
+            f"a batch ends before a repeated key, because {obstacle.subject} {obstacle.problem}"
+        )
+        if definition.options.concurrency_by is None:
+            explanation += "; set `options.concurrency.by` to the record's key"
+        return BatchingPlan(may_reorder=True, explanation=explanation)
+    return BatchingPlan(orders_writes=True, may_reorder=True, explanation=_BATCHED)
+
+
+def unbatched(reason: object) -> BatchingPlan:
+    """Return the plan of a process for which `per: auto` does not batch."""
+    return BatchingPlan(explanation=f"one execution per message, because {reason}")
 
 
 def check(root: YamlNode, reader: ValueReader, options: Options, steps: Sequence[StepNode]) -> None:
@@ -21,14 +49,14 @@ def check(root: YamlNode, reader: ValueReader, options: Options, steps: Sequence
             reasons.append(f"step {step.path} would stop the whole batch")
     for reason in reasons:
         reader.report(
-            root.items["trigger"].items["per"],
+            root.items["trigger"].items.get("per", root.items["trigger"]),
             "trigger.per",
             f"cannot be `batch`, because {reason}",
             "use `per: message`",
         )
 
 
-def may_reorder(steps: Sequence[StepNode]) -> bool:
+def _may_reorder(steps: Sequence[StepNode]) -> bool:
     """Return whether one list may leave a target in another state than its messages one by one.
 
     A step handles the whole list before the next one starts. If one step upserts and another

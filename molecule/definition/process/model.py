@@ -314,8 +314,10 @@ class TriggerNode:
     (`manual`).
     """
     more_connections: tuple[str, ...] = field(default=(), kw_only=True)
+    has_messages: bool = field(default=False, kw_only=True)
+    """True for a message trigger, whose setting `per` chooses whether it batches."""
     batches_messages: bool = field(default=False, kw_only=True)
-    """True for a message trigger with `per: batch`."""
+    """True for a message trigger with `per: batch`, or with `per: auto` and no obstacle."""
     listening: ListenerSettings | None = None
     """The HTTP endpoint that the gateways serve for this trigger."""
     hearing: EndSubscription | None = None
@@ -490,6 +492,18 @@ class RecordFlow:
 
 
 @dataclass(frozen=True, slots=True)
+class BatchingPlan:
+    """How a message trigger forms executions; see `message_batches.py`."""
+
+    orders_writes: bool = False
+    """Whether all writes share transactions, in the order of their messages."""
+    may_reorder: bool = False
+    """Whether a batch must end before a repeated key, unless its writes are ordered."""
+    explanation: str = ""
+    """The text for the plan of a deployment. Empty for `per: message` and for other triggers."""
+
+
+@dataclass(frozen=True, slots=True)
 class ProcessDefinition:
     """A complete process. `connections` and `tables` are the names of those it uses."""
 
@@ -518,6 +532,7 @@ class ProcessDefinition:
     flow: RecordFlow = field(default_factory=RecordFlow)
     progress: ProgressPlan = field(default_factory=ProgressPlan)
     field_checks: FieldChecks = field(default_factory=FieldChecks, init=False, compare=False)
+    batching: BatchingPlan = field(default=BatchingPlan(), kw_only=True)
     row_shape: RowShape | None = field(default=None, kw_only=True)
     versioned_settings: tuple[VersionedSetting, ...] = ()
     """The settings whose defaults depend on the language version, also in called processes."""

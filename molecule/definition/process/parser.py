@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from molecule import __version__
@@ -25,6 +25,7 @@ from molecule.definition.process import (
     variables,
 )
 from molecule.definition.process.checks import (
+    batch_obstacles,
     not_found_checks,
     replacement_checks,
     spread_checks,
@@ -93,22 +94,44 @@ def parse_process(
     `files` are the repository's files, in which XSD schemas are looked up. With `is_pinned`, the
     process gets the defaults of release 0.5.0.
     """
-    findings = Findings(file, limit=limits.findings_max)
-    definition = None
-    root = load(content, findings, limits)
-    if root is not None:
-        defaults = FileDefaults(file, declared_version(root) or LATEST, is_pinned)
-        engine = registry.expressions.for_language(defaults.version)
-        reader = ValueReader(findings, engine, limits, tables, files)
-        processes = processes or ProcessIndex({}, limits)
-        steps = StepParser(reader, registry, file, connections, defaults, processes)
-        definition = _ProcessParser(root, reader, steps).read()
-    if definition is not None and not findings.errors:
-        replacement_checks.check_blocks(definition, findings)
-    errors = findings.in_order()
-    if definition is not None and not errors:
-        not_found_checks.warn(definition, findings)
-    return ParseResult(None if errors else definition, errors, findings.warnings_in_order(), root)
+    index = processes or ProcessIndex({}, limits)
+
+    def parse(*, auto_batches: bool) -> ParseResult:
+        findings = Findings(file, limit=limits.findings_max)
+        definition = None
+        root = load(content, findings, limits)
+        if root is not None:
+            defaults = FileDefaults(file, declared_version(root) or LATEST, is_pinned)
+            engine = registry.expressions.for_language(defaults.version)
+            reader = ValueReader(findings, engine, limits, tables, files)
+            steps = StepParser(reader, registry, file, connections, defaults, index)
+            definition = _ProcessParser(root, reader, steps, auto_batches).read()
+        if definition is not None and not findings.errors:
+            replacement_checks.check_blocks(definition, findings)
+        errors = findings.in_order()
+        if definition is not None and not errors:
+            not_found_checks.warn(definition, findings)
+        return ParseResult(
+            None if errors else definition, errors, findings.warnings_in_order(), root
+        )
+
+    result = parse(auto_batches=False)
+    if (single := result.definition) is None or not _is_automatic(single.trigger):
+        return result
+    functions = registry.expressions.functions.values()
+    reason: object = next(batch_obstacles.of_batching(single, functions), None)
+    if reason is None:
+        # Batching changes the defaults of the steps, so they are read again.
+        batched = parse(auto_batches=True)
+        if batched.definition is None:
+            reason = batched.findings[0].what
+        elif not (reason := next(batch_obstacles.of_batching(batched.definition, functions), None)):
+            return batched
+    return replace(result, definition=replace(single, batching=message_batches.unbatched(reason)))
+
+
+def _is_automatic(trigger: TriggerNode) -> bool:
+    return trigger.has_messages and trigger.config.text("per") == "auto"
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,6 +139,8 @@ class _ProcessParser:
     root: YamlNode
     reader: ValueReader
     steps: StepParser
+    auto_batches: bool
+    """Whether to read `per: auto` as `per: batch`."""
 
     def read(self) -> ProcessDefinition | None:
         if not self.reader.is_map(self.root, ""):
@@ -166,7 +191,7 @@ class _ProcessParser:
         replacement_checks.check(filled, self.reader, trigger, steps)
         steps, shape = row_shape.apply(trigger, steps, self.steps)
         row_reports.connect(trigger, steps)
-        return ProcessDefinition(
+        definition = ProcessDefinition(
             ProcessName(name),
             self._text("description"),
             self._text("owner"),
@@ -190,6 +215,10 @@ class _ProcessParser:
                 self.root, self.steps, options=options, trigger=trigger, steps=steps
             ),
         )
+        if not is_batch or self.reader.findings.errors:
+            return definition
+        batching = message_batches.plan(definition, is_automatic=self.auto_batches)
+        return replace(definition, batching=batching)
 
     def _check_language_version(self) -> None:
         field_node = self.root.items.get("molecule")
@@ -268,6 +297,10 @@ class _ProcessParser:
             node, allowed, "trigger", former=former_names(spec.fields)
         )
         node = self.steps.defaults.fill(node, "trigger", type_, spec.fields)
+        has_messages = spec.fields.get("per") is PER_MESSAGE
+        if self.auto_batches:
+            per = replace(node.items["per"], value="batch", text="batch")
+            node = replace(node, items=node.items | {"per": per})
         connection = None
         if spec.connection or spec.may_name:
             connection = self.steps.connection(node, component, "trigger", spec.may_name)
@@ -298,8 +331,8 @@ class _ProcessParser:
             more_connections=self.steps.more_connections(node, component, "trigger"),
             listening=listening,
             hearing=subscription,
-            batches_messages=spec.fields.get("per") is PER_MESSAGE
-            and config.text("per") == "batch",
+            has_messages=has_messages,
+            batches_messages=has_messages and config.text("per") == "batch",
         )
 
 

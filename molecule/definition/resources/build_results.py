@@ -279,6 +279,11 @@ class ProcessStamper:
     """The trigger's component instance."""
     default_order: DefaultOrder = "none"
     may_reorder: bool = False
+    _admits: bool = field(init=False, repr=False, compare=False)
+
+    def __post_init__(self) -> None:
+        # Checking a protocol is slow, and a batch needs a stamp for each of its messages.
+        object.__setattr__(self, "_admits", isinstance(self.trigger, AdmittingTrigger))
 
     def stamp(self, documents: Sequence[Document], *, now_ms: int) -> Stamp:
         """Compute a submission's concurrency key, tracked values and idempotency key.
@@ -291,7 +296,7 @@ class ProcessStamper:
         first = documents[0]
         names = self._names(first, now_ms)
         idempotency_key = ""
-        if isinstance(self.trigger, AdmittingTrigger) and TRIGGER_PROPERTY in first.properties:
+        if self._admits and TRIGGER_PROPERTY in first.properties:
             idempotency_key = self.trigger.admit(first, names)
         by, track = self.options.concurrency_by, self.options.track
         key = by.text(first, names) if by else ""

@@ -46,6 +46,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("*", "layout.order.*/*"): 8,
     **{(name, "per"): 9 for name in ("amqp", "amqp1", "kafka", "mqtt", "nats", "queue", "redis")},
     **{(name, "schema"): 9 for name in _WITH_FORMATS},
+    ("*", "per=auto"): 10,
     ("call", "by"): 8,
     ("call", "processes"): 8,
     ("edi", "authorization*"): 9,

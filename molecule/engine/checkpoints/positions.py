@@ -119,6 +119,8 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         tree["held"] = run.held.encode()
     if run.key_renewal is not None:
         tree["key_renewal"] = run.key_renewal
+    if run.message_writes:
+        tree["message_writes"] = run.message_writes.encode()
     if run.outage_limits:
         tree["outages"] = [[name, until] for name, until in run.outage_limits.items()]
     if run.caught_errors:
@@ -206,6 +208,8 @@ def restore(
     run.ledger.keyed = dict(tree.get("keyed", ()))
     run.held.add(tree.get("held"))
     run.key_renewal = tree.get("key_renewal")
+    if "message_writes" in tree:
+        run.message_writes.restore(tree["message_writes"])
     run.outage_limits = dict(tree.get("outages", ()))
     run.caught_errors = tree.get("caught_errors", 0)
     if "failure_share" in tree:

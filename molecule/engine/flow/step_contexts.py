@@ -142,6 +142,11 @@ def for_documents(
     run: Run, sequence: Sequence, node: StepNode, documents: Iterable[Document]
 ) -> tuple[StepContext, ...]:
     """Return the step context of each document."""
+    is_local = run.process.definition.trigger.batches_messages and node.kind != "operation"
+    if is_local and not any(map(node.may_read, ("trigger", "parent", "error"))):
+        # Each message has its own `$trigger`, and would otherwise need its own variables.
+        shared, tables = names(run, sequence, None), run.process.tables
+        return tuple([StepContext(node.path, shared, tables) for _ in documents])
     resolver, path, tables = NameResolver(run, sequence), node.path, run.process.tables
     return tuple([StepContext(path, resolver.names(document), tables) for document in documents])
 

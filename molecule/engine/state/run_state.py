@@ -51,6 +51,7 @@ from molecule.engine.state.frames import (
     enclosing_repeats,
     walk,
 )
+from molecule.engine.state.message_writes import MessageWrites
 from molecule.engine.state.parents import Parents
 from molecule.engine.state.record_ledger import RecordLedger
 from molecule.engine.state.written_files import WrittenFiles
@@ -321,6 +322,7 @@ class Run:
         """Those of them that the execution's stored data contains."""
         self.parent_bytes = 0
         """The size of the parents that this attempt has stored with dead letters."""
+        self.message_writes = MessageWrites()
         self.outage_limits: dict[str, int] = {}
         """For each unreachable connection, the time at which requests stop waiting for it."""
         self.caught_errors = 0

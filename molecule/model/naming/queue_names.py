@@ -21,6 +21,14 @@ executions of one trigger event), whose name starts with an environment instead.
 """
 BACKLOG_QUERY_PREFIX: Final = "backlog:"
 """Marks a trigger's query as one for its process's backlog. The count at which to stop follows."""
+KEYS_QUERY_PREFIX: Final = "keys:"
+"""Marks a query for the idempotency keys that have an execution. One key per line follows."""
+PREDECESSOR_QUERY_PREFIX: Final = "predecessor:"
+"""Marks a query for an unfinished execution of a version with another `per` than the following."""
+REPEATED_KEYS_PREFIX: Final = "repeated:"
+"""Precedes the query for a queue, to ask for several items of each ordering key."""
+BATCH_KEY: Final = "batch"
+"""Any two batches may have messages with the same key, so ordered batches share this one."""
 
 
 def failure_queue(queue: str) -> str:

@@ -74,7 +74,7 @@ class Limits(Settings):
     trigger_backlog_max: int = 200
     """Queued executions of one process at which its trigger stops pulling from its source."""
     trigger_batches_max: int = 4
-    """Queued and running executions at which a trigger with `per: batch` stops pulling."""
+    """Queued and running executions at which a trigger that batches stops pulling."""
     dedup_window_ms: int = 3_600_000
     """How long a finished execution's idempotency key is remembered, unless its process sets
     `dedup_window`.

@@ -302,6 +302,7 @@ def trigger_message(state: ClusterState, assigned: TriggerAssignment) -> w.RunTr
         token=assigned.token,
         on_since_ms=deployment.trigger_since_ms,
         activated_at_ms=trigger_activated_at_ms(state, deployment),
+        orders_writes=state.rules_version >= feature_gates.ORDERED_WRITES,
         replicates_rows=state.rules_version >= feature_gates.REPLICATED_ROWS,
         credentials_version=state.credentials_version,
     )

@@ -135,10 +135,17 @@ class WorkerStateReader:
             raise StaleToken("the trigger was moved to another node", held=token)
         if name.startswith(queue_names.BACKLOG_QUERY_PREFIX):
             return self._backlog(token, int(name.removeprefix(queue_names.BACKLOG_QUERY_PREFIX)))
-        queue = queue_names.parse_query_name(name)
+        if name.startswith(queue_names.PREDECESSOR_QUERY_PREFIX):
+            return self._predecessor(token, is_batched=name.endswith(":batch"))
+        repeats_keys = name.startswith(queue_names.REPEATED_KEYS_PREFIX)
+        queue = queue_names.parse_query_name(name.removeprefix(queue_names.REPEATED_KEYS_PREFIX))
         if queue is not None:
-            return self._queue(QueueName(*queue), token)
-        progress = self._progress(name)
+            return self._queue(QueueName(*queue), token, repeats_keys=repeats_keys)
+        if name.startswith(queue_names.KEYS_QUERY_PREFIX):
+            keys = name.removeprefix(queue_names.KEYS_QUERY_PREFIX).split("\n")
+            progress = w.GroupState(name="\n".join(filter(self._state().keys.__contains__, keys)))
+        else:
+            progress = self._progress(name)
         if standby_protection.holds_input(self._state()):
             # A trigger also releases input because of progress that an earlier run committed.
             progress.standby_index = self._state().index
@@ -165,13 +172,25 @@ class WorkerStateReader:
         running, queued = process_backlog.backlog_of(state, name, queued_max=queued_max)
         return w.GroupState(running=running, queued=queued)
 
-    def _queue(self, name: QueueName, token: int) -> w.GroupState:
+    def _predecessor(self, token: int, *, is_batched: bool) -> w.GroupState:
+        state = self._state()
+        trigger = state.trigger_index.by_token.get(token)
+        if trigger is None:
+            return w.GroupState()
+        name = (trigger.environment, trigger.process)
+        return w.GroupState(name=process_backlog.predecessor(state, name, is_batched=is_batched))
+
+    def _queue(self, name: QueueName, token: int, *, repeats_keys: bool) -> w.GroupState:
         state = self._state()
         assigned = state.trigger_index.by_token.get(token)
         trigger = assigned.process if assigned is not None else None
         available = item_queues.available(
             state, name, count=_RESPONSE_ITEMS_MAX, bytes_max=_RESPONSE_BYTES_MAX, trigger=trigger
         )
+        if repeats_keys and available:
+            available = item_queues.with_successors(
+                state, name, available, count=_RESPONSE_ITEMS_MAX, bytes_max=_RESPONSE_BYTES_MAX
+            )
         waiting = [
             w.WaitingItem(
                 serial=item.serial,

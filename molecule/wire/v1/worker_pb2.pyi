@@ -1900,6 +1900,7 @@ class RunTrigger(_message.Message):
     ACTIVATED_AT_MS_FIELD_NUMBER: _builtins.int
     CREDENTIALS_VERSION_FIELD_NUMBER: _builtins.int
     REPLICATES_ROWS_FIELD_NUMBER: _builtins.int
+    ORDERS_WRITES_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     process: _builtins.str
     version: _builtins.str
@@ -1912,6 +1913,8 @@ class RunTrigger(_message.Message):
     credentials_version: _builtins.int
     replicates_rows: _builtins.bool
     """Whether all workers can give the steps of a replication rows."""
+    orders_writes: _builtins.bool
+    """Whether all workers can write a batch in the order of its messages."""
     def __init__(
         self,
         *,
@@ -1924,10 +1927,11 @@ class RunTrigger(_message.Message):
         activated_at_ms: _builtins.int = ...,
         credentials_version: _builtins.int = ...,
         replicates_rows: _builtins.bool = ...,
+        orders_writes: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["activated_at_ms", b"activated_at_ms", "credentials_version", b"credentials_version", "environment", b"environment", "environment_digest", b"environment_digest", "on_since_ms", b"on_since_ms", "process", b"process", "replicates_rows", b"replicates_rows", "token", b"token", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["activated_at_ms", b"activated_at_ms", "credentials_version", b"credentials_version", "environment", b"environment", "environment_digest", b"environment_digest", "on_since_ms", b"on_since_ms", "orders_writes", b"orders_writes", "process", b"process", "replicates_rows", b"replicates_rows", "token", b"token", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -12,6 +12,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
+from functools import partial
 from typing import Any, Final, TypeVar, assert_never
 
 import structlog
@@ -26,6 +27,7 @@ from molecule.engine.protocol.events import (
     PartsRead,
     RequestFailed,
     RequestsPrepared,
+    Started,
     TimerFired,
 )
 from molecule.engine.protocol.failures import Failure
@@ -41,6 +43,7 @@ from molecule.engine.protocol.instructions import (
     RunStep,
     StartTimer,
 )
+from molecule.engine.state.run_state import ExecutionFacts
 from molecule.model import error_text
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.key_sets import KEEP_RULES
@@ -50,7 +53,7 @@ from molecule.model.runtime import scheduling_reasons
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.attempts import attempt_start
+from molecule.worker.attempts import attempt_start, ordered_sender, write_preview
 from molecule.worker.attempts.concurrency_slots import ConcurrencySlots
 from molecule.worker.attempts.connection_gates import GateClient
 from molecule.worker.attempts.internal_clients import InternalClients
@@ -199,6 +202,7 @@ class ExecutionRunner:
             (order.environment, order.process),
             long_ms=limits.wait_in_worker_ms_max,
         )
+        self._ordered_sender: ordered_sender.OrderedSender | None = None
         self._sender = RequestSender(
             GateClient(services.calls, order, services.limits, services.overrides),
             ConcurrencySlots(
@@ -296,9 +300,11 @@ class ExecutionRunner:
             )
             self.running_steps.end(_READING)
         self._pending.append(started)
-        self._interpreter = interpreter
         try:
             async with asyncio.TaskGroup() as group:
+                if opened.process.definition.batching.orders_writes:
+                    await self._order_writes(opened, facts, started, interpreter, group=group)
+                self._interpreter = interpreter
                 while (
                     self._hand_back_mode is HandBackMode.NOT
                     or self._in_flight
@@ -326,6 +332,32 @@ class ExecutionRunner:
             raise _cause(group) from group
         opened.keep_sessions(ExecutionState.PENDING)
         await self._checkpoint_and_hand_back()
+
+    async def _order_writes(
+        self,
+        opened: OpenedProcess,
+        facts: ExecutionFacts,
+        started: Started,
+        interpreter: Interpreter,
+        *,
+        group: asyncio.TaskGroup,
+    ) -> None:
+        """Have the writes of several messages sent in the order of the messages."""
+        messages = write_preview.message_numbers(started.documents)
+        if self._order.rules < ordered_sender.RULES or not any(messages.values()):
+            return
+        process, lists = opened.process, self._long_lists
+        writes = [step for step in process.definition.all_steps() if step.kind == "operation"]
+        preview = write_preview.WritePreview(writes, lists)
+        await preview.run(
+            Interpreter(process, replace(facts, keeps_journal=False), self._services.limits),
+            started,
+            partial(self._execute, opened=opened, group=group, is_alone=True),
+        )
+        outcomes = interpreter.message_writes
+        self._ordered_sender = ordered_sender.OrderedSender(
+            self._sender, preview, messages, outcomes, lists=lists, now_ms=self._now_ms
+        )
 
     def _may_start(self, instruction: Instruction) -> bool:
         if self._hand_back_mode is HandBackMode.NOT:
@@ -436,7 +468,7 @@ class ExecutionRunner:
             case PerformRequest():
                 if self._before_request is not None:
                     await self._before_request()
-                work = self._sender.perform(instruction, opened)
+                work = (self._ordered_sender or self._sender).perform(instruction, opened)
                 is_alone = is_alone and not reads_batches(instruction)
             case Commit():
                 work = self._commit(instruction, self._long_lists.pending(instruction))
@@ -463,6 +495,9 @@ class ExecutionRunner:
         self._events.put_nowait(event)
 
     async def _run_step(self, item: RunStep) -> Event:
+        ordered = self._ordered_sender
+        if ordered is not None and (known := ordered.preview.outcome_of(item, self._now_ms())):
+            return known
         async with self.running_steps.turn():
             await self.running_steps.begin(item.call, item.step.path)
             began = time.perf_counter_ns()

@@ -64,6 +64,7 @@ from molecule.worker.services.trigger_throttle import HoldPoint, TriggerThrottle
 _log = structlog.get_logger()
 
 _PAUSE_S: Final = 0.5
+_WAITS_PER_WARNING: Final = 120
 _RESTART_S: Final = 5.0
 _REASSIGNED_CODES: Final = frozenset({"stale_token"})
 _UNSUCCESSFUL_STATES: Final = frozenset({ExecutionState.FAILED, ExecutionState.CANCELLED})
@@ -88,6 +89,9 @@ class TriggerRunner(TriggerContext):
     _keeps_field_order = False
     _has_external_source = True
     _polls_queue = False
+    _repeats_keys = False
+    _predecessor_query = ""
+    """Set until the executions of any version with another `per` have finished."""
 
     def __init__(
         self, order: w.RunTrigger, services: Services, submitting: asyncio.Semaphore | None = None
@@ -154,7 +158,14 @@ class TriggerRunner(TriggerContext):
             backoff = opened.login_backoff((node.connection,) if node.connection else ())
             if backoff is not None:
                 backoff.check()
-            self.stamper = self._process_stamper = opened.process.stamper
+            stamper = opened.process.stamper
+            if node.has_messages and self._order.orders_writes:
+                if opened.process.definition.batching.orders_writes:
+                    stamper = replace(stamper, may_reorder=False)
+                self._repeats_keys = is_batched and not stamper.may_reorder
+                per = "batch" if is_batched else "message"
+                self._predecessor_query = queue_names.PREDECESSOR_QUERY_PREFIX + per
+            self.stamper = self._process_stamper = stamper
             self._keeps_field_order = node.keeps_field_order
             self._polls_queue = node.capabilities.polls_cluster_queue
             self._has_external_source = not (self._polls_queue or node.capabilities.is_schedule)
@@ -228,6 +239,24 @@ class TriggerRunner(TriggerContext):
         finally:
             self.health.record_throttled(is_throttled=False)
 
+    async def _wait_for_predecessors(self) -> None:
+        waits = 0
+        while execution := (await self.group(self._predecessor_query)).name:
+            self._report_throttled()
+            if (waits := waits + 1) % _WAITS_PER_WARNING == 0:
+                self.report_warning(
+                    "this version batches messages differently, so it waits for execution "
+                    f"{execution} of an earlier version; let that finish, or cancel it"
+                )
+            await asyncio.sleep(_PAUSE_S)
+        self._predecessor_query = ""
+        self.health.record_throttled(is_throttled=False)
+
+    async def submitted_keys(self, keys: Sequence[str]) -> Collection[str]:
+        """Return those of the idempotency keys that have an execution."""
+        known = await self.group(queue_names.KEYS_QUERY_PREFIX + "\n".join(keys))
+        return set(known.name.splitlines())
+
     async def _read_backlog(self, limit: int) -> w.GroupState:
         request = w.GroupGet(group=f"{queue_names.BACKLOG_QUERY_PREFIX}{limit}", token=self.token)
         return (await self._call_with_retry(w.FromWorker(group_get=request))).group
@@ -245,6 +274,8 @@ class TriggerRunner(TriggerContext):
         Returns the ids of existing executions with the same idempotency keys that had failed or
         were cancelled.
         """
+        if self._predecessor_query and any(one.stamp.concurrency_key for one in submissions):
+            await self._wait_for_predecessors()
         # Uploaded parts expire unless an execution refers to them, so `keep` waits for those.
         values = (document.value for one in submissions for document in one.documents[:1])
         if submissions and not any(isinstance(value, Stored) for value in values):
@@ -415,8 +446,9 @@ class TriggerRunner(TriggerContext):
 
     async def waiting(self, queue: str) -> Sequence[QueuedItem]:
         """Return the next items of a queue."""
+        prefix = queue_names.REPEATED_KEYS_PREFIX if self._repeats_keys else ""
         request = w.GroupGet(
-            group=queue_names.query_name(self.environment, queue), token=self.token
+            group=prefix + queue_names.query_name(self.environment, queue), token=self.token
         )
         answer = await self._call_with_retry(w.FromWorker(group_get=request))
         items = []

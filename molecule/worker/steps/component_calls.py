@@ -28,6 +28,7 @@ from molecule.component.contract import (
 from molecule.component.extension_types import with_list_types, with_types
 from molecule.component.http_response import Answer
 from molecule.component.paging import perform_all
+from molecule.data.batches.ordered_writes import OrderedOperation, OrderedRequest
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import selection
@@ -137,6 +138,9 @@ async def perform(
         async with time_limit(call, _BACKSTOP_S):
             if rows is not None:
                 reply = await step.component.perform_rows(client, rows, call)
+            elif isinstance(instruction.request, OrderedRequest):
+                operation: OrderedOperation = step.component
+                reply = await operation.perform_in_order(client, instruction.request.changes, call)
             elif step.effect is Effect.ONCE and not step.polls_outcome:
                 # One intent covers all pages.
                 reply = await perform_all(

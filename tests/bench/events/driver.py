@@ -13,7 +13,7 @@ from typing import Any, Final
 from molecule.cli.client.polling import poll_until
 from tests.bench import https, machine, servers
 from tests.bench.bench_cluster import Disturbed
-from tests.bench.events.systems import Systems, event, row
+from tests.bench.events.systems import Systems, changes, event, row
 
 CUSTOMERS: Final = 1_000
 _CALLERS: Final = 64
@@ -51,6 +51,21 @@ class Driver:
             await self._publish(contender)
             await self._until_stored(contender)
         self._check(contender, await self._rows(contender))
+        return cost
+
+    async def with_deletes(self, contender: Contender, count: int) -> Cost:
+        async def has_last() -> int | None:
+            query = f"SELECT 1 FROM {contender.name} WHERE id = $1"
+            return await self._client.fetchval(query, self._keys[-1])
+
+        with self._measuring(contender, count) as cost:
+            events, expected = changes(self._keys)
+            await self._systems.publish(
+                contender.name, (json.dumps(one).encode() for one in events)
+            )
+            await poll_until(has_last, what=contender.name, within_s=60, pause_s=0.02)
+        if wrong := set(await self._rows(contender)) ^ set(expected):
+            raise Disturbed(f"{contender.name} left wrong rows, such as {sorted(wrong)[:3]}")
         return cost
 
     async def to_http(self, contender: Contender, count: int) -> Cost:

@@ -13,6 +13,8 @@ from urllib.parse import urlsplit
 
 
 def _row(event):
+    if "deleted" in event:
+        return event
     cents = event["quantity"] * event["price"]
     return {"id": event["id"], "customer": event["name"].upper(), "cents": cents}
 
@@ -47,7 +49,10 @@ async def _to_database(name, broker, database, _target):
     connection, statement = await asyncpg.connect(database), _upsert(name)
 
     async def deliver(rows):
-        await connection.executemany(statement, [tuple(row.values()) for row in rows])
+        if "deleted" in rows[0]:  # Only the script without batches gets deletes.
+            await connection.execute(f"DELETE FROM {name} WHERE id = $1", rows[0]["id"])
+        else:
+            await connection.executemany(statement, [tuple(row.values()) for row in rows])
 
     await _consume(name, broker, deliver, together=name == "script_batched")
 

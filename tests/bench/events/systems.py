@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import random
 from collections import defaultdict
 from collections.abc import AsyncIterator, Iterable
 from dataclasses import dataclass, field
@@ -33,6 +34,29 @@ def row(key: int, version: int) -> tuple[int, str, int]:
 
 def upsert(table: str) -> dict[str, Any]:
     return {"id": "keep", "type": "sql.upsert", "connection": "db", "table": table, "match": ["id"]}
+
+
+def upsert_or_delete(table: str) -> dict[str, Any]:
+    delete = upsert(table) | {"id": "remove", "type": "sql.delete"}
+    paths = {"then": [delete], "else": [SHAPE, upsert(table)]}
+    return {"id": "choose", "type": "decision", "if": "deleted = true", **paths}
+
+
+def changes(keys: range) -> tuple[list[dict[str, Any]], list[tuple]]:
+    """Return an event for each of `keys`, about three per record, and the rows that they leave.
+
+    A fifth are deletes. The last event has the last key, so its row marks the end.
+    """
+    rng, events, rows = random.Random(1), [], {}
+    for number in range(len(keys) - 1):
+        key = keys[max(number // 3 - rng.randrange(20), 0)]
+        if rng.random() < 1 / 5:
+            events.append({"id": key, "deleted": True})
+            rows.pop(key, None)
+        else:
+            events.append(event(key, number))
+            rows[key] = row(key, number)
+    return [*events, event(keys[-1], 3)], [*sorted(rows.values()), row(keys[-1], 3)]
 
 
 def consumer(subject: str, **settings: str) -> dict[str, Any]:

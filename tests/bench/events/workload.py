@@ -38,6 +38,8 @@ _RUNS: Final = (
     ("clustered", "to_database", 20_000),
     ("script_batched", "to_database", 10_000),
     ("bridge", "to_database", 10_000),
+    ("script", "with_deletes", 3_000),
+    ("mixed", "with_deletes", 20_000),
     ("script_http", "to_http", 2_000),
     ("forward", "to_http", 600),
     ("script_web", "webhooks", 3_000),
@@ -96,14 +98,15 @@ async def _start_clusters(stack, outside: Systems, folder: Path) -> dict[str, Co
 
     processes_by_size = {
         1: {
-            "single": (consumer("single"), SHAPE, upsert("single")),
-            "listed": (consumer("listed", per="batch"), SHAPE, upsert("listed")),
+            "single": (consumer("single", per="message"), SHAPE, upsert("single")),
+            "listed": (consumer("listed"), SHAPE, upsert("listed")),
+            "mixed": (consumer("mixed"), systems.upsert_or_delete("mixed")),
             "forward": (consumer("forward"), SHAPE, _PUT | {"path": "/forward"}),
             "webhook": (listener("webhook", "POST"), SHAPE, upsert("webhook")),
             "query": (listener("query", "GET"), _QUERY, _RESPOND),
             "mapped": (listener("mapped", "GET"), _MAP, _RESPOND),
         },
-        3: {"clustered": (consumer("clustered", per="batch"), SHAPE, upsert("clustered"))},
+        3: {"clustered": (consumer("clustered"), SHAPE, upsert("clustered"))},
     }
     contenders = {}
     for size, processes in processes_by_size.items():
@@ -123,15 +126,18 @@ def _record(figures: Figures, results: Mapping[tuple[str, str], Cost]) -> None:
     sync = {name: cost for (name, method), cost in results.items() if method == "to_database"}
     script, single, listed = sync["script"], sync["single"], sync["listed"]
     note("Broker to database: the script's CPU time", script.own_ms * 1000, "µs")
-    note("Default settings: CPU time", single.own_ms / script.own_ms, goal=8)
-    note("Default settings: database CPU time", single.database_ms / script.database_ms, goal=2)
-    note("Default settings: rate", single.per_second, "messages/s")
-    note("`per: batch`: CPU time", listed.own_ms / script.own_ms, goal=1)
-    note("`per: batch`: rate", listed.per_second, "messages/s")
+    note("`per: message`: CPU time", single.own_ms / script.own_ms, goal=8)
+    note("`per: message`: database CPU time", single.database_ms / script.database_ms, goal=2)
+    note("`per: message`: rate", single.per_second, "messages/s")
+    note("Default settings: CPU time", listed.own_ms / script.own_ms, goal=0.5)
+    note("Default settings: rate", listed.per_second, "messages/s")
+    mixed, mixed_script = results["mixed", "with_deletes"], results["script", "with_deletes"]
+    note("Deletes and repeated keys: CPU time", mixed.own_ms / mixed_script.own_ms, goal=1)
+    note("Deletes and repeated keys: rate", mixed.per_second, "messages/s")
     on_three = sync["clustered"].own_ms / listed.own_ms
-    note("`per: batch` on three nodes: CPU time", on_three, "x one node", 1.5)
+    note("Default settings on three nodes: CPU time", on_three, "x one node", 1.5)
     latency = results["listed", "latency_ms"] / results["single", "latency_ms"]
-    note("`per: batch`: latency of a lone message", latency, "x default", 1)
+    note("Default settings: latency of a lone message", latency, "x `per: message`", 1)
     note("Script with 100 messages a commit", sync["script_batched"].own_ms / script.own_ms)
     note("`mq-bridge` 1.2", sync["bridge"].own_ms / script.own_ms)
     for pattern, ours, theirs, method in (

@@ -6,8 +6,10 @@ Invariant: an item is either available in one queue or taken by one execution. I
 that execution completes, and returned to its position otherwise.
 """
 
-from collections.abc import Mapping, Sequence
+import heapq
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import takewhile
 from sys import intern
 from typing import Final
 
@@ -157,6 +159,25 @@ def available(
             break
         due_items.append(item)
     return due_items
+
+
+def with_successors(
+    state: ClusterState, name: QueueName, firsts: list[Item], *, count: int, bytes_max: int
+) -> list[Item]:
+    """Merge available items with the due ones that follow them under their keys, for one batch."""
+    queue = state.item_queues[name]
+
+    def due_from(first: Item) -> Iterator[Item]:
+        items = (queue.items[serial] for serial in queue.by_key.get(first.key, (first.serial,)))
+        return takewhile(lambda item: item.due_at_ms <= state.time_ms and not item.holder, items)
+
+    merged: list[Item] = []
+    for item in heapq.merge(*map(due_from, firsts), key=lambda one: (one.due_at_ms, one.serial)):
+        bytes_max -= item.size_bytes
+        if len(merged) == count or (merged and bytes_max < 0):
+            break
+        merged.append(item)
+    return merged
 
 
 def is_key_busy(state: ClusterState, name: QueueName, item: Item, *, trigger: str | None) -> bool:

@@ -14,7 +14,7 @@ import re
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.contract import CallContext, RowKeys
@@ -98,11 +98,13 @@ async def claim_if_new(session: Session) -> bool:
     return bool(await session.driver.fetch(_CLAIM_UNLESS_GROUPED, call.effect_key, *bounds))
 
 
-async def claim_rows(client: Sql, connection: "AsyncConnection", call: CallContext) -> Claims:
-    """Claim the keys of a batch."""
+async def claim_rows(
+    client: Sql, connection: "AsyncConnection", call: CallContext, *, is_first: bool = True
+) -> Claims:
+    """Claim the keys of a batch. The first claim of a transaction may start it again."""
     keys = call.row_keys or RowKeys("")
     count = len(keys.listed if keys.numbers is None else keys.numbers)
-    await _lock(client, connection, keys, call)
+    await _lock(client, connection, keys, call if is_first else replace(call, may_repeat=False))
     families = _families(keys) if keys.scope else []
     covered = await _covered(client, connection, keys, families)
     done = set(covered)

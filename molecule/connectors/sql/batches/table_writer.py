@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from molecule.component.contract import Receipt
 from molecule.connectors.sql.batches import tables
@@ -20,6 +20,7 @@ from molecule.connectors.sql.schema.precision import Precision
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.sql.stored_results import TypedResult
 from molecule.connectors.sql.typed_rows import described_row
+from molecule.data.batches.contract import blame_row, refused_rows
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.model.errors import StepError
@@ -33,6 +34,15 @@ _VALUES_MAX: Final = 1_000
 """The maximum number of values per INSERT statement. Databases accept some tens of thousands, but
 building the statement blocks the event loop.
 """
+
+
+class StepRows(NamedTuple):
+    """The converted rows that one step inserts, upserts or deletes in a shared transaction."""
+
+    writer: "TableWriter"
+    rows: TableRows
+    match: Sequence[str]
+    deletes: bool
 
 
 @dataclass(frozen=True)
@@ -136,6 +146,29 @@ class TableWriter:
             bound = bound_row(dict(zip(*key, strict=True)))
             where = [target.c[name] == value for name, value in bound.items()]
             await self._counted(1, target.delete().where(*where))
+
+    async def interleave(
+        self, steps: Sequence[StepRows], turns: Sequence[int], *, may_defer: bool
+    ) -> list[int]:
+        """Write the next row of the step that each turn names. Return the turns without effect.
+
+        `may_defer` means that the rows belong together, so constraints may wait for the commit.
+        """
+        del may_defer
+        missed, taken = [], [0] * len(steps)
+        for turn, number in enumerate(turns):
+            writer, rows, match, deletes = steps[number]
+            row, before = rows.take([taken[number]]), writer.counts.uncounted
+            taken[number] += 1
+            try:
+                await (writer.delete(row) if deletes else writer.write(row, match))
+            except StepError as error:
+                cause = refused_rows(error).get(0, error)
+                blame_row(cause, turn)
+                raise cause from None
+            if writer.counts.uncounted > before:
+                missed.append(turn)
+        return missed
 
     async def execute(self, statement: Statement, rows: Rows) -> None:
         """Run a statement for each row of parameters."""

@@ -113,6 +113,18 @@ class TargetTable:
             named = tables.with_column(error, rows.values()[0]) if len(rows) == 1 else error
             raise _with_widening_fix(named, plan) from error.__cause__
 
+    @property
+    def adapts(self) -> bool:
+        """Whether a write may create the table or change its columns."""
+        return self.creates or self.new_columns == "add"
+
+    async def join(
+        self, client: Sql, connection: "AsyncConnection", call: CallContext
+    ) -> TableWrite:
+        """Return a write to the table as it is, in a transaction that has started."""
+        plan = await self._plan(client, connection, call, Rows(0))
+        return self._write(client, connection, plan, ())
+
     def _write(
         self, client: Sql, connection: "AsyncConnection", plan: _Plan, notes: Sequence[str]
     ) -> TableWrite:
@@ -136,7 +148,7 @@ class TargetTable:
     ) -> _Plan:
         """Read the columns, which may have changed since the last transaction."""
         dialect = client.dialect
-        if not self.creates and self.new_columns != "add":
+        if not self.adapts:
             return _Plan(await dialect.read_columns(connection, self.name) if self.name else {})
         editor = EDITORS[type(dialect)](connection, self.name)
         if editor.excludes_writers:

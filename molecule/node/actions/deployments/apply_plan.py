@@ -263,6 +263,7 @@ class ApplyPlanner:
                 environment, listener_routes.decode(wanted) if wanted else None
             ),
             "listener_was": _listener_address(environment, self._listener(deployment)),
+            "batching": description.get("batching", ""),
             "connections": fit["targets"],
             "effects": [
                 {

@@ -18,6 +18,7 @@ ORDERS = {
     "trigger_was_on": False,
     "listener": "POST /in/dev/orders",
     "listener_was": "",
+    "batching": "one execution per message, because step tell waits",
     "connections": [{"connection": "desk", "connector": "http", "address": "https://desk"}],
     "effects": [
         {
@@ -65,6 +66,7 @@ def test_plan_tells_changes_effects_and_what_is_missing(
     assert 'values.site: (absent) -> "A"' in lines
     assert "orders tell http.request once desk https://desk" in lines
     assert "orders: the credential env:DESK does not exist on node n1" in lines
+    assert "orders: one execution per message, because step tell waits" in lines
     assert "not in this folder, will stay active: old" in lines
     assert result.stderr == "apply would change environment dev\n"
     assert [call.action for call in service.calls] == ["plan_apply"]

@@ -75,6 +75,7 @@ export function Plan({ workspace, plan, planned }: Props) {
           Environment: `${plan.environment}${plan.is_new ? " (will be created)" : ""}`,
           Version: <PlannedVersion {...planned} />,
           Listener: planned.listener && <code>{planned.listener}</code>,
+          Messages: planned.batching && <Prose text={capitalize(planned.batching)} />,
           "Test cases": <TestSummary {...{ workspace, plan }} />,
         }}
       />

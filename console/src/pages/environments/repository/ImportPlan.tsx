@@ -84,6 +84,11 @@ export function ImportPlan({ plan }: { plan: Plan }) {
                   },
                 },
                 { header: "Trigger", cell: describeTrigger },
+                {
+                  header: "Messages",
+                  isHidden: !plan.processes.some((row) => row.batching),
+                  cell: (row) => row.batching && <Prose text={capitalize(row.batching)} />,
+                },
               ]}
             />
           </Card>

@@ -6,10 +6,10 @@ Invariant: if several rows of an upsert have the same `match` values, the last o
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache, partial
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, cast
 
 from molecule.connectors.sql.batches import tables
-from molecule.connectors.sql.batches.postgresql import loops, statements
+from molecule.connectors.sql.batches.postgresql import interleaved_loop, loops, statements
 from molecule.connectors.sql.batches.postgresql.constraints import find_violations
 from molecule.connectors.sql.batches.postgresql.description import find_ineffective
 from molecule.connectors.sql.batches.postgresql.encoding import (
@@ -20,7 +20,7 @@ from molecule.connectors.sql.batches.postgresql.encoding import (
 from molecule.connectors.sql.batches.postgresql.keys import stored_keys
 from molecule.connectors.sql.batches.postgresql.statements import Statements
 from molecule.connectors.sql.batches.table_rows import TableRows
-from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter
+from molecule.connectors.sql.batches.table_writer import Refusals, StepRows, TableWriter
 from molecule.connectors.sql.batches.write_counts import written_table
 from molecule.connectors.sql.dialects.base import no_returned_row, split_table_name
 from molecule.connectors.sql.dialects.postgresql.catalog_types import NO_MODIFIER, PostgresqlType
@@ -37,7 +37,7 @@ from molecule.connectors.sql.schema.precision import Precision
 from molecule.connectors.sql.statement import Statement, without_terminator
 from molecule.connectors.sql.stored_results import TypedResult
 from molecule.connectors.sql.typed_rows import typed_row
-from molecule.data.batches.contract import refuse_rows
+from molecule.data.batches.contract import blame_row, refuse_rows
 from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
@@ -205,6 +205,34 @@ class PostgresqlWriter(TableWriter):
         statement = await self._statement(statements.DELETE_AND_LIST, keys, match, every)
         ((matched,),) = await loops.fetch(await self.driver(), *statement)
         self.counts.add_missed(keys.count, sorted(set(every).difference(matched or ())))
+
+    async def interleave(
+        self, steps: Sequence[StepRows], turns: Sequence[int], *, may_defer: bool
+    ) -> list[int]:
+        """Write the rows of several steps in turns, with one server-side loop."""
+        driver, step_loops = await self.driver(), []
+        if not may_defer:
+            await driver.execute("SET CONSTRAINTS ALL IMMEDIATE")
+        for step in steps:
+            if (loop := await cast("PostgresqlWriter", step.writer).loop_of(step)) is None:
+                return await super().interleave(steps, turns, may_defer=may_defer)
+            step_loops.append(loop)
+        missed, failed = await interleaved_loop.run(driver, step_loops, turns)
+        if failed:
+            error = self.dialect.classify_error(failed[1], committing=False)
+            blame_row(error, failed[0])
+            raise error
+        return missed
+
+    async def loop_of(self, step: StepRows) -> tuple[str, list[Any], str] | None:
+        """Return the loop that writes a step's rows, or None if the user may not run loops."""
+        match = list(step.rows.columns) if step.deletes else step.match
+        traits = await self._prepare_planner(step.rows.take([0]), match)
+        if not traits.can_loop:
+            return None
+        if step.deletes:
+            return Statements(self.table, self.columns, step.rows, match).delete_loop()
+        return await self._write_loop(step.rows, match, traits)
 
     def value(self, name: str, value: Any, declared: PostgresqlType) -> str | None:
         """Return the string form of a value."""

@@ -1,0 +1,65 @@
+"""The request with which several steps write a batch of messages in the order of the messages."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple, Protocol
+
+from molecule.component.contract import CallContext, Receipt, Reply, Request
+from molecule.data.types.field_types import FieldTypes
+from molecule.model.naming.ids import EffectKey
+
+
+class OrderedOperation(Protocol):
+    """An operation with the capability `writes_in_order`."""
+
+    async def perform_in_order(
+        self, client: Any, changes: Sequence["Change"], call: CallContext
+    ) -> "OrderedReply":
+        """Apply the changes of any such steps on one connection in order, or apply none.
+
+        An error may name the failing change with `blame_row`, or list with `refuse_rows` those that
+        fail whatever the others do.
+        """
+        ...
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class WritingStep:
+    """A step, and the parts of `CallContext` that differ between steps."""
+
+    path: str
+    operation: Any
+    peers: Sequence[Any]
+    """The operations of all writing steps of the process."""
+    key_scope: str
+    day_first_fields: tuple[str, ...]
+
+
+class Change(NamedTuple):
+    """The request that a step has prepared for one document."""
+
+    step: WritingStep
+    document: str
+    body: Any
+    types: FieldTypes
+    effect_key: EffectKey
+
+    @property
+    def row_count(self) -> int:
+        """The number of rows that the request sends."""
+        return len(self.body) if isinstance(self.body, list) else 1
+
+
+@dataclass(frozen=True, slots=True)
+class OrderedRequest(Request):
+    """A request for `perform_in_order`."""
+
+    changes: Sequence[Change] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class OrderedReply(Reply):
+    """The result of `perform_in_order`."""
+
+    receipts: Mapping[int, Receipt | None] = field(default_factory=dict)
+    """The receipt of each change, by index, unless the target has simply accepted all its rows."""
