@@ -71,7 +71,9 @@ def classify(values: Sequence[Any]) -> Values:
         if class_ is bool or not issubclass(class_, int | ExactNumber):
             seen |= next((one for base, one in _BY_CLASS if issubclass(class_, base)), Values.TEXT)
             continue
-        numbers = values if len(classes) == 1 else [one for one in values if type(one) is class_]
+        numbers: Sequence[Any] = (
+            values if len(classes) == 1 else [one for one in values if type(one) is class_]
+        )
         if issubclass(class_, int):
             seen |= _of_integer(min(numbers)) | _of_integer(max(numbers))
         else:

@@ -57,16 +57,10 @@ class FlatRecords:
 
     def parse(self, content: bytes) -> list[dict[str, Any]] | None:
         """Return the values of the records, or None if `content` needs the parser."""
-        text = _checked_text(content)
-        if (
-            text is not None
-            and self._templates
-            and (known := self._templates.parse(text, _unescaped))
-        ):
-            return known
         parts, names = self._split(content), self._names
         if parts is None:
-            return None
+            text = _checked_text(content)
+            return self._templates.parse(text, _unescaped) if self._templates and text else None
         stride = len(names) + 1
         values = [
             {
