@@ -18,7 +18,7 @@ from molecule.formats.column_kinds import (
 )
 from molecule.formats.decimal_strings import number_text
 from molecule.formats.delimited.layout import CsvLayout
-from molecule.formats.typed.columns import ColumnConformer
+from molecule.formats.schemas.columns import ColumnConformer
 
 _BOOLEANS: Final[Mapping[str, bool]] = {
     **dict.fromkeys(("true", "yes", "y", "t", "1"), True),

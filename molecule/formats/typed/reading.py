@@ -15,11 +15,11 @@ from molecule.formats.records import (
     UnreadableInput,
 )
 from molecule.formats.schema_field import record_schema
+from molecule.formats.schemas.columns import TableConformer
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.mismatch import Mismatch, mismatch_error
 from molecule.formats.schemas.scalars import NUMERIC
 from molecule.formats.typed import notations
-from molecule.formats.typed.columns import TableConformer
 from molecule.formats.typed.layout_defaults import FLAT_FORMATS
 
 _RUN_RECORDS_MIN: Final = 16

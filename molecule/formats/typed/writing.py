@@ -9,10 +9,10 @@ from molecule.data.types.field_types import FieldTypes
 from molecule.expression.expression import data_error
 from molecule.formats.layouts import CsvLayout, ExcelLayout, FixedLayout, Layout
 from molecule.formats.schema_field import record_schema
+from molecule.formats.schemas.columns import TableConformer
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.mismatch import Mismatch, mismatch_error
 from molecule.formats.typed import notations
-from molecule.formats.typed.columns import TableConformer
 
 
 def conform_value(value: Any, schema: Schema) -> Any:

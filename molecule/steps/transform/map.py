@@ -209,7 +209,7 @@ class Map(CoreCapabilities):
         return RowsOutcome(rows, {**mapped.errors, **{indexes[at]: errors[at] for at in errors}})
 
     def _conform_columns(self, rows: Rows) -> tuple[Rows, dict[int, StepError]] | None:
-        from molecule.formats.typed.step_conversion import convert_rows
+        from molecule.formats.schemas.step_conversion import convert_rows
 
         fields = self.output_types.flat_shape if self.output_types else None
         is_nested = self.output_types is not None and fields is None

@@ -19,7 +19,7 @@ from molecule.formats.schemas import field_lists
 from molecule.formats.schemas.conforming import Conformer
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.mismatch import MISSING, Mismatch
-from molecule.formats.typed.step_conversion import convert_rows
+from molecule.formats.schemas.step_conversion import convert_rows
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError

@@ -15,9 +15,9 @@ from molecule.formats.delimited.typed_values import FieldTypes
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read
 from molecule.formats.records import BadRecord, ReadOptions, RecordBlock, UnreadableInput
+from molecule.formats.schemas.columns import TableConformer
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.streaming.long_files import read_long
-from molecule.formats.typed.columns import TableConformer
 from molecule.formats.writing import BATCH_FORMATS, write
 from molecule.model.errors import InvalidConfig, StepError
 from tests.fakes.schema_files import ITEM, ITEM_TYPES, item, item_file, named, read_with, write_with

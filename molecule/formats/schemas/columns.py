@@ -17,8 +17,8 @@ from molecule.data.types.shapes import Kind as ShapeKind
 from molecule.data.types.shapes import Shape
 from molecule.formats.schemas import scalars
 from molecule.formats.schemas.conforming import Conformer
+from molecule.formats.schemas.json_rules import JsonRules
 from molecule.formats.schemas.json_schema import Schema
-from molecule.formats.typed.json_rules import JsonRules
 
 CellParser = Callable[[str], Any]
 """Reads a file's notation of a value, such as a decimal comma. Raises `ValueError`."""
@@ -84,7 +84,7 @@ class TableConformer:
             kept = {name: column for name, column in columns.items() if name not in empty}
             return self.without_absent(rows.with_columns(kept))
         if any(column.is_arrow for column in columns.values()):
-            from molecule.formats.typed._arrow_columns import objects_json
+            from molecule.formats.schemas._arrow_columns import objects_json
 
             if content := objects_json(columns, names):
                 whole = Column.from_json(content, Kind.ANY, field_types.nest(types))
@@ -193,7 +193,7 @@ class ColumnConformer:
         return _IRREGULAR not in map(self._cell, values)
 
     def _from_arrow(self, column: Column) -> Column | None:
-        from molecule.formats.typed import _arrow_columns as arrow
+        from molecule.formats.schemas import _arrow_columns as arrow
 
         if self._is_plain and (result := self._usual_array(column.array)):
             return result
@@ -202,7 +202,7 @@ class ColumnConformer:
         return None if _IRREGULAR in values else arrow.expanded(values, indexes)
 
     def _usual_array(self, array: Any) -> Column | None:
-        from molecule.formats.typed import _arrow_columns as arrow
+        from molecule.formats.schemas import _arrow_columns as arrow
 
         family = self._shape.family
         array = arrow.empty_as_null(array) if self._empty_is_null else array
