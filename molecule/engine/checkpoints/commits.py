@@ -189,15 +189,8 @@ class Committer:
         state, failure, wait_ms = attempt_outcome(run)
         first = _first_paused(run) if run.paused else None
         is_resumable = state in _RESUMABLE_STATES
-        doubts = len(run.doubts) + len(run.open)
-        reasons = {
-            ExecutionState.IN_DOUBT: f"{_format_effect_count(doubts)} in doubt",
-            ExecutionState.WAITING: f"{_format_effect_count(doubts)} to be verified",
-        }
         if state is ExecutionState.COMPENSATION_FAILED:
             first = None
-        if first is not None:
-            reasons[ExecutionState.WAITING] = waits.reason_of(first).value
         failed_now = run.documents_failed - run.reported_failed
         run.reported_failed = run.documents_failed
         environment_values.release_if_unneeded(run)
@@ -218,11 +211,11 @@ class Committer:
             tuple(updates.dead_letters),
             failed_now,
             failure,
-            reasons.get(state, failure.code if failure else ""),
+            _reason(run, state, failure, first),
             wait_ms,
             first.node.path if first is not None else _reported_step(run, failure),
             outages.wake_at_ms(run, waits.due_ms(run, first)) if first is not None else 0,
-            waits.awaited_signals(run.paused),
+            waits.awaited_signals(run.paused) if run.paused else (),
             waits.gate_of(run.paused),
             updates.answer,
             tuple(updates.outputs.values()),
@@ -293,6 +286,19 @@ def attempt_outcome(run: Run) -> tuple[ExecutionState, Failure | None, int]:
     is_over = run.has_ended or all(root.dropped or root.inner is None for root in run.roots)
     invariant(is_over, "the execution would complete while documents are still in progress")
     return ExecutionState.COMPLETED, None, 0
+
+
+def _reason(
+    run: Run, state: ExecutionState, failure: Failure | None, paused: Effects | Paused | None
+) -> str:
+    """Return why the attempt ends in this state."""
+    if state is ExecutionState.IN_DOUBT:
+        return f"{_format_effect_count(len(run.doubts) + len(run.open))} in doubt"
+    if state is not ExecutionState.WAITING:
+        return failure.code if failure else ""
+    if paused is not None:
+        return waits.reason_of(paused).value
+    return f"{_format_effect_count(len(run.doubts) + len(run.open))} to be verified"
 
 
 def _tally(run: Run, *, is_running: bool) -> bytes:
