@@ -67,11 +67,12 @@ class Engine:
     called: set[str] = field(default_factory=set)
     read: set[str] = field(default_factory=set)
     _facts: dict[str, _FunctionFacts] = field(default_factory=dict)
-    language_version: int = 1
+    keeps_by_value: bool = True
+    """Whether the process has `keep_types: by_value`."""
 
-    def for_language(self, version: int) -> "Engine":
-        """Return an engine for a process of this language version, which shares all usage."""
-        return self if version == self.language_version else replace(self, language_version=version)
+    def keeping_types(self, *, by_value: bool) -> "Engine":
+        """Return an engine with this option, which shares all usage."""
+        return self if by_value == self.keeps_by_value else replace(self, keeps_by_value=by_value)
 
     def is_defined(self, name: str) -> bool:
         """Return True if `$name` is already a function or a built-in variable."""

@@ -116,7 +116,7 @@ def test_only_the_source_of_a_copy_decides_its_type(seed):
             declared = ""
         for spelling in spellings:
             source = spelling.replace("@", source)
-        expression = compile_one(source, ENGINE.for_language(seed % 2 + 1))
+        expression = compile_one(source, ENGINE.keeping_types(by_value=seed % 2 == 0))
         result, actual = expression.typed(document, names)
         assert (result, actual) == (expression.value(document, names), declared), source
         rows = Rows.of_documents([document, replace(document, id="1")])
@@ -177,7 +177,7 @@ ROW = Document(
 
 
 def typed(source, version=2):
-    return compile_one(source, ENGINE.for_language(version)).typed(ROW, Names())
+    return compile_one(source, ENGINE.keeping_types(by_value=version == 1)).typed(ROW, Names())
 
 
 @pytest.mark.usefixtures("without_matching")

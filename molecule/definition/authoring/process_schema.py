@@ -231,6 +231,11 @@ _OPTIONS: Final[dict[str, Schema]] = {
         "hold_key",
         doc="Whether a dead letter blocks later executions with the same concurrency key.",
     ),
+    "keep_types": _enum_schema(
+        "by_name",
+        "by_value",
+        doc="With `by_value`, a value keeps its type if a function returns it unchanged.",
+    ),
     "missing_fields": _enum_schema(
         "warn",
         "fail",

@@ -19,6 +19,8 @@ from molecule.config import Limits
 from molecule.definition.syntax import safe_yaml
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
+from molecule.expression.compiled.generator import DECIMAL_ARGUMENTS
+from molecule.expression.engine import ARGUMENTS_MAX
 
 RELEASES: Final = {1: "0.1.0", 2: "0.6.0"}
 """The release that introduced each language version."""
@@ -127,6 +129,23 @@ def _may_wait_for_target(process: YamlNode) -> bool:
         return False
     has_target = "call" in types or any("connection" in step.items for step in steps)
     return has_target and _text(options, "durability") != "volatile"
+
+
+def _may_return_equal_values(process: YamlNode) -> bool:
+    """Return whether an expression may use a custom function, `$parse` or an item of JSON."""
+    text = str(process.plain())
+    called = set(re.findall(r"\$(\w+)\s*\(", text) + re.findall(r"~>\s*\$(\w+)", text))
+    return bool(
+        called - ARGUMENTS_MAX.keys() - {name[1:] for name in DECIMAL_ARGUMENTS}
+        or re.search(r"(function|\u03bb)\s*\(|\$(map|each)\b|[\w`]\[-?\d+\]", text)
+        or any(_text(step, "type") == "call" for step in _steps_in(process))
+    )
+
+
+def keeps_types_by_value(process: YamlNode, version: int) -> bool:
+    """Return the option `keep_types`, which is needed before any expression is compiled."""
+    written = _text(process.items["options"], "keep_types") if "options" in process.items else ""
+    return written == "by_value" if written else version == 1
 
 
 def _may_use_pool(process: YamlNode) -> bool:
@@ -441,6 +460,15 @@ DEFAULTS: Final[tuple[Default, ...]] = (
         effect="With `fail`, a load stops before it writes if all its records lack a field that "
         "the process reads.",
         applies=_may_load,
+    ),
+    Default(
+        owner="options",
+        path="keep_types",
+        version_1="by_value",
+        version_2="by_name",
+        release_0_5="by_value",
+        effect="With `by_value`, a value keeps its type if a function returns it unchanged.",
+        applies=_may_return_equal_values,
     ),
 )
 

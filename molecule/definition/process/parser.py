@@ -31,7 +31,12 @@ from molecule.definition.process.checks import (
     spread_checks,
     volatile_checks,
 )
-from molecule.definition.process.language_versions import LATEST, FileDefaults, declared_version
+from molecule.definition.process.language_versions import (
+    LATEST,
+    FileDefaults,
+    declared_version,
+    keeps_types_by_value,
+)
 from molecule.definition.process.model import (
     Options,
     ProcessDefinition,
@@ -102,7 +107,8 @@ def parse_process(
         root = load(content, findings, limits)
         if root is not None:
             defaults = FileDefaults(file, declared_version(root) or LATEST, is_pinned)
-            engine = registry.expressions.for_language(defaults.version)
+            by_value = keeps_types_by_value(root, defaults.version)
+            engine = registry.expressions.keeping_types(by_value=by_value)
             reader = ValueReader(findings, engine, limits, tables, files)
             steps = StepParser(reader, registry, file, connections, defaults, index)
             definition = _ProcessParser(root, reader, steps, auto_batches).read()

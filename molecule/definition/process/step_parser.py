@@ -467,13 +467,11 @@ class StepParser:
         file, root = self.processes.by_name()[name]
         # A called process has its own step IDs and findings.
         findings = Findings(file, limit=1)
-        defaults = self.defaults.for_called(file, root)
-        engine = self.reader.engine.for_language(defaults.version)
         inner = replace(
             self,
-            reader=replace(self.reader, findings=findings, engine=engine),
+            reader=replace(self.reader, findings=findings),
             file=file,
-            defaults=defaults,
+            defaults=self.defaults.for_called(file, root),
             ids={},
         )
         paths = parse_called(root, inner.reader, inner.steps, scope.for_called_process())

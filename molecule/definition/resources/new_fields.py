@@ -121,6 +121,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("script", "language"): 8,
     ("processes", "molecule=*2*"): 10,
     ("processes", "options.deadline.every"): 9,
+    ("processes", "options.keep_types"): 10,
     ("processes", "options.missing_fields"): 10,
     ("processes", "options.optional_fields"): 10,
     ("processes", "options.outage_wait"): 10,

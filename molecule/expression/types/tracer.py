@@ -72,7 +72,7 @@ class Tracer:
             self.origins[root] = None if known is None or name is None else known | {name}
         called = {token.text for text in trees for token in tokenizer.tokenize(text)}
         self.is_random = not called.isdisjoint(("$random", "$shuffle"))
-        if engine.language_version == 1 and any(pair <= called for pair in _ROUND_TRIPS):
+        if engine.keeps_by_value and any(pair <= called for pair in _ROUND_TRIPS):
             self.origins = dict.fromkeys((*self.origins, DOCUMENT, SANDBOX))
 
     def analysis(self) -> tuple[DataFlow, dict[str, Term]]:
@@ -96,7 +96,7 @@ class Tracer:
         inputs = self.inputs(document, names)
         if result is NOTHING or not (inputs or self.reads_typed_caches(names)):
             return result, ""
-        by_value = matcher(inputs.values(), by_name=self.engine.language_version > 1)
+        by_value = matcher(inputs.values(), by_name=not self.engine.keeps_by_value)
         if SANDBOX in self.origins or self._twin is None:
             return result, by_value("", result)
         gaps: list[str] = []
@@ -161,9 +161,9 @@ class Tracer:
             elif is_collected:
                 return None
             elif isinstance(value, list):
-                # In language version 1, an indexed item of a JSON array is a JSON value.
+                # With `keep_types: by_value`, an indexed item of a JSON array is a JSON value.
                 is_json = parse(declared).family is Family.JSON
-                if not (is_json and self.engine.language_version == 1):
+                if not (is_json and self.engine.keeps_by_value):
                     declared = item_type(declared)
                 value = value[step] if -len(value) <= step < len(value) else None
             if isinstance(value, Typed) and not is_collected:
@@ -183,7 +183,7 @@ class Tracer:
     def _twin(self) -> Program | None:
         with suppress(Unsupported, ExpressionError):
             flow, trees = self.analysis()
-            writer = TwinWriter(flow, keeps_cleaned=self.engine.language_version == 1)
+            writer = TwinWriter(flow, keeps_cleaned=self.engine.keeps_by_value)
             twins = {source: writer.rewrite(source, tree) for source, tree in trees.items()}
             used = [
                 replace(one, source=twins.get(one.source, "")) if one.file else one

@@ -26,6 +26,7 @@ _ALLOWED_OPTIONS: Final = (
     "durability",
     "timeout",
     "pool_scope",
+    "keep_types",
     "missing_fields",
     "optional_fields",
 )

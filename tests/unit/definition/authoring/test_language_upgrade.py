@@ -15,6 +15,8 @@ from molecule.definition import package
 from molecule.definition.authoring.language_upgrade import upgrade
 from molecule.definition.process import language_versions
 from molecule.definition.process.language_versions import Default
+from molecule.expression.names import Names
+from molecule.model.document import Document
 from molecule.model.errors import InvalidProcess
 
 ROOT = Path(__file__).parents[4]
@@ -178,3 +180,21 @@ def test_every_example_uses_version_2_and_can_be_upgraded_from_version_1(folder)
         assert settings == [one.yaml for one in before[file].definition.versioned_settings]
         remaining = iter(new[file])
         assert all(byte in remaining for byte in files[file]), "the upgrade may only insert text"
+
+
+def test_an_upgraded_process_that_trims_every_field_still_keeps_bytes():
+    def result_type(content):
+        parsed = package.read({FILE: content}, REGISTRY, Limits()).by_file[FILE]
+        expression = parsed.definition.steps[0].config.expression("to")
+        return expression.typed(Document("0", {"photo": b"ab"}), Names())[1]
+
+    old = b"""\
+molecule: 1
+process: p
+trigger: {type: manual}
+steps:
+  - {id: a, type: map, to: '$merge($each(function($v, $k) { {$k: $trim($v)} }))'}
+"""
+    (new,) = upgrade({FILE: old}, REGISTRY, Limits())
+    assert result_type(old) == result_type(new.content) == '{"photo":"bytea"}'
+    assert result_type(old.replace(b"molecule: 1", b"molecule: 2")) == ""
