@@ -245,7 +245,7 @@ class Run:
         self.instructions: list[Instruction] = []
         self.ready: deque[Sequence] = deque()
         self.continuations: list[tuple[StepNode, Callable[[], None]]] = []
-        """The transitions that wait for access to batches; see `batches/continuations.py`."""
+        """The transitions that wait for access to batches; see `windowing/continuations.py`."""
         self.resumable: list[Effects] = []
         """The operations that have loaded their next documents."""
         self.raised: deque[tuple[Sequence, Failure]] = deque()
