@@ -82,14 +82,16 @@ async def compare(seed, folder, run_sql, settings, serial):
                 await deliver(node, fetched)
                 await node.settle()
             views = [await node.read("execution", name) for name in executions(node)]
-            days = (await node.read("balances"))["items"]
+            balances = [await node.read("balance", name) for name in executions(node)]
         if per == "auto":
-            assert {day["totals"]["unexplained"] for day in days} == {0}, days
+            assert {one["totals"]["unexplained"] for one in balances} == {0}, balances
             assert len(views) <= 2
             assert {view["state"] for view in views} == {"COMPLETED"}, views
         failed = sum(view["dead_letters"] or view["state"] == "FAILED" for view in views)
         results[per] = (
             failed,
+            # A repeated delete finds no row.
+            may_lose_outcome or sum(one["totals"]["delivered"] for one in balances),
             *await run_sql(
                 f"SELECT * FROM {table} ORDER BY id",
                 f"SELECT message FROM {table}_log ORDER BY number",
