@@ -11,7 +11,8 @@ from dataclasses import replace
 import pytest
 
 from molecule.config import Limits
-from molecule.data.batches.mapping import evaluate_column, map_whole_rows
+from molecule.data.batches.mapping import evaluate_column
+from molecule.data.batches.whole_rows import map_whole_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_number import ExactNumber
 from molecule.data.types.field_types import item_type, nest, unnest
@@ -254,3 +255,29 @@ def test_rows_read_their_own_properties(source):
     column, errors = evaluate_column(expression, Rows.of_documents(documents), Names())
     expected = [expression.typed(one, Names().with_properties(one.properties)) for one in documents]
     assert (list(zip(column.values, column.value_types(), strict=True)), errors) == (expected, {})
+
+
+@pytest.mark.parametrize("by_value", [False, True])
+@pytest.mark.parametrize(
+    "body",
+    [
+        '$k: $type($v) = "string" ? $trim($v) : $v',
+        '$k: $v = "" ? null : $v',
+        '$k: $v = null ? "" : $v',
+        '$k: $k = "note" ? $uppercase($trim($v)) : $v',
+        "$uppercase($k): $v",
+        '"last": $v',
+        "$k: $v ? $v",
+        "$k: $string($v)",
+        "$k: note",
+    ],
+)
+def test_a_function_for_each_field_gives_a_batch_the_result_of_its_rows(body, by_value):
+    source = f"$merge($each($, function($v, $k) {{ {{{body}}} }}))"
+    expression = compile_one(source, ENGINE.keeping_types(by_value=by_value))
+    for declared, values in SCALARS.items():
+        cells = [{"x": value, "note": note} for value in values for note in (" a", "B")]
+        rows = Rows.of_values(cells, {"x": declared, "note": "varchar(2)"})
+        mapped = map_whole_rows(expression, rows, Names()).rows.documents()
+        expected = [expression.typed(one, Names()) for one in rows.documents()]
+        assert [(one.value, one.declared) for one in mapped] == expected

@@ -3,7 +3,7 @@
 Invariant: a plan gives each row the value and the type that the expression itself gives it.
 """
 
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from molecule.expression.backend import ExpressionError
 from molecule.expression.compiled.values import Unsupported
@@ -15,6 +15,10 @@ from molecule.expression.types.data_flow import (
     is_operator,
     without_parentheses,
 )
+from molecule.expression.types.twin import CLEANING
+
+IF_UNCHANGED: Final = "unchanged"
+"""Marks a branch that cleans its value under `keep_types: by_value`."""
 
 
 class Choice(NamedTuple):
@@ -26,12 +30,22 @@ class Choice(NamedTuple):
     """Each branch's field, or None if it is computed, and the defaults that its type must admit."""
 
 
+class EachField(NamedTuple):
+    """`$merge($each($, function($v, $k) { {key: value} }))`, for rows of `v` and `k`."""
+
+    key: Expression
+    value: Expression
+    choice: Choice
+    """Its fields are `v` for a copy, and `IF_UNCHANGED`."""
+
+
 class ColumnPlan(NamedTuple):
     """The simpler forms of an expression, each of which is None if it does not apply."""
 
     choice: Choice | None = None
     layers: list[Expressions | None] | None = None
     """The objects that are merged into the result, in order. None stands for the row itself."""
+    each_field: EachField | None = None
 
 
 def plan_for(expression: Expression) -> ColumnPlan:
@@ -53,11 +67,57 @@ class _Planner:
     def __init__(self, expression: Expression, flow: DataFlow) -> None:
         self._expression, self._flow = expression, flow
         self._branches: list[tuple[str | None, list[object]]] = []
+        self._parameter, self._keeps_cleaned = "", False
 
     def plan(self, term: Term) -> ColumnPlan:
         if is_operator(term, *CONDITIONALS):
             return ColumnPlan(Choice(self._compile(self._selector(term, [])), self._branches))
+        match term:
+            case Term(Form.CALL, "$merge", _, (Term(Form.CALL, "$each", _, (*row, function)),)):
+                if function.form is Form.LAMBDA and all(self._text(one) == "$" for one in row):
+                    return ColumnPlan(each_field=self._each_field(function))
         return ColumnPlan(layers=self._layers(term))
+
+    def _each_field(self, function: Term) -> EachField:
+        *parameters, body = map(without_parentheses, function.operands)
+        names = list(map(self._text, parameters))
+        is_pair = len(set(names)) == len(names) == len(body.operands) == 2
+        has_signature = "<" in self._expression.source[function.position : body.position]
+        if body.form is not Form.OBJECT or not is_pair or has_signature:
+            raise Unsupported
+        key, value = body.operands
+        if not (self._reads_only(key, names[1:]) and self._reads_only(value, names)):
+            raise Unsupported
+        engine = self._expression.engine
+        self._parameter, self._keeps_cleaned = names[0], bool(engine and engine.keeps_by_value)
+        for_key, for_value, selector = (
+            self._compile(f"({names[0]} := v; {names[1]} := k; {text})")
+            for text in (self._text(key), self._text(value), self._selector(value, []))
+        )
+        return EachField(for_key, for_value, Choice(selector, self._branches))
+
+    def _reads_only(self, term: Term, variables: list[str]) -> bool:
+        if term.form is Form.VARIABLE:
+            return self._text(term) in variables
+        if term.form is Form.OPAQUE:
+            return term.text.startswith("/")
+        is_plain = term.form not in (Form.NAME, Form.LAMBDA) and not is_operator(term, ":=", ".")
+        if term.form is Form.CALL:
+            is_plain = self._flow.computes(term.text) and bool(term.operands)
+            is_plain &= not any(self._flow.origins(term))  # A script.
+        return is_plain and all(self._reads_only(one, variables) for one in term.operands)
+
+    def _field(self, term: Term) -> str | None:
+        """Return the entry of a branch in `Choice.branches`."""
+        if term.form is Form.NAME:
+            return term.text
+        if self._text(term) == self._parameter:
+            return "v"
+        if self._keeps_cleaned and term.form is Form.CALL and term.text in CLEANING:
+            return self._field(without_parentheses(term.operands[0])) and IF_UNCHANGED
+        if any(self._flow.origins(term)) or (self._parameter and not self._flow.is_computed(term)):
+            raise Unsupported
+        return None
 
     def _text(self, term: Term) -> str:
         return self._expression.source[term.position : term.end]
@@ -75,9 +135,7 @@ class _Planner:
             defaults = defaults or self._flow.defaults(term)
             indexes = " : ".join(self._selector(branch, defaults) for branch in chosen)
             return f"({'$exists' if term.text == '??' else ''}({test}) ? {indexes})"
-        if term.form is not Form.NAME and any(self._flow.origins(term)):
-            raise Unsupported
-        self._branches.append((term.text if term.form is Form.NAME else None, defaults))
+        self._branches.append((self._field(term), [] if self._keeps_cleaned else defaults))
         return str(len(self._branches) - 1)
 
     def _layers(self, term: Term) -> list[Expressions | None]:

@@ -5,25 +5,20 @@ from collections.abc import Collection, Mapping
 from operator import or_
 from typing import Any, Final
 
-from molecule.data.batches.column_plans import plan_for
 from molecule.data.batches.contract import RowsOutcome
 from molecule.data.batches.own_parents import OwnParents
 from molecule.data.batches.result_types import typed_results
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import (
-    BINARY,
     list_type,
     merged_types,
-    own_types,
 )
-from molecule.expression.compiled.values import Reader, Use
 from molecule.expression.expression import NOTHING, Expression, Expressions
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.errors import StepError
 
-_READER: Final = Reader(length_max=65_536)
 _RANDOM: Final = re.compile(r"\$(?:random|shuffle)\b")
 
 
@@ -136,55 +131,6 @@ def map_rows(expressions: Expressions, rows: Rows, names: Names) -> RowsOutcome:
                     del value[name]
         mapped = mapped.with_typed_values(values, mapped.row_types())
     return RowsOutcome(mapped, errors)
-
-
-def map_whole_rows(expression: Expression, rows: Rows, names: Names) -> RowsOutcome:
-    """Return the rows with one expression's results, which may be `NOTHING`, as their values."""
-    layers = plan_for(expression).layers if rows.columns else None
-    if layers and (outcome := _merge_layers(layers, rows, names)):
-        # The error of a part would quote only that part.
-        failed = sorted(outcome.errors)
-        errors = evaluate_column(expression, rows.take(failed), names)[1] if failed else {}
-        if len(errors) == len(failed):
-            return RowsOutcome(outcome.rows, {failed[at]: error for at, error in errors.items()})
-    column, errors = evaluate_column(expression, rows, names)
-    if errors:
-        column = column.select(
-            lambda cells: [one for at, one in enumerate(cells) if at not in errors]
-        )
-    types = list(map(own_types, column.values, column.value_types()))
-    return RowsOutcome(without_failed(rows, errors).with_typed_values(column.values, types), errors)
-
-
-def _merge_layers(layers: list[Expressions | None], rows: Rows, names: Names) -> RowsOutcome | None:
-    outcomes = [map_rows(one, rows, names) if one else _as_copied(rows) for one in layers]
-    errors = {at: error for one in outcomes if one for at, error in one.errors.items()}
-    merged: Rows | None = None
-    for outcome in outcomes:
-        if outcome is None:
-            return None
-        layer = outcome.rows
-        if errors:
-            layer = layer.where(
-                [at not in errors for at in range(len(rows)) if at not in outcome.errors]
-            )
-        merged = layer if merged is None else merge_rows(merged, layer)
-    return None if merged is None else RowsOutcome(merged, errors)
-
-
-def _as_copied(rows: Rows) -> RowsOutcome | None:
-    """Return the rows as `$` returns them, or None if that needs the interpreter."""
-    columns = dict(sorted(rows.fields().items()))
-    for name, column in columns.items():
-        if column.kind is Kind.ANY and not column.is_arrow:
-            values, _, declined = _READER.column(column.values, Use.COPY)
-            if declined:
-                return None
-            if values is not column.values:
-                pairs = zip(column.values, column.value_types(), strict=True)
-                types = [own or (BINARY if type(cell) is bytes else "") for cell, own in pairs]
-                columns[name] = Column.of_typed(values, types)
-    return RowsOutcome(rows.with_columns(columns))
 
 
 def without_failed(rows: Rows, errors: Collection[int]) -> Rows:

@@ -96,6 +96,8 @@ class Tracer:
         inputs = self.inputs(document, names)
         if result is NOTHING or not (inputs or self.reads_typed_caches(names)):
             return result, ""
+        if CACHES not in self.origins and _is_new(result, inputs):
+            return result, ""
         by_value = matcher(inputs.values(), by_name=not self.engine.keeps_by_value)
         if SANDBOX in self.origins or self._twin is None:
             return result, by_value("", result)
@@ -193,6 +195,16 @@ class Tracer:
                 twins[self.source], [*used, *writer.functions("".join(twins.values()))]
             )
         return None
+
+
+def _is_new(result: Any, inputs: Inputs) -> bool:
+    """Return whether a string is certainly not a copy, because flat inputs have no equal value."""
+    return type(result) is str and all(
+        type(value) is dict
+        and set(map(type, value.values())) <= SCALAR
+        and result not in value.values()
+        for value, _ in inputs.values()
+    )
 
 
 def _input(root: str, document: Document, names: Names) -> tuple[Any, str]:

@@ -38,7 +38,7 @@ _WRAPPERS: Final = {
 _REPLACED: Final = ("$distinct", "$sort", "$cached")
 _SHALLOW: Final = ("$count", "$type", "$keys", "$exists")
 _TAKING_PREDICATES: Final = ("$filter", "$sift", "$single")
-_CLEANING: Final = (
+CLEANING: Final = (
     "$trim", "$replace", "$uppercase", "$lowercase", "$substring", "$substringBefore",
     "$substringAfter", "$pad",
 )  # fmt: skip
@@ -88,11 +88,11 @@ class TwinWriter:
             return f"function({', '.join(texts[:-1])}){_signature(head)} {{{texts[-1]}}}"
         if term.form is Form.VARIABLE and term.text != "$error" and self._flow.computes(term.text):
             call = f"{term.text}($_plain($v))"
-            is_kept = self._keeps_cleaned and term.text in _CLEANING
+            is_kept = self._keeps_cleaned and term.text in CLEANING
             return f"function($v) {{{f'$_cleaned({call}, $v)' if is_kept else call}}}"
         if term.form is Form.CALL and self._flow.is_built_in(term.text):
             call = self._call(term, list(texts))
-            is_kept = is_cleaning and term.text in _CLEANING and bool(texts)
+            is_kept = is_cleaning and term.text in CLEANING and bool(texts)
             return f"$_cleaned({call}, {texts[0]})" if is_kept else call
         if is_operator(term, "?:"):
             text = f"($_plain({texts[0]}) ? ({texts[0]}) : ({texts[1]}))"
@@ -128,7 +128,7 @@ class TwinWriter:
                 term,
                 texts,
                 slice(None),
-                "$_scalar" if name in (*_SHALLOW, *_CLEANING) else "$_plain",
+                "$_scalar" if name in (*_SHALLOW, *CLEANING) else "$_plain",
             )
             if len(texts) < _ARGUMENTS_MIN.get(name, 1) or (
                 name in ("$substring", "$pad") and operands[0].form is Form.NUMBER

@@ -11,7 +11,8 @@ from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import RowsOutcome
-from molecule.data.batches.mapping import map_rows, map_whole_rows, merge_rows, without_failed
+from molecule.data.batches.mapping import map_rows, merge_rows, without_failed
+from molecule.data.batches.whole_rows import map_whole_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import FieldTypes, item_type, nest, own_types, unnest
 from molecule.expression.expression import NOTHING, data_error
