@@ -13,6 +13,8 @@ from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.typed_values import FieldTypes
 
 _CRLF: Final = "\r\n"
+_ARROW_ROWS_MIN: Final = 128
+"""Fewer rows do not repay the fixed cost of Arrow's calls."""
 _FORMULAS: Final[Mapping[str, re.Pattern[str]]] = {
     "default": re.compile(r"[\t\r\n]*(?:=|[-+@][^(|!]*[(|!])"),
     "strict": re.compile(r"(?![-+][0-9]+(?:[.,][0-9]+)*\Z)(?:[\t\r\n]| *[-+=@])"),
@@ -78,7 +80,8 @@ def format_csv_rows(names: Sequence[str], rows: Rows, layout: CsvLayout) -> str:
         return format_csv(names, rows.values(), layout)
     absent, types = Column([None] * len(rows)), FieldTypes(layout)
     columns = [rows.columns.get(name, absent) for name in names]
-    if any(column.is_arrow for column in columns) and (text := _with_arrow(columns, layout)):
+    suits_arrow = len(rows) >= _ARROW_ROWS_MIN and any(column.is_arrow for column in columns)
+    if suits_arrow and (text := _with_arrow(columns, layout)):
         return text
     fields = [_texts(column, types) for column in columns]
     may_be_blank = not any(all(map(str.strip, texts, repeat(" \t\x1a"))) for texts in fields)

@@ -62,7 +62,8 @@ def test_a_row_of_totals_is_recognized(cell, total, count):
     assert (len(results), has_arrow) == (count, True)
 
 
-def test_columns_are_written_like_rows():
+def test_columns_are_written_like_rows(monkeypatch):
+    monkeypatch.setattr("molecule.formats.delimited.writing._ARROW_ROWS_MIN", 1)
     pick = random.Random(1).choice
     cells = [*REGULAR, *IRREGULAR, "=1", " -2", "-3", "\t@a(", "x;y", None, -4, 1e30, True]
     for _ in range(300):
