@@ -34,7 +34,9 @@ def plan(definition: ProcessDefinition, *, is_automatic: bool) -> BatchingPlan:
 
 def unbatched(reason: object) -> BatchingPlan:
     """Return the plan of a process for which `per: auto` does not batch."""
-    return BatchingPlan(explanation=f"one execution per message, because {reason}")
+    return BatchingPlan(
+        has_obstacle=True, explanation=f"one execution per message, because {reason}"
+    )
 
 
 def check(root: YamlNode, reader: ValueReader, options: Options, steps: Sequence[StepNode]) -> None:

@@ -500,6 +500,8 @@ class BatchingPlan:
     """Whether all writes share transactions, in the order of their messages."""
     may_reorder: bool = False
     """Whether a batch must end before a repeated key, unless its writes are ordered."""
+    has_obstacle: bool = False
+    """Whether `per: auto` has found that a batch may give another result."""
     explanation: str = ""
     """The text for the plan of a deployment. Empty for `per: message` and for other triggers."""
 

@@ -299,6 +299,8 @@ class ExecutionRunner:
                 self._order, opened.process, self._assignment, self._record_reader, self._now_ms
             )
             self.running_steps.end(_READING)
+        if opened.process.definition.batching.has_obstacle:
+            write_preview.refuse_retried_batch(facts, started.documents)
         self._pending.append(started)
         try:
             async with asyncio.TaskGroup() as group:

@@ -14,8 +14,9 @@ from molecule.engine.interpreter import Interpreter
 from molecule.engine.protocol import events, failures, instructions
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import BatchWrite, Instruction, PerformRequest
+from molecule.engine.state.run_state import ExecutionFacts
 from molecule.model.document import Document, is_batch
-from molecule.model.errors import StepError
+from molecule.model.errors import InvalidInput, StepError
 from molecule.worker.steps.long_lists import LongLists
 
 RunLocally = Callable[[Instruction], Awaitable[events.Event | None]]
@@ -32,6 +33,16 @@ def message_numbers(documents: Sequence[Document]) -> dict[str, int]:
 
     groups = enumerate(groupby(documents, message_of))
     return {one.id: number for number, (_, records) in groups for one in records}
+
+
+def refuse_retried_batch(facts: ExecutionFacts, documents: Sequence[Document]) -> None:
+    """Raise `InvalidInput` for the retry of a batch. Call it if the version cannot batch."""
+    is_retry = facts.origin != facts.execution and not (facts.begins_at or facts.part_of)
+    if is_retry and any(message_numbers(documents).values()):
+        raise InvalidInput(
+            "the input is a batch of messages, but this version must get one message at a time; "
+            "retry the execution with its original version"
+        )
 
 
 async def document_ids(item: PerformRequest, lists: LongLists) -> list[str]:

@@ -16,6 +16,7 @@ from molecule.config import Limits
 from molecule.connectors.sql.batches import interleaving
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.deployment_site import Site
 from tests.adapters.node.one_node import one_node
 from tests.bench.servers import password_file
@@ -226,3 +227,20 @@ async def test_a_queue_supplies_several_items_of_one_key(tmp_path, database):
         await node.settle()
         assert len(executions(node)) == 2
     assert await database.run("SELECT id, tier, cents FROM t") == [[(1, 7, 5)]]
+
+
+async def test_a_batch_is_not_retried_on_a_version_that_cannot_batch(tmp_path, database):
+    steps = streams.steps_of("when", "t")
+    async with consuming(tmp_path / "node", files_of(steps, database.settings)) as node:
+        await deliver(node, messages_of([delete(1), put(1), put(2)]))
+        (name,) = node.node.state.executions
+        await node.node.commit_command(cancel_execution=c.CancelExecution(execution=name))
+        await node.apply(files_of(steps, database.settings, options={"timeout": "1m"}))
+        await node.bulk(
+            "retry",
+            {"process": "job", "state": "CANCELLED"},
+            version=node.node.state.deployments["dev", "job"].version,
+        )
+        (retry,) = executions(node)
+        assert "original version" in str(await node.read("execution", retry))
+    assert await database.run("SELECT id FROM t") == [[]]
