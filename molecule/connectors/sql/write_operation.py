@@ -5,10 +5,10 @@ A request writes the rows of one or more documents in one transaction.
 Invariant: a request that reports refused rows has written nothing.
 """
 
+import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import replace
-from functools import partial
 from itertools import compress
 from typing import Final
 
@@ -108,9 +108,10 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
 
     async def _write(self, client: Sql, bodies: Rows, call: CallContext, *, alone: bool) -> Written:
         """Write the documents. `alone` means that `call.effect_key` is that of the only one."""
-        given = await tables.computed(
-            len(bodies) if bodies.whole else 0, partial(RequestRows.of, bodies)
-        )
+        if bodies.count <= tables.FEW_ROWS or bodies.whole is None:
+            given = RequestRows.of(bodies)
+        else:
+            given = await asyncio.to_thread(RequestRows.of, bodies)
         if not alone and len(given.rows) > _LISTED_ROWS_MAX * len(bodies):
             raise refuse_batches("each document is a long list of rows already")
         # A prepared statement claims only the call's own effect key.

@@ -64,7 +64,7 @@ class ListWriter:
         else:
             self._documents.append(output)
             if len(self._documents) % _SAMPLE_EVERY == 1:
-                self._document_bytes = _estimated_bytes(Rows.of_values([output.value]))
+                self._document_bytes = _value_bytes(output.value)
             self._added(store, 1, self._document_bytes)
 
     def finish(self, *, as_batches: bool = False) -> list[Document]:
@@ -92,7 +92,9 @@ class ListWriter:
 
     def _added(self, store: BatchAccess, count: int, size_bytes: int) -> None:
         self._count, self._bytes = self._count + count, self._bytes + size_bytes
-        if self._count > store.size.rows_min or self._bytes >= BATCH_BYTES:
+        # A list of one large document, such as a file, would only be unpacked again.
+        is_only = self._count == 1 and not self._items
+        if self._count > store.size.rows_min or (self._bytes >= BATCH_BYTES and not is_only):
             self._flush(store)
 
     def _close_documents(self) -> None:
@@ -143,6 +145,12 @@ def _is_enough(store: BatchAccess, count: int, size_bytes: int) -> bool:
 
 def _shape(rows: Rows) -> tuple[object, ...]:
     return rows.names, rows.parent, rows.media_type, rows.properties
+
+
+def _value_bytes(value: object) -> int:
+    if isinstance(value, bytes):
+        return len(value) * 4 // 3  # A batch holds bytes as base64.
+    return _estimated_bytes(Rows.of_values([value]))
 
 
 def _estimated_bytes(rows: Rows) -> int:

@@ -36,6 +36,7 @@ _GROUP_MIN: Final = 16
 _KEYS_PER_QUERY: Final = 1_000
 _NUMBERED: Final = re.compile(r"(.*[./])(0|[1-9][0-9]{0,14})((?:~[0-9]+)*)")
 _CREATION_KEY: Final = "molecule: table created"
+_INSERT_ALL: Final = f"INSERT INTO {EFFECTS_TABLE} (effect_key) SELECT unnest(CAST($1 AS text[]))"
 _CLAIM_UNLESS_GROUPED: Final = f"""
     INSERT INTO {EFFECTS_TABLE} (effect_key) SELECT CAST($1 AS text) WHERE (
         (SELECT min(effect_key) FROM {EFFECTS_TABLE} WHERE effect_key > $2) < $3
@@ -143,17 +144,17 @@ async def _lock(
 
 
 def _families(keys: RowKeys) -> list[_Siblings]:
+    step = _step_start(keys)
     if keys.numbers is not None:
-        start = _siblings_start(keys, keys.head, keys.tail)
+        start = _siblings_start(step, keys.head, keys.tail)
         return [_Siblings.of(start, range(len(keys.numbers)), keys.numbers)]
-    found: dict[tuple[str, str], list[tuple[int, int]]] = defaultdict(list)
-    for index, key in enumerate(keys.listed):
-        if parts := _NUMBERED.fullmatch(key):
-            found[parts[1], parts[3]].append((index, int(parts[2])))
-    return [
-        _Siblings.of(_siblings_start(keys, *ends), *zip(*members, strict=True))
-        for ends, members in found.items()
-    ]
+    members: dict[tuple[str, str], tuple[list[int], list[int]]] = defaultdict(lambda: ([], []))
+    for index, parts in enumerate(map(_NUMBERED.fullmatch, keys.listed)):
+        if parts:
+            indexes, numbers = members[parts[1], parts[3]]
+            indexes.append(index)
+            numbers.append(int(parts[2]))
+    return [_Siblings.of(_siblings_start(step, *ends), *own) for ends, own in members.items()]
 
 
 def _step_start(keys: RowKeys) -> str:
@@ -170,8 +171,8 @@ def _group_key_bounds(keys: RowKeys) -> list[str]:
     return [_block_start(_step_start(keys) + digit * 20, 0) for digit in "09"]
 
 
-def _siblings_start(keys: RowKeys, head: str, tail: str) -> str:
-    return _step_start(keys) + _digest(f"{head}\0{tail}")
+def _siblings_start(step_start: str, head: str, tail: str) -> str:
+    return step_start + _digest(f"{head}\0{tail}")
 
 
 def _digest(text: str) -> str:
@@ -225,6 +226,8 @@ def _group_keys(families: Iterable[_Siblings], done: set[int]) -> dict[str, Sequ
     groups: dict[str, Sequence[int]] = {}
     for family in families:
         numbers, indexes = family.numbers, family.indexes
+        if len(numbers) < _GROUP_MIN:
+            continue
         if done:
             numbers = [one for at, one in zip(indexes, numbers, strict=True) if at not in done]
             indexes = [at for at in indexes if at not in done]
@@ -262,10 +265,14 @@ async def _existing(client: Sql, connection: "AsyncConnection", keys: Sequence[s
 
 async def _insert(client: Sql, connection: "AsyncConnection", keys: Sequence[str]) -> None:
     """Insert new keys. If another execution has just claimed one, the batch fails on its data."""
-    if keys:
+    if not keys:
+        return
+    if isinstance(client.dialect, Postgresql):
+        await connection.exec_driver_sql(_INSERT_ALL, [(list(keys),)])
+    else:
         rows = [{"effect_key": _bound(client, key)} for key in keys]
         await connection.execute(_table().insert(), rows)
-        await client.record_claims(connection, keys)
+    await client.record_claims(connection, keys)
 
 
 def _table() -> Any:

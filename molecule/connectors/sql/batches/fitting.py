@@ -55,8 +55,8 @@ class TableWrite:
                 raise self._no_column(name)
         return [resolved[name] for name in fields]
 
-    def _fit_row(self, row: Mapping[str, Any], types: FieldTypes) -> dict[str, Any]:
-        """Do for one row what `_fit` does, without the fixed cost of each column."""
+    def fit_row(self, row: Mapping[str, Any], types: FieldTypes) -> dict[str, Any]:
+        """Do for one row what `fit` does, without the fixed cost of each column."""
         row, fitted, writer = marked_row(row, types), {}, self.writer
         for source, name in self.resolve(row).items():
             value = row[source]
@@ -77,7 +77,7 @@ class TableWrite:
         if len(rows) != 1:
             return await tables.computed(len(rows), partial(self._fit, rows))
         try:
-            return TableRows.of_row(self._fit_row(rows.values()[0], rows.types))
+            return TableRows.of_row(self.fit_row(rows.values()[0], rows.types))
         except StepError as error:
             raise refuse_rows({0: error}) from None
 

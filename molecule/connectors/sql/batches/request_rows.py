@@ -32,6 +32,9 @@ class RequestRows:
         if whole is None or list not in map(type, whole.values):
             return cls(bodies, bodies)
         lists = [body if type(body) is list else (body,) for body in whole.values]
+        if len(lists) == 1:  # The list may be long, and is converted later in a thread.
+            listed = Column(list(lists[0]), declared=whole.declared)
+            return cls(bodies, Rows(len(lists[0]), whole=listed), [len(lists[0])])
         values, sizes = list(chain.from_iterable(lists)), list(map(len, lists))
         rows = Rows(len(values)).with_typed_values(values, _repeated(bodies.row_types(), sizes))
         return cls(bodies, rows, sizes)

@@ -131,10 +131,9 @@ class _Write:
     async def run(self, session: Session, plan: _Plan) -> Written | None:
         write = self._fitting(session, plan.columns)
         try:
-            columns = (await write.fit(self.rows)).columns
+            values = await self._values(write, plan.written)
         except StepError:  # The general path checks the rows against the table as it is now.
             return None
-        values = parameter_rows(map(columns.__getitem__, plan.written))
         locks = lock_names(self.table.name, plan.match, self.rows.values()) if plan.match else []
 
         async def send(until_s: float = math.inf) -> Written | None:
@@ -159,6 +158,12 @@ class _Write:
         session.call.before_send()
         session.is_committing = True
         return await send(latest_s)
+
+    async def _values(self, write: TableWrite, names: Sequence[str]) -> list[tuple[Any, ...]]:
+        if self.rows.count == 1:
+            row = write.fit_row(self.rows.values()[0], self.rows.types)
+            return [tuple(map(row.__getitem__, names))]
+        return parameter_rows(map((await write.fit(self.rows)).columns.__getitem__, names))
 
     def _fitting(self, session: Session, columns: Mapping[str, PostgresqlType]) -> TableWrite:
         table = self.table

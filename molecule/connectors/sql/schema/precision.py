@@ -212,4 +212,9 @@ def _outline(column: Column) -> bytes:
 
 
 def _contains(*patterns: bytes) -> Callable[[Column], bool]:
-    return lambda column: any(map(_outline(column).__contains__, patterns))
+    def contains(column: Column) -> bool:
+        outline = _outline(column)
+        # Searching for one byte is many times faster, and usually rules a pattern out.
+        return any(all(map(outline.__contains__, set(one))) and one in outline for one in patterns)
+
+    return contains
