@@ -6,9 +6,10 @@ before the commit request is definite.
 """
 
 import asyncio
+import math
 import re
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 from urllib.parse import urlsplit
@@ -50,7 +51,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, MoleculeError, StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.model.settings.optional_extras import install_hint
-from molecule.support.call_timeouts import time_limit
+from molecule.support.call_timeouts import CallTimeout, time_limit
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
@@ -505,9 +506,9 @@ class Sql:
         is_file = isinstance(self.dialect, Sqlite)
         is_rolling = is_streaming and call.rolling_timeouts is not None
         async with (
-            asyncio.timeout(None) if is_file else time_limit(call, _CLOSE_GRACE_S),
+            nullcontext() if is_file else time_limit(call, _CLOSE_GRACE_S),
             time_limit(call),
-            asyncio.timeout_at(None if is_rolling else call.deadline),
+            nullcontext() if is_rolling else CallTimeout(math.inf, call.deadline),
         ):
             yield
 

@@ -233,7 +233,6 @@ class Postgresql(ServerDialect):
         )
 
     async def _set_timeouts(self, connection: "AsyncConnection", remaining_s: float) -> None:
-        from sqlalchemy import text
 
         remaining_ms = max(1, int(remaining_s * 1000))
         limits = {
@@ -243,7 +242,7 @@ class Postgresql(ServerDialect):
         }
         named = {name: str(milliseconds) for name, milliseconds in limits.items()}
         # Asking here saves a round trip. The answer holds for this transaction only.
-        result = await connection.execute(text(_LIMITS), named | {"effects": EFFECTS_TABLE})
+        result = await connection.execute(_constant(_LIMITS), named | {"effects": EFFECTS_TABLE})
         *_, connection.info[_HAS_EFFECTS_TABLE], connection.info[HAS_SNAPSHOT] = result.one()
 
     async def claim_effect_key(self, connection: "AsyncConnection", key: str) -> bool:
@@ -275,10 +274,8 @@ class Postgresql(ServerDialect):
         self, connection: "AsyncConnection", table: str
     ) -> Mapping[str, PostgresqlType]:
         """Return the declared type of each column, using the search path if there is no schema."""
-        from sqlalchemy import text
-
         name = postgresql_parameters.quoted_name(table)
-        rows = (await connection.execute(text(_COLUMNS), {"name": name})).all()
+        rows = (await connection.execute(_constant(_COLUMNS), {"name": name})).all()
         found = Interception()
         if rows and rows[0][-1]:
             may_skip, has_children, has_rules, is_readable = rows[0][-1]
@@ -303,9 +300,7 @@ class Postgresql(ServerDialect):
 
     async def lock_rows(self, connection: "AsyncConnection", rows: Sequence[str]) -> None:
         """Take the advisory locks of several rows, in the given order."""
-        from sqlalchemy import text
-
-        await connection.execute(text(LOCK_ROWS.format(":names")), {"names": list(rows)})
+        await connection.execute(_constant(LOCK_ROWS.format(":names")), {"names": list(rows)})
 
     async def parameter_types(
         self, connection: "AsyncConnection", statement: Statement
@@ -428,6 +423,14 @@ async def _is_server_session(connection: Any) -> bool:
     process_id = int(connection.get_server_pid())
     status = await connection.execute(f"SELECT 1 WHERE pg_backend_pid() = {process_id}")
     return bool(status == "SELECT 1")
+
+
+@cache
+def _constant(sql: str) -> Any:
+    """Return a fixed statement, which SQLAlchemy would otherwise parse in every transaction."""
+    from sqlalchemy import text
+
+    return text(sql)
 
 
 @cache
