@@ -10,6 +10,7 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 
 MOVED: dict[str, str] = {
+    "connectors.sql.batches": "connectors.sql.bulk",
     "component.formats.typed.columns": "formats.schemas.columns",
     "engine.batches.writes": "engine.operations.batch_writes",
     "engine.batches.lookups": "engine.operations.batch_lookups",

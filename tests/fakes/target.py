@@ -11,7 +11,7 @@ from molecule.component.registry import Registry, discover, operation, trigger
 from molecule.component.spec import Field, Spec
 from molecule.component.triggering import TriggerContext
 from molecule.component.writes import APPENDS, SENDS, Writes
-from molecule.connectors.sql.batches.tables import converted_values
+from molecule.connectors.sql.bulk.tables import converted_values
 from molecule.data.batches.contract import refuse_rows
 from molecule.data.codec import payload
 from molecule.engine.protocol import failures

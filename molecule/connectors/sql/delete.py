@@ -5,9 +5,9 @@ from molecule.component.contract import Receipt, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import declared_writes, time_rules
-from molecule.connectors.sql.batches.fitting import TableWrite
-from molecule.connectors.sql.batches.table_writer import Refusals
-from molecule.connectors.sql.batches.target_table import TargetTable
+from molecule.connectors.sql.bulk.fitting import TableWrite
+from molecule.connectors.sql.bulk.table_writer import Refusals
+from molecule.connectors.sql.bulk.target_table import TargetTable
 from molecule.connectors.sql.dialects.base import check_table_name
 from molecule.connectors.sql.row_source import RowSource
 from molecule.connectors.sql.rows import EXACTLY_ONCE

@@ -6,10 +6,10 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import UNDECLARED
 from molecule.connectors.sql import declared_writes, time_rules
-from molecule.connectors.sql.batches.fitting import TableWrite
-from molecule.connectors.sql.batches.table_writer import Refusals
-from molecule.connectors.sql.batches.target_table import TargetTable
-from molecule.connectors.sql.batches.writing import Written
+from molecule.connectors.sql.bulk.fitting import TableWrite
+from molecule.connectors.sql.bulk.table_writer import Refusals
+from molecule.connectors.sql.bulk.target_table import TargetTable
+from molecule.connectors.sql.bulk.writing import Written
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.prepared import statements
 from molecule.connectors.sql.rows import EXACTLY_ONCE

@@ -7,9 +7,9 @@ from molecule.component.contract import Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import declared_writes, time_rules
-from molecule.connectors.sql.batches import target_table
-from molecule.connectors.sql.batches.fitting import TableWrite
-from molecule.connectors.sql.batches.writing import Written
+from molecule.connectors.sql.bulk import target_table
+from molecule.connectors.sql.bulk.fitting import TableWrite
+from molecule.connectors.sql.bulk.writing import Written
 from molecule.connectors.sql.dialects.base import check_column_name
 from molecule.connectors.sql.row_source import RowSource
 from molecule.connectors.sql.rows import EXACTLY_ONCE

@@ -9,8 +9,8 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import time_rules
-from molecule.connectors.sql.batches.lookups import Lookups
-from molecule.connectors.sql.batches.tables import converted_values
+from molecule.connectors.sql.bulk.lookups import Lookups
+from molecule.connectors.sql.bulk.tables import converted_values
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules

@@ -11,8 +11,8 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import time_rules
-from molecule.connectors.sql.batches.reading import read_all
-from molecule.connectors.sql.batches.result_sink import PAGE_ROWS, too_many_rows
+from molecule.connectors.sql.bulk.reading import read_all
+from molecule.connectors.sql.bulk.result_sink import PAGE_ROWS, too_many_rows
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.incremental import FIELDS, Cursor, IncrementalLoad
 from molecule.connectors.sql.prepared.statements import read_at_most

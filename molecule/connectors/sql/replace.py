@@ -19,9 +19,9 @@ from molecule.component.contract import (
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import declared_writes, time_rules
-from molecule.connectors.sql.batches import target_table
-from molecule.connectors.sql.batches.replacement import Portion, Replacement, replacing
-from molecule.connectors.sql.batches.target_table import TargetTable
+from molecule.connectors.sql.bulk import target_table
+from molecule.connectors.sql.bulk.replacement import Portion, Replacement, replacing
+from molecule.connectors.sql.bulk.target_table import TargetTable
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.replacing_rows import DocumentRows, ReplacingRows, portion_of
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules

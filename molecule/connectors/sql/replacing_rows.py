@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 from molecule.component.config import Config
 from molecule.component.contract import JointPart, StepContext
-from molecule.connectors.sql.batches.replacement import Portion
-from molecule.connectors.sql.batches.tables import FEW_ROWS
+from molecule.connectors.sql.bulk.replacement import Portion
+from molecule.connectors.sql.bulk.tables import FEW_ROWS
 from molecule.connectors.sql.dialects.base import check_column_name
 from molecule.connectors.sql.row_source import Row, RowSource
 from molecule.connectors.sql.schema import column_names

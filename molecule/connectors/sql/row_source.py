@@ -5,8 +5,8 @@ from typing import Any, TypeVar
 
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
-from molecule.connectors.sql.batches import tables
-from molecule.connectors.sql.batches.request_rows import RequestRows
+from molecule.connectors.sql.bulk import tables
+from molecule.connectors.sql.bulk.request_rows import RequestRows
 from molecule.connectors.sql.dialects.base import check_column_name, is_column_name
 from molecule.connectors.sql.schema import column_names
 from molecule.data.batches.mapping import evaluate_column, map_rows

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from itertools import compress
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.connectors.sql.batches.claims import Claims
+from molecule.connectors.sql.bulk.claims import Claims
 from molecule.connectors.sql.dialects.base import ANSWERS_TABLE, Dialect
 from molecule.data.batches.contract import refuse_batches
 from molecule.data.codec.payload import decode_value, encode_value

@@ -5,8 +5,8 @@ from molecule.component.contract import Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import declared_writes, time_rules
-from molecule.connectors.sql.batches import target_table
-from molecule.connectors.sql.batches.writing import Written
+from molecule.connectors.sql.bulk import target_table
+from molecule.connectors.sql.bulk.writing import Written
 from molecule.connectors.sql.row_source import RowSource
 from molecule.connectors.sql.write_operation import TableWriteOperation
 from molecule.model.document import Document

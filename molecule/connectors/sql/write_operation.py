@@ -16,13 +16,13 @@ from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Receipt, Reply, Request, StepContext
 from molecule.connectors.sql import stored_results
-from molecule.connectors.sql.batches import effect_ledger, interleaving, tables, writing
-from molecule.connectors.sql.batches.claims import Claims
-from molecule.connectors.sql.batches.fitting import TableWrite
-from molecule.connectors.sql.batches.request_rows import RequestRows, bodies_of
-from molecule.connectors.sql.batches.table_writer import Refusals
-from molecule.connectors.sql.batches.target_table import TargetTable
-from molecule.connectors.sql.batches.writing import Written
+from molecule.connectors.sql.bulk import effect_ledger, interleaving, tables, writing
+from molecule.connectors.sql.bulk.claims import Claims
+from molecule.connectors.sql.bulk.fitting import TableWrite
+from molecule.connectors.sql.bulk.request_rows import RequestRows, bodies_of
+from molecule.connectors.sql.bulk.table_writer import Refusals
+from molecule.connectors.sql.bulk.target_table import TargetTable
+from molecule.connectors.sql.bulk.writing import Written
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.prepared import table_writes
 from molecule.connectors.sql.row_source import RowSource

@@ -8,8 +8,8 @@ import pytest
 
 from molecule.component.contract import RowKeys
 from molecule.connectors.sql import effect_expiry
-from molecule.connectors.sql.batches import effect_ledger, writing
-from molecule.connectors.sql.batches.target_table import TargetTable
+from molecule.connectors.sql.bulk import effect_ledger, writing
+from molecule.connectors.sql.bulk.target_table import TargetTable
 from molecule.data.rows.arrow_columns import as_arrow
 from molecule.data.rows.row_batches import Rows
 from molecule.model.naming.execution_ids import make_id

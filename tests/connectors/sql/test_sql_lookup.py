@@ -6,7 +6,7 @@ import pytest
 import pytest_asyncio
 
 from molecule.config import Limits
-from molecule.connectors.sql.batches.lookups import Lookups
+from molecule.connectors.sql.bulk.lookups import Lookups
 from tests.connectors import sql_steps
 from tests.connectors.sql import test_sql_batches
 from tests.fakes.loads import Load, same_with_and_without_batches

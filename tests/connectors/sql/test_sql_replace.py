@@ -6,7 +6,7 @@ import pytest
 import pytest_asyncio
 
 from molecule.config import Limits
-from molecule.connectors.sql.batches.replacement import Replacement
+from molecule.connectors.sql.bulk.replacement import Replacement
 from molecule.engine.control import repair_profiles
 from tests.connectors.sql.test_sql_batches import ORIGIN, database, rows, target  # noqa: F401
 from tests.fakes.loads import Load

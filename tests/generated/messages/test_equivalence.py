@@ -13,7 +13,7 @@ import pytest
 import yaml
 
 from molecule.config import Limits
-from molecule.connectors.sql.batches import interleaving
+from molecule.connectors.sql.bulk import interleaving
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.wire.v1 import commands_pb2 as c

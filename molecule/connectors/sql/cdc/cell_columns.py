@@ -4,7 +4,7 @@ from binascii import unhexlify
 from collections.abc import Sequence
 from typing import Final
 
-from molecule.connectors.sql.batches.postgresql.copy_text import CONVERTERS
+from molecule.connectors.sql.bulk.postgresql.copy_text import CONVERTERS
 from molecule.connectors.sql.cdc.session import STABLE_TYPES, Session
 from molecule.connectors.sql.dialects.postgresql.results import document_value
 from molecule.data.rows import json_nulls

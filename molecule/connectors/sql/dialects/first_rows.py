@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from molecule.connectors.sql.batches.result_sink import PAGE_ROWS, ResultSink
+from molecule.connectors.sql.bulk.result_sink import PAGE_ROWS, ResultSink
 from molecule.connectors.sql.dialects.result_description import ResultDescription
 
 if TYPE_CHECKING:

@@ -9,11 +9,11 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from molecule.component.contract import CallContext
-from molecule.connectors.sql.batches import effect_ledger
-from molecule.connectors.sql.batches.postgresql import description
-from molecule.connectors.sql.batches.postgresql.writes import WITHOUT_RESULT
-from molecule.connectors.sql.batches.write_counts import WriteCounts, always_inserts, written_table
-from molecule.connectors.sql.batches.writing import Written
+from molecule.connectors.sql.bulk import effect_ledger
+from molecule.connectors.sql.bulk.postgresql import description
+from molecule.connectors.sql.bulk.postgresql.writes import WITHOUT_RESULT
+from molecule.connectors.sql.bulk.write_counts import WriteCounts, always_inserts, written_table
+from molecule.connectors.sql.bulk.writing import Written
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import is_identifier
 from molecule.connectors.sql.dialects.first_rows import FirstRows

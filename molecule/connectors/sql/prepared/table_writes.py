@@ -8,14 +8,14 @@ from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
 from molecule.component.contract import CallContext, Receipt
-from molecule.connectors.sql.batches import effect_ledger, tables
-from molecule.connectors.sql.batches.fitting import TableWrite
-from molecule.connectors.sql.batches.postgresql import statements as postgresql_statements
-from molecule.connectors.sql.batches.postgresql.encoding import parameter_rows
-from molecule.connectors.sql.batches.postgresql.writes import IS_PLAIN, PostgresqlWriter
-from molecule.connectors.sql.batches.row_locks import lock_names
-from molecule.connectors.sql.batches.target_table import TargetTable
-from molecule.connectors.sql.batches.writing import Written
+from molecule.connectors.sql.bulk import effect_ledger, tables
+from molecule.connectors.sql.bulk.fitting import TableWrite
+from molecule.connectors.sql.bulk.postgresql import statements as postgresql_statements
+from molecule.connectors.sql.bulk.postgresql.encoding import parameter_rows
+from molecule.connectors.sql.bulk.postgresql.writes import IS_PLAIN, PostgresqlWriter
+from molecule.connectors.sql.bulk.row_locks import lock_names
+from molecule.connectors.sql.bulk.target_table import TargetTable
+from molecule.connectors.sql.bulk.writing import Written
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.interception import Interception
 from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType

@@ -8,7 +8,7 @@ from contextlib import AbstractAsyncContextManager
 from typing import Any, Final, NamedTuple
 
 from molecule.component.contract import CallContext
-from molecule.connectors.sql.batches.reading import PageReader, read_all
+from molecule.connectors.sql.bulk.reading import PageReader, read_all
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.replication.cell_forms import form_for
 from molecule.connectors.sql.replication.checksums import TableChecksum

@@ -11,7 +11,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Spec
-from molecule.connectors.sql.batches.reading import read_all
+from molecule.connectors.sql.bulk.reading import read_all
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import statement_error
 from molecule.connectors.sql.incremental import Cursor, IncrementalLoad

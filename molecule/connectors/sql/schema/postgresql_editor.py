@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-from molecule.connectors.sql.batches.postgresql.loops import literal
+from molecule.connectors.sql.bulk.postgresql.loops import literal
 from molecule.connectors.sql.dialects.base import statement_error
 from molecule.connectors.sql.schema.column_types import Guess, exactly_declared
 from molecule.connectors.sql.schema.table_editor import TableEditor

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar
 
-from molecule.connectors.sql.batches import tables
+from molecule.connectors.sql.bulk import tables
 from molecule.connectors.sql.schema.widening import OwnType
 
 if TYPE_CHECKING:

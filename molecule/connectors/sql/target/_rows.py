@@ -8,11 +8,11 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Final, NamedTuple
 
-from molecule.connectors.sql.batches import tables
-from molecule.connectors.sql.batches.fitting import TableWrite
-from molecule.connectors.sql.batches.replacement import data_error_of
-from molecule.connectors.sql.batches.table_rows import TableRows
-from molecule.connectors.sql.batches.write_counts import WriteCounts
+from molecule.connectors.sql.bulk import tables
+from molecule.connectors.sql.bulk.fitting import TableWrite
+from molecule.connectors.sql.bulk.replacement import data_error_of
+from molecule.connectors.sql.bulk.table_rows import TableRows
+from molecule.connectors.sql.bulk.write_counts import WriteCounts
 from molecule.connectors.sql.dialects.base import row_error
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
 from molecule.connectors.sql.dialects.mysql.errors import error_number

@@ -8,10 +8,10 @@ from dataclasses import replace
 from typing import Any, Final, TypeVar
 
 from molecule.component.contract import CallContext
-from molecule.connectors.sql.batches import effect_ledger, tables
-from molecule.connectors.sql.batches.databases import WRITERS
-from molecule.connectors.sql.batches.fitting import TableWrite
-from molecule.connectors.sql.batches.reading import PageReader, read_all
+from molecule.connectors.sql.bulk import effect_ledger, tables
+from molecule.connectors.sql.bulk.databases import WRITERS
+from molecule.connectors.sql.bulk.fitting import TableWrite
+from molecule.connectors.sql.bulk.reading import PageReader, read_all
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import split_table_name
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql

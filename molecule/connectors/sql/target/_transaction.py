@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.contract import CallContext
 from molecule.connectors.sql import effect_expiry, stored_results, time_rules
-from molecule.connectors.sql.batches import effect_ledger, replacement, target_table
-from molecule.connectors.sql.batches.databases import EDITORS, WRITERS
-from molecule.connectors.sql.batches.fitting import TableWrite
+from molecule.connectors.sql.bulk import effect_ledger, replacement, target_table
+from molecule.connectors.sql.bulk.databases import EDITORS, WRITERS
+from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import split_table_name
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql

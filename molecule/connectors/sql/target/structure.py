@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.connectors.sql.batches.databases import EDITORS
+from molecule.connectors.sql.bulk.databases import EDITORS
 from molecule.connectors.sql.dialects.base import ColumnType, Dialect
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql

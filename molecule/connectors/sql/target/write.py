@@ -9,7 +9,7 @@ from molecule.component.contract import CallContext, Reply, Request
 from molecule.component.registry import operation
 from molecule.component.spec import Field
 from molecule.connectors.sql import time_rules
-from molecule.connectors.sql.batches import target_table
+from molecule.connectors.sql.bulk import target_table
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.connectors.support.warehouses.target import TableTarget
 from molecule.connectors.support.warehouses.write import Write

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import orjson
 
-from molecule.connectors.sql.batches.postgresql import reads as postgresql_reads
+from molecule.connectors.sql.bulk.postgresql import reads as postgresql_reads
 from molecule.connectors.sql.dialects import first_rows
 from molecule.connectors.sql.dialects.base import named_arguments, statement_error
 from molecule.connectors.sql.dialects.postgresql.catalog_types import (

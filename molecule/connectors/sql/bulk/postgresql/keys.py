@@ -7,8 +7,8 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.connectors.sql.batches.postgresql.loops import fetch
-from molecule.connectors.sql.batches.tables import computed_during
+from molecule.connectors.sql.bulk.postgresql.loops import fetch
+from molecule.connectors.sql.bulk.tables import computed_during
 
 _BIGINT_BITS: Final = 64
 _SAMPLE_KEYS: Final = 61

@@ -6,9 +6,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from molecule.component.contract import Receipt
-from molecule.connectors.sql.batches import tables
-from molecule.connectors.sql.batches.table_rows import TableRows
-from molecule.connectors.sql.batches.write_counts import WriteCounts, always_inserts, written_table
+from molecule.connectors.sql.bulk import tables
+from molecule.connectors.sql.bulk.table_rows import TableRows
+from molecule.connectors.sql.bulk.write_counts import WriteCounts, always_inserts, written_table
 from molecule.connectors.sql.dialects.base import ColumnType, Dialect, bound_row, is_identifier
 from molecule.connectors.sql.dialects.first_rows import FirstRows
 from molecule.connectors.sql.dialects.interception import Interception

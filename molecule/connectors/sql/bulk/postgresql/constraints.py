@@ -7,9 +7,9 @@ have. The table must have no triggers, which could correct a value.
 from collections.abc import Mapping
 from typing import Any, Final
 
-from molecule.connectors.sql.batches.postgresql.loops import fetch
-from molecule.connectors.sql.batches.postgresql.statements import Statements
-from molecule.connectors.sql.batches.table_rows import TableRows
+from molecule.connectors.sql.bulk.postgresql.loops import fetch
+from molecule.connectors.sql.bulk.postgresql.statements import Statements
+from molecule.connectors.sql.bulk.table_rows import TableRows
 from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType
 from molecule.connectors.sql.dialects.postgresql.parameters import quoted_name
 

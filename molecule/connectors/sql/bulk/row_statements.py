@@ -7,9 +7,9 @@ from functools import cache
 from operator import itemgetter
 from typing import Any, Final
 
-from molecule.connectors.sql.batches.table_rows import TableRows
-from molecule.connectors.sql.batches.table_writer import TableWriter
-from molecule.connectors.sql.batches.tables import quoted, quoted_table
+from molecule.connectors.sql.bulk.table_rows import TableRows
+from molecule.connectors.sql.bulk.table_writer import TableWriter
+from molecule.connectors.sql.bulk.tables import quoted, quoted_table
 
 Attempts = Sequence[tuple[str, Any]]
 """The statements of one row with their parameters. They run until one has matched a row."""

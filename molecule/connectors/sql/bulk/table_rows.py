@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from itertools import compress, pairwise, repeat
 from typing import Any
 
-from molecule.connectors.sql.batches.tables import FEW_ROWS
+from molecule.connectors.sql.bulk.tables import FEW_ROWS
 from molecule.data.rows.columns import Column, Kind, Selection
 
 

@@ -3,10 +3,10 @@
 from collections.abc import Mapping
 from typing import Final
 
-from molecule.connectors.sql.batches.mysql_writes import MysqlWriter
-from molecule.connectors.sql.batches.postgresql.writes import PostgresqlWriter
-from molecule.connectors.sql.batches.sqlite_writes import SqliteWriter
-from molecule.connectors.sql.batches.table_writer import OracleWriter, TableWriter
+from molecule.connectors.sql.bulk.mysql_writes import MysqlWriter
+from molecule.connectors.sql.bulk.postgresql.writes import PostgresqlWriter
+from molecule.connectors.sql.bulk.sqlite_writes import SqliteWriter
+from molecule.connectors.sql.bulk.table_writer import OracleWriter, TableWriter
 from molecule.connectors.sql.dialects.base import Dialect
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
 from molecule.connectors.sql.dialects.oracle.dialect import Oracle

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final
 
-from molecule.connectors.sql.batches.result_sink import Page
+from molecule.connectors.sql.bulk.result_sink import Page
 from molecule.connectors.sql.dialects.document_values import to_document_value
 from molecule.connectors.sql.dialects.postgresql.results import document_value
 from molecule.data.rows import json_nulls

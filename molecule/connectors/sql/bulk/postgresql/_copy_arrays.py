@@ -9,8 +9,8 @@ from typing import Final
 
 from pyarrow import csv
 
-from molecule.connectors.sql.batches.postgresql.copy_text import CONVERTERS, CopiedColumn
-from molecule.connectors.sql.batches.result_sink import Page
+from molecule.connectors.sql.bulk.postgresql.copy_text import CONVERTERS, CopiedColumn
+from molecule.connectors.sql.bulk.result_sink import Page
 from molecule.data.rows.arrow_arrays import Array, characters, contiguous, joined, pa, pc, text
 from molecule.data.rows.arrow_columns import ArrowColumn
 from molecule.data.rows.columns import Column, Kind

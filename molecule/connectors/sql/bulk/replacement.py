@@ -13,10 +13,10 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from molecule.component.contract import CallContext, Receipt
-from molecule.connectors.sql.batches import tables, writing
-from molecule.connectors.sql.batches.fitting import TableWrite
-from molecule.connectors.sql.batches.table_writer import TableWriter
-from molecule.connectors.sql.batches.target_table import TargetTable
+from molecule.connectors.sql.bulk import tables, writing
+from molecule.connectors.sql.bulk.fitting import TableWrite
+from molecule.connectors.sql.bulk.table_writer import TableWriter
+from molecule.connectors.sql.bulk.target_table import TargetTable
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import split_table_name, statement_error
 from molecule.connectors.sql.dialects.postgresql.dialect import HAS_SNAPSHOT

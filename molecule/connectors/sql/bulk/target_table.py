@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Final
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.spec import Field
-from molecule.connectors.sql.batches import tables
-from molecule.connectors.sql.batches.databases import EDITORS, WRITERS
-from molecule.connectors.sql.batches.fitting import TableWrite
+from molecule.connectors.sql.bulk import tables
+from molecule.connectors.sql.bulk.databases import EDITORS, WRITERS
+from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import (
     ColumnType,

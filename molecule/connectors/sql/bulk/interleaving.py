@@ -10,11 +10,11 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from molecule.component.contract import CallContext, Receipt, Reply, RowKeys
-from molecule.connectors.sql.batches import effect_ledger, tables, writing
-from molecule.connectors.sql.batches.fitting import TableWrite
-from molecule.connectors.sql.batches.table_writer import StepRows
-from molecule.connectors.sql.batches.target_table import TargetTable
-from molecule.connectors.sql.batches.write_counts import WriteCounts
+from molecule.connectors.sql.bulk import effect_ledger, tables, writing
+from molecule.connectors.sql.bulk.fitting import TableWrite
+from molecule.connectors.sql.bulk.table_writer import StepRows
+from molecule.connectors.sql.bulk.target_table import TargetTable
+from molecule.connectors.sql.bulk.write_counts import WriteCounts
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.data.batches.contract import blame_row, refuse_batches, refuse_rows, refused_rows

@@ -5,8 +5,8 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.connectors.sql.batches.postgresql import loops
-from molecule.connectors.sql.batches.postgresql.loops import ROW, RowError
+from molecule.connectors.sql.bulk.postgresql import loops
+from molecule.connectors.sql.bulk.postgresql.loops import ROW, RowError
 
 _TURN: Final = f"""
     DECLARE "the cursor" refcursor := 'molecule rows {{}}'; {ROW} record;

@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.contract import CallContext
-from molecule.connectors.sql.batches.result_sink import ResultSink
+from molecule.connectors.sql.bulk.result_sink import ResultSink
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.first_rows import SINK_OPTION
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql

@@ -20,7 +20,7 @@ def parameter_rows(columns: Iterable[Column]) -> list[tuple[str | None, ...]]:
 def copy_lines(columns: Collection[Column]) -> bytes:
     """Return the rows in the text format of `COPY`."""
     if any(map(_is_flat_array, columns)):
-        from molecule.connectors.sql.batches.postgresql import _write_arrays
+        from molecule.connectors.sql.bulk.postgresql import _write_arrays
 
         return _write_arrays.copy_lines(
             one if _is_flat_array(one) else _copy_cells(one) for one in columns
@@ -61,7 +61,7 @@ def string_array(column: Column) -> tuple[str, str | list[Any]]:
     The driver encodes one long string ten times faster than an array.
     """
     if _is_flat_array(column):
-        from molecule.connectors.sql.batches.postgresql import _write_arrays
+        from molecule.connectors.sql.bulk.postgresql import _write_arrays
 
         if delimited := _write_arrays.delimited(column, _SEPARATOR, _NULL):
             return _SPLIT, delimited

@@ -5,10 +5,10 @@ from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.connectors.sql.batches.postgresql import copy_text
-from molecule.connectors.sql.batches.postgresql import description as postgresql_description
-from molecule.connectors.sql.batches.postgresql.copy_text import CopiedColumn
-from molecule.connectors.sql.batches.result_sink import PAGE_ROWS, Page, ResultSink
+from molecule.connectors.sql.bulk.postgresql import copy_text
+from molecule.connectors.sql.bulk.postgresql import description as postgresql_description
+from molecule.connectors.sql.bulk.postgresql.copy_text import CopiedColumn
+from molecule.connectors.sql.bulk.result_sink import PAGE_ROWS, Page, ResultSink
 from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType
 from molecule.connectors.sql.statement import Statement
 from molecule.data.lists.list_builder import BATCH_BYTES, BATCH_ROWS
@@ -96,7 +96,7 @@ def _literal(text: str | None) -> str:
 def _to_page(content: bytes, layout: Sequence[CopiedColumn]) -> Page:
     if len(content) < _ARROW_BYTES_MIN:
         return copy_text.to_page(content, layout)
-    from molecule.connectors.sql.batches.postgresql import _copy_arrays
+    from molecule.connectors.sql.bulk.postgresql import _copy_arrays
 
     return _copy_arrays.to_page(content, layout)
 

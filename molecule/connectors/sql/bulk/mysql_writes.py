@@ -11,10 +11,10 @@ from decimal import Decimal
 from itertools import chain, islice
 from typing import Any, Final
 
-from molecule.connectors.sql.batches import row_statements, tables
-from molecule.connectors.sql.batches.row_statements import Attempts
-from molecule.connectors.sql.batches.table_rows import TableRows
-from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter, named_precision
+from molecule.connectors.sql.bulk import row_statements, tables
+from molecule.connectors.sql.bulk.row_statements import Attempts
+from molecule.connectors.sql.bulk.table_rows import TableRows
+from molecule.connectors.sql.bulk.table_writer import Refusals, TableWriter, named_precision
 from molecule.connectors.sql.dialects.base import no_returned_row, split_table_name
 from molecule.connectors.sql.dialects.mysql.statements import RepeatedStatement, query
 from molecule.connectors.sql.dialects.value_conversion import modifiers, statement_values

@@ -5,9 +5,9 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from molecule.connectors.sql.batches import tables
-from molecule.connectors.sql.batches.table_rows import TableRows
-from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter
+from molecule.connectors.sql.bulk import tables
+from molecule.connectors.sql.bulk.table_rows import TableRows
+from molecule.connectors.sql.bulk.table_writer import Refusals, TableWriter
 from molecule.connectors.sql.dialects.mysql.values import MARIADB_JSON
 from molecule.connectors.sql.dialects.value_conversion import json_text
 from molecule.connectors.sql.encoded_bytes import is_unmarked_base64, marked_column, marked_row

@@ -11,10 +11,10 @@ from collections.abc import Collection, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, Final
 
-from molecule.connectors.sql.batches.postgresql import loops as postgresql_loops
-from molecule.connectors.sql.batches.postgresql.encoding import string_array
-from molecule.connectors.sql.batches.postgresql.loops import COUNT, ROW
-from molecule.connectors.sql.batches.table_rows import TableRows
+from molecule.connectors.sql.bulk.postgresql import loops as postgresql_loops
+from molecule.connectors.sql.bulk.postgresql.encoding import string_array
+from molecule.connectors.sql.bulk.postgresql.loops import COUNT, ROW
+from molecule.connectors.sql.bulk.table_rows import TableRows
 from molecule.connectors.sql.dialects.interception import Interception
 from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType
 from molecule.connectors.sql.dialects.postgresql.parameters import quoted_name

@@ -8,20 +8,20 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache, partial
 from typing import Any, Final, NamedTuple, cast
 
-from molecule.connectors.sql.batches import tables
-from molecule.connectors.sql.batches.postgresql import interleaved_loop, loops, statements
-from molecule.connectors.sql.batches.postgresql.constraints import find_violations
-from molecule.connectors.sql.batches.postgresql.description import find_ineffective
-from molecule.connectors.sql.batches.postgresql.encoding import (
+from molecule.connectors.sql.bulk import tables
+from molecule.connectors.sql.bulk.postgresql import interleaved_loop, loops, statements
+from molecule.connectors.sql.bulk.postgresql.constraints import find_violations
+from molecule.connectors.sql.bulk.postgresql.description import find_ineffective
+from molecule.connectors.sql.bulk.postgresql.encoding import (
     copy_lines,
     holds_plain_numbers,
     parameter_rows,
 )
-from molecule.connectors.sql.batches.postgresql.keys import stored_keys
-from molecule.connectors.sql.batches.postgresql.statements import Statements
-from molecule.connectors.sql.batches.table_rows import TableRows
-from molecule.connectors.sql.batches.table_writer import Refusals, StepRows, TableWriter
-from molecule.connectors.sql.batches.write_counts import written_table
+from molecule.connectors.sql.bulk.postgresql.keys import stored_keys
+from molecule.connectors.sql.bulk.postgresql.statements import Statements
+from molecule.connectors.sql.bulk.table_rows import TableRows
+from molecule.connectors.sql.bulk.table_writer import Refusals, StepRows, TableWriter
+from molecule.connectors.sql.bulk.write_counts import written_table
 from molecule.connectors.sql.dialects.base import no_returned_row, split_table_name
 from molecule.connectors.sql.dialects.postgresql.catalog_types import NO_MODIFIER, PostgresqlType
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql

@@ -4,10 +4,10 @@ import sqlite3
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Final
 
-from molecule.connectors.sql.batches import row_statements, tables
-from molecule.connectors.sql.batches.row_statements import Attempts
-from molecule.connectors.sql.batches.table_rows import TableRows
-from molecule.connectors.sql.batches.table_writer import Refusals, TableWriter
+from molecule.connectors.sql.bulk import row_statements, tables
+from molecule.connectors.sql.bulk.row_statements import Attempts
+from molecule.connectors.sql.bulk.table_rows import TableRows
+from molecule.connectors.sql.bulk.table_writer import Refusals, TableWriter
 from molecule.connectors.sql.dialects.base import no_returned_row
 from molecule.connectors.sql.dialects.sqlite import column_types
 from molecule.connectors.sql.dialects.sqlite.dialect import parameters

@@ -12,7 +12,7 @@ from itertools import islice, takewhile
 from typing import Any, Final
 
 from molecule.component.contract import CallContext
-from molecule.connectors.sql.batches.result_sink import too_many_rows
+from molecule.connectors.sql.bulk.result_sink import too_many_rows
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.prepared.statements import read_at_most
 from molecule.connectors.sql.statement import Statement

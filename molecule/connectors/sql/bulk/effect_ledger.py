@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.contract import CallContext, RowKeys
 from molecule.connectors.sql import effect_expiry
-from molecule.connectors.sql.batches.claims import Claims
+from molecule.connectors.sql.bulk.claims import Claims
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import ANSWERS_TABLE, EFFECTS_TABLE
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
