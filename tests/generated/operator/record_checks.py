@@ -2,20 +2,30 @@
 
 import contextlib
 import sqlite3
+from datetime import UTC, datetime
+from unittest import mock
 
+from molecule.node.queries.executions import balances
 from tests.generated.operator.sources import person
 
 
 async def check_balance(plan, node, targets, *, by_hand):
     """Check that each row of an appending target was counted as delivered once."""
-    for day in (await node.read("balances"))["items"]:
+    # The query's range follows the real date, while the node's clock is years earlier.
+    today = datetime.fromtimestamp(node.node.state.time_ms / 1000, UTC).date().isoformat()
+    with mock.patch.object(balances, "DAYS_KEPT", 100_000):
+        days = (await node.read("balances", until=today))["items"]
+    assert days or not node.checkpointed, f"the balance has no day up to {today}"
+    for day in days:
         assert not day["totals"]["unexplained"], f"the balance is unexplained: {day['totals']}"
         for name in {"pay", "ledger"}.intersection(plan.writes) - by_hand:
             counted = sum(
                 one["delivered"] for one in day["lines"] if one["step"] == plan.path(name)
             )
             stored = len(targets.rows(name))
-            assert counted == stored, f"the balance has {counted} of {stored} rows in {name}"
+            # An execution that is cancelled before its first checkpoint reports no counts.
+            is_right = counted <= stored if day["totals"]["uncounted"] else counted == stored
+            assert is_right, f"the balance has {counted} of {stored} rows in {name}"
 
 
 async def check_trace(plan, node, targets, id_, *, is_repaired):
