@@ -70,11 +70,20 @@ def cpu_seconds(roles: Mapping[int, str]) -> Counter[str]:
 
 def cpu_seconds_with_children(pids: Iterable[int]) -> float:
     """Return the CPU time of the processes and of their exited children, such as idle workers."""
+    return _stat_seconds(pids, slice(11, 15))
+
+
+def exited_children_seconds(pids: Iterable[int]) -> float:
+    """Return the CPU time of the processes' exited children, such as that of `sql.transform`."""
+    return _stat_seconds(pids, slice(13, 15))
+
+
+def _stat_seconds(pids: Iterable[int], counters: slice) -> float:
     ticks = 0
     for pid in pids:
         with contextlib.suppress(OSError):
             fields = (_PROC / str(pid) / "stat").read_bytes().rpartition(b")")[2].split()
-            ticks += sum(map(int, fields[11:15]))
+            ticks += sum(map(int, fields[counters]))
     return ticks / os.sysconf("SC_CLK_TCK")
 
 

@@ -211,9 +211,9 @@ class LoadRunner:
         return path
 
     def _cpu_s(self) -> float:
-        return sum(machine.cpu_seconds(self._site.pids()).values()) + database_cpu_s(
-            self._targets.database
-        )
+        pids = self._site.pids()
+        node_s = sum(machine.cpu_seconds(pids).values()) + machine.exited_children_seconds(pids)
+        return node_s + database_cpu_s(self._targets.database)
 
     async def _execute(self, job: str, path: Path) -> dict[str, Any]:
         site, started = self._site, time.monotonic()
