@@ -12,6 +12,7 @@ from types import ModuleType
 MOVED: dict[str, str] = {
     "connectors.sql.batches": "connectors.sql.bulk",
     "component.formats.typed.columns": "formats.schemas.columns",
+    "component.formats.typed._arrow_columns": "formats.schemas._arrow_columns",
     "engine.batches.writes": "engine.operations.batch_writes",
     "engine.batches.lookups": "engine.operations.batch_lookups",
     "engine.batches": "engine.windowing",
