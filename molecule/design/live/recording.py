@@ -14,7 +14,6 @@ import orjson
 from molecule.component.contract import CallContext, Reply
 from molecule.data.codec import lossless_json
 from molecule.data.lists.list_builder import ListBuilder
-from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import (
     NO_TYPES,
@@ -57,9 +56,9 @@ class _FirstValues(ListBuilder):
         self.values.append(value)
         self.count += 1
 
-    def add_columns(self, columns: Mapping[str, Column], count: int, size_bytes: int) -> None:
+    def add_rows(self, rows: Rows, size_bytes: int) -> None:
         del size_bytes
-        self.extend(Rows(count, columns).values())
+        self.extend(rows.values())
 
     def finish(self, *, as_batches: bool = False) -> tuple[Any, ...]:
         if as_batches:  # The reader discards these values and starts again.

@@ -29,10 +29,10 @@ class PageReader(ListBuilder):
         super().__init__(self._refuse)
         self._on_page = on_page
 
-    def add_columns(self, columns: Mapping[str, Column], count: int, size_bytes: int) -> None:
+    def add_rows(self, rows: Rows, size_bytes: int) -> None:
         """Pass on one page."""
         del size_bytes
-        self._on_page(columns, count)
+        self._on_page(rows.fields(), len(rows))
 
     def _refuse(self, _rows: Rows) -> Batch:
         raise AssertionError("a page reader stores no rows")
