@@ -6,6 +6,9 @@ chosen other types than those of its input keeps them. Built-in steps always set
 
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import Any
+
+from yaml.representer import Representer, SafeRepresenter
 
 from molecule.component.contract import Emit
 from molecule.component.registry import BUILT_IN
@@ -13,8 +16,18 @@ from molecule.data.types.field_types import (
     NO_TYPES,
     FieldTypes,
 )
+from molecule.data.types.typed_values import Typed, unwrapped
 from molecule.data.types.value_matching import TypeSource, has_types
 from molecule.model.document import Document, as_list
+
+
+def _represent_in_yaml(dumper: Any, value: Typed) -> Any:
+    return dumper.represent_data(unwrapped(value)[0])
+
+
+# A plug-in may dump its properties, and PyYAML would refuse a subclass or write it as an object.
+SafeRepresenter.add_multi_representer(Typed, _represent_in_yaml)
+Representer.add_multi_representer(Typed, _represent_in_yaml)
 
 
 def with_types(step: object, document: Document, emits: tuple[Emit, ...]) -> tuple[Emit, ...]:

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import orjson
 import pytest
+import yaml
 
 from molecule.data.codec import payload, shared_values
 from molecule.data.rows import row_batches
@@ -98,3 +99,9 @@ def test_the_condition_and_the_size_limit_of_a_key_table_ignore_types():
     replica = Replica(table_row_bytes_max=len(orjson.dumps(FIELDS)) + 1)
     finish = KeyedExecution(replica, "e1", process, (Document("0", FIELDS, types=TYPES),)).run()
     assert finish.state == "COMPLETED", finish.failure
+
+
+@pytest.mark.parametrize("dump", [yaml.dump, yaml.safe_dump])
+def test_a_plug_in_can_write_tagged_values_as_yaml(dump):
+    assert dump(DOCUMENT.properties) == dump({**DOCUMENT.properties}) == dump(FIELDS)
+    assert dump(MIXED) == dump(plain(MIXED))
