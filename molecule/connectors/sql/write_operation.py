@@ -7,7 +7,6 @@ Invariant: a request that reports refused rows has written nothing.
 
 import asyncio
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
 from dataclasses import replace
 from itertools import compress
 from typing import Final
@@ -29,7 +28,7 @@ from molecule.connectors.sql.row_source import RowSource
 from molecule.connectors.sql.stored_results import TypedResult
 from molecule.connectors.sql.time_rules import DateOrderTraits, TimeRules, with_time_rules
 from molecule.data.batches.contract import blame_row, refuse_batches, refuse_rows, refused_rows
-from molecule.data.batches.ordered_writes import Change, OrderedReply
+from molecule.data.batches.ordered_writes import OrderedReply, OrderedRequest
 from molecule.data.rows.row_batches import Rows
 from molecule.model.errors import StepError
 
@@ -73,10 +72,10 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
         )
 
     async def perform_in_order(
-        self, client: Sql, changes: Sequence[Change], call: CallContext
+        self, client: Sql, request: OrderedRequest, call: CallContext
     ) -> OrderedReply:
         """Write the documents of several steps in the given order."""
-        return await interleaving.write(client, changes, call)
+        return await interleaving.write(client, request, call)
 
     @abstractmethod
     async def _apply(self, write: TableWrite, rows: Rows) -> list[TypedResult] | None:

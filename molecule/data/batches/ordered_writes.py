@@ -13,7 +13,7 @@ class OrderedOperation(Protocol):
     """An operation with the capability `writes_in_order`."""
 
     async def perform_in_order(
-        self, client: Any, changes: Sequence["Change"], call: CallContext
+        self, client: Any, request: "OrderedRequest", call: CallContext
     ) -> "OrderedReply":
         """Apply the changes of any such steps on one connection in order, or apply none.
 
@@ -55,6 +55,8 @@ class OrderedRequest(Request):
     """A request for `perform_in_order`."""
 
     changes: Sequence[Change] = ()
+    later: Sequence[Change] = ()
+    """The rest of the batch, if an earlier attempt may have written some of it."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -75,7 +75,8 @@ class OrderedSender:
             self._size_max = 1
         while changes := self._next_changes():
             target = f"{len(changes)} writes in one transaction"
-            request = OrderedRequest(target, [one.body for one in changes], changes)
+            later = [one for _, one in self._pending[len(changes) :]] if item.may_repeat else []
+            request = OrderedRequest(target, [one.body for one in changes], changes, later)
             shared = replace(item, request=request, write=None, earlier=None)
             event = await self._sender.perform(shared, opened)
             if isinstance(event, RequestPerformed) and isinstance(event.reply, OrderedReply):

@@ -140,7 +140,7 @@ async def perform(
                 reply = await step.component.perform_rows(client, rows, call)
             elif isinstance(instruction.request, OrderedRequest):
                 operation: OrderedOperation = step.component
-                reply = await operation.perform_in_order(client, instruction.request.changes, call)
+                reply = await operation.perform_in_order(client, instruction.request, call)
             elif step.effect is Effect.ONCE and not step.polls_outcome:
                 # One intent covers all pages.
                 reply = await perform_all(

@@ -17,6 +17,7 @@ from molecule.connectors.sql.bulk import interleaving
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.wire.v1 import commands_pb2 as c
+from molecule.worker.attempts.connection_gates import GateClient
 from tests.adapters.node.deployment_site import Site
 from tests.adapters.node.one_node import one_node
 from tests.bench.servers import password_file
@@ -244,3 +245,26 @@ async def test_a_batch_is_not_retried_on_a_version_that_cannot_batch(tmp_path, d
         (retry,) = executions(node)
         assert "original version" in str(await node.read("execution", retry))
     assert await database.run("SELECT id FROM t") == [[]]
+
+
+@pytest.mark.parametrize("gate", [{}, {"rate": {"limit": 100, "per": "1s"}}])
+async def test_a_refused_message_does_not_overwrite_a_later_one_after_a_crash(
+    gate, tmp_path, database, monkeypatch
+):
+    monkeypatch.setattr(GateClient, "is_gated", lambda *_: False)  # This node issues no permits.
+    files = files_of(streams.steps_of("decision", "t", exactly_once=True), database.settings)
+    files["connections/db.yaml"] = json.dumps({"connection": "db", "connector": "sql", **gate})
+    without_name = json.dumps({"op": "put", "row": {"id": 1, "tier": 1}}).encode()
+    async with consuming(tmp_path / "node", files) as node:
+
+        async def crash(_commands):
+            if len(node.started) == 1 and await database.run("SELECT id FROM t") != [[]]:
+                raise OwnerDied
+
+        node.before_commit = crash
+        await deliver(node, messages_of([without_name, put(1, tier=2), delete(2)]))
+        await node.settle()
+        assert await database.run("SELECT id, tier FROM t") == [[(1, 2)]]
+        (name,) = executions(node)
+        assert len(node.started) == 2
+        assert (await node.read("execution", name))["dead_letters"] == 1

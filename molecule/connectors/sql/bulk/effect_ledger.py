@@ -87,6 +87,12 @@ async def is_claimed(client: Sql, connection: "AsyncConnection", key: str) -> bo
     return bool(await _existing(client, connection, [key]))
 
 
+async def is_any_claimed(client: Sql, connection: "AsyncConnection", keys: RowKeys) -> bool:
+    """Return whether a write has committed one of these generated keys, alone or in a group."""
+    covered = await _covered(client, connection, keys, _families(keys))
+    return bool(covered or await _existing(client, connection, keys.all()))
+
+
 async def claim_if_new(session: Session) -> bool:
     """Claim the key of a prepared write if it is certainly new. Otherwise, `claim` must decide."""
     call, keys, bounds = session.call, session.call.row_keys, ["", ""]

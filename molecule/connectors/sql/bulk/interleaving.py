@@ -18,7 +18,7 @@ from molecule.connectors.sql.bulk.write_counts import WriteCounts
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.data.batches.contract import blame_row, refuse_batches, refuse_rows, refused_rows
-from molecule.data.batches.ordered_writes import Change, OrderedReply, WritingStep
+from molecule.data.batches.ordered_writes import Change, OrderedReply, OrderedRequest, WritingStep
 from molecule.data.rows.row_batches import Rows
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
@@ -83,17 +83,20 @@ class _Part:
         }
 
 
-async def write(client: Sql, changes: Sequence[Change], call: CallContext) -> OrderedReply:
+async def write(client: Sql, request: OrderedRequest, call: CallContext) -> OrderedReply:
     """Implement `OrderedOperation.perform_in_order`."""
+    changes = request.changes
     try:
-        return await _write(client, changes, call)
+        return await _write(client, changes, request.later, call)
     except StepError as error:
         if len(changes) == 1 and isinstance(changes[0].body, dict):
             raise tables.with_column(error, changes[0].body) from error.__cause__
         raise
 
 
-async def _write(client: Sql, changes: Sequence[Change], call: CallContext) -> OrderedReply:
+async def _write(
+    client: Sql, changes: Sequence[Change], later: Sequence[Change], call: CallContext
+) -> OrderedReply:
     parts, details = _parts(changes, set()), list[str]()
     for part in parts:
         if part.action.table.adapts:
@@ -101,6 +104,7 @@ async def _write(client: Sql, changes: Sequence[Change], call: CallContext) -> O
                 details += adapted.notes
     async with client.write_transaction(call) as connection:
         done: set[int] = set()
+        has_later_write = False
         # Repeating only some of the steps would reorder them, so all use the ledger if one does.
         if any(one.table_action.exactly_once for one in changes[0].step.peers):
             for part in parts:
@@ -111,6 +115,8 @@ async def _write(client: Sql, changes: Sequence[Change], call: CallContext) -> O
                 done.update(
                     at for at, new in zip(part.indexes, claims.is_new, strict=True) if not new
                 )
+            for keys in _keys_by_step(later) if len(done) < len(changes) else ():
+                has_later_write |= await effect_ledger.is_any_claimed(client, connection, keys)
         parts = [part for part in (_parts(changes, done) if done else parts) if part.rows]
         for part in parts:
             opened = await part.action.table.join(client, connection, call)
@@ -118,7 +124,7 @@ async def _write(client: Sql, changes: Sequence[Change], call: CallContext) -> O
                 raise refuse_batches("the table may have no transactions")
             own = replace(call, day_first_fields=part.step.day_first_fields)
             details.append((await part.fit(client, opened, own)).detail)
-        _refuse_overtaken(done)
+        _refuse_overtaken(done, len(changes) if has_later_write else max(done, default=0))
         missed = await _apply(parts, is_one_change=len(changes) == 1)
         receipts = {at: one for part in parts for at, one in part.receipts(changes, missed).items()}
     for at in done:
@@ -137,9 +143,16 @@ def _parts(changes: Sequence[Change], done: set[int]) -> list[_Part]:
     return sorted(parts, key=lambda part: (part.action.table.name, part.step.path))
 
 
-def _refuse_overtaken(done: set[int]) -> None:
+def _keys_by_step(changes: Sequence[Change]) -> list[RowKeys]:
+    return [
+        RowKeys(step.key_scope, [one.effect_key for one in changes if one.step is step])
+        for step in dict.fromkeys(one.step for one in changes)
+    ]
+
+
+def _refuse_overtaken(done: set[int], last_written: int) -> None:
     """Refuse the changes that an earlier attempt has left out before it wrote later ones."""
-    if overtaken := set(range(max(done, default=0))) - done:
+    if overtaken := set(range(last_written)) - done:
         message = (
             "the database refused this row before a failover, and later messages have been "
             "written since; redrive it to see the cause"
