@@ -30,6 +30,7 @@ from molecule.connectors.sql.time_rules import DateOrderTraits, TimeRules, with_
 from molecule.data.batches.contract import blame_row, refuse_batches, refuse_rows, refused_rows
 from molecule.data.batches.ordered_writes import OrderedReply, OrderedRequest
 from molecule.data.rows.row_batches import Rows
+from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
 _ROW_CODES: Final = frozenset({"value", "integrity", "statement"})
@@ -92,6 +93,9 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
     ) -> Written | None:
         """Write the rows with a prepared statement, or return None without any effect."""
         return None
+
+    def _check_order(self, _write: TableWrite, _given: RequestRows, _claims: Claims, /) -> None:
+        """Refuse the documents that must not follow those which an earlier attempt has written."""
 
     async def _can_roll_back(self, write: TableWrite) -> bool:
         return await write.writer.can_roll_back()
@@ -156,6 +160,9 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
                 if alone:
                     raise refused[min(refused)] from None
                 raise _of_documents(dict(refused), new, claims) from None
+            # The check follows the write, so that a row which is still bad reports its own cause.
+            if claims and new.rows and new is not given and call.row_keys and call.row_keys.scope:
+                self._check_order(write, given, claims)
             results = new.by_document(results or []) if self.returns_results else []
             if self.returns_results and claims is not None:
                 results = await stored_results.complete(client.dialect, connection, claims, results)
@@ -201,6 +208,15 @@ class TableWriteOperation(WriteOperation):
     async def _apply(self, write: TableWrite, rows: Rows) -> list[TypedResult] | None:
         await writing.write_list(write, rows)
         return None
+
+    def _check_order(self, write: TableWrite, given: RequestRows, claims: Claims, /) -> None:
+        if write.match_fields and (stale := given.overtaken(claims.is_new, write.match_fields)):
+            message = (
+                "an earlier attempt left this row out, and has written a later row with the same "
+                "key; dismiss this row, or send it again if it should replace the later one"
+            )
+            error = StepError(message, error_class=ErrorClass.DATA, error_code="integrity")
+            raise refuse_rows(dict.fromkeys(stale, error))
 
     async def _find_refused(
         self, write: TableWrite, rows: Rows, cause: StepError, /

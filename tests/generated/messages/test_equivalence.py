@@ -247,12 +247,15 @@ async def test_a_batch_is_not_retried_on_a_version_that_cannot_batch(tmp_path, d
     assert await database.run("SELECT id FROM t") == [[]]
 
 
-@pytest.mark.parametrize("gate", [{}, {"rate": {"limit": 100, "per": "1s"}}])
+@pytest.mark.parametrize(
+    ("per", "gate"), [("auto", {}), ("auto", {"rate": {"limit": 100, "per": "1s"}}), ("batch", {})]
+)
 async def test_a_refused_message_does_not_overwrite_a_later_one_after_a_crash(
-    gate, tmp_path, database, monkeypatch
+    per, gate, tmp_path, database, monkeypatch
 ):
     monkeypatch.setattr(GateClient, "is_gated", lambda *_: False)  # This node issues no permits.
-    files = files_of(streams.steps_of("decision", "t", exactly_once=True), database.settings)
+    steps = streams.steps_of("when" if per == "batch" else "decision", "t", exactly_once=True)
+    files = files_of(steps[:1], database.settings, {"per": per})
     files["connections/db.yaml"] = json.dumps({"connection": "db", "connector": "sql", **gate})
     without_name = json.dumps({"op": "put", "row": {"id": 1, "tier": 1}}).encode()
     async with consuming(tmp_path / "node", files) as node:
