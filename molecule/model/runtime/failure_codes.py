@@ -47,6 +47,10 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
     # Control flow and engine
     "assert": ("the document does not satisfy the condition of an `assert` step", _FIX_DOCUMENT),
     "invalid": ("the document does not match the schema of a `validate` step", _FIX_DOCUMENT),
+    "not_written": (
+        "a message was left out of its batch's write, because an earlier step gave it two results",
+        "redrive the dead letter",
+    ),
     "invalid_xml": (
         "the input of `xml.validate` is malformed, uses entities or does not match the XSD",
         _FIX_DOCUMENT,
