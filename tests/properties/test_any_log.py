@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from molecule.cluster.apply import StateMachine
@@ -27,6 +27,7 @@ def apply_all(machine: StateMachine, log: list[bytes]) -> None:
 
 @settings(max_examples=60, deadline=None)
 @given(SEEDS)
+@example(159299203)  # A random command is a valid report of an outage.
 def test_garbage_is_refused_and_breaks_nothing(seed: int) -> None:
     chance = random.Random(seed)
     machine = StateMachine()
@@ -39,7 +40,7 @@ def test_garbage_is_refused_and_breaks_nothing(seed: int) -> None:
         at_ms = chance.choice((0, -(2**63), logs.START_MS + 5_000))
         result = machine.apply_entry(machine.index + 1, 1, logs.entry(at_ms, *commands))
         assert len(result.outcomes) == len(commands)
-        assert not result.changes.alarms, result.changes.alarms
+        assert [alarm for alarm in result.changes.alarms if alarm.name != "breaker_opened"] == []
         assert state_checks.violations(machine.state) == []
         machine.take_dirty()
     restored = StateMachine.restore(
