@@ -3,9 +3,10 @@
 from typing import Final
 from xml.etree.ElementTree import Element
 
-from molecule.boomi import record_profiles, select_list
+from molecule.boomi import record_profiles
 from molecule.boomi.export_reader import Component
 from molecule.boomi.profile_model import FORMAT_HINT, FieldPath, Node, Profile
+from molecule.boomi.sql import select_list
 from molecule.boomi.translation import UntranslatableError, child, is_set
 
 __all__ = ["FieldPath", "Node", "Profile", "read"]

@@ -20,10 +20,10 @@ from molecule.boomi import (
     profile_values,
     profiles,
     properties,
-    sql_lookups,
 )
 from molecule.boomi.jsonata_text import literal, quote
 from molecule.boomi.runtime_values import RuntimeValues
+from molecule.boomi.sql import sql_lookups
 from molecule.boomi.translation import (
     CREDENTIAL_HINT,
     Finding,

@@ -62,7 +62,7 @@ _COMMANDS: Final = {
         ),
         (
             "execution",
-            "molecule.cli.commands.execution_actions:app",
+            "molecule.cli.commands.work.execution_actions:app",
             "Submit, inspect, signal, cancel and retry executions.",
         ),
         (
@@ -181,12 +181,12 @@ _COMMANDS: Final = {
         ),
         (
             "deadletter",
-            "molecule.cli.commands.deadletter_actions:app",
+            "molecule.cli.commands.work.deadletter_actions:app",
             "Inspect, redrive and discard dead letters.",
         ),
         (
             "approval",
-            "molecule.cli.commands.approval:app",
+            "molecule.cli.commands.work.approval:app",
             "List, approve and reject pending approvals.",
         ),
         ("queue", "molecule.cli.commands.queue:app", "Inspect, pause and purge queues."),
@@ -195,7 +195,7 @@ _COMMANDS: Final = {
             "molecule.cli.commands.replication:app",
             "Inspect, compare and reload replicated tables.",
         ),
-        ("bulk", "molecule.cli.commands.bulk:app", "Monitor and stop bulk actions."),
+        ("bulk", "molecule.cli.commands.work.bulk:app", "Monitor and stop bulk actions."),
     ),
     "Sign in and manage access": (
         (

@@ -10,8 +10,8 @@ from molecule.boomi.export_reader import ExportError
 from molecule.boomi.verification import assessment, report
 from molecule.boomi.verification.execution_documents import read_within
 from molecule.design.task_input import TaskInput
+from molecule.formats.compression.zip_archives import zip_members
 from molecule.formats.records import UnreadableInput
-from molecule.formats.zip_archives import zip_members
 from molecule.model.errors import InvalidInput
 from molecule.model.migration_assessment import Assessment
 

@@ -15,7 +15,7 @@ from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import FieldTypes, nest
-from molecule.formats.decompression import join_chunks
+from molecule.formats.compression.decompression import join_chunks
 from molecule.formats.parquet_database import (
     PATH,
     ParquetDatabase,

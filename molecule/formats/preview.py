@@ -5,7 +5,8 @@ from collections.abc import Callable, Generator, Iterator
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from molecule.formats.decompression import decompress
+from molecule.formats.compression.decompression import decompress
+from molecule.formats.compression.zip_archives import zip_members
 from molecule.formats.format_detection import detect_compression, detect_format
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read, read_all
@@ -18,7 +19,6 @@ from molecule.formats.records import (
 )
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.xml.reading import detect_record
-from molecule.formats.zip_archives import zip_members
 
 _RECORD_BYTES_MAX: Final = 1024 * 1024
 

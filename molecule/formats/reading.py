@@ -18,7 +18,8 @@ from molecule.component.failed_records import BAD_RECORD
 from molecule.data.codec import lossless_json
 from molecule.data.types.field_types import NO_TYPES
 from molecule.formats.binary.layout import BINARY_FORMATS, BinaryLayout
-from molecule.formats.decompression import decompress
+from molecule.formats.compression.decompression import decompress
+from molecule.formats.compression.zip_archives import zip_records
 from molecule.formats.delimited.columnar_reading import LineBuffer
 from molecule.formats.delimited.reading import csv_records
 from molecule.formats.delimited.row_splitting import LOOKAHEAD_BYTES
@@ -57,7 +58,6 @@ from molecule.formats.text_input import (
     transcode_to_utf8,
 )
 from molecule.formats.xml.reading import xml_records
-from molecule.formats.zip_archives import zip_records
 
 RECORD_BYTES: Final = 440
 _OBJECT_BYTES: Final = 160

@@ -10,7 +10,8 @@ from typing import Any, Final
 import orjson
 
 from molecule.model.runtime.storage_cipher import StorageCipher
-from molecule.storage import row_checksums, search_index, timeline_packs
+from molecule.storage import row_checksums, timeline_packs
+from molecule.storage.history import search_index
 from molecule.storage.row_encryption import encrypt_rows
 from molecule.storage.row_types import DeadLetterRow, HistoryRow, PayloadRow, RewrittenRow
 

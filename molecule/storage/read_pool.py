@@ -15,7 +15,8 @@ from typing import Any, Final
 import aiosqlite
 
 from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
-from molecule.storage import history_search, schema
+from molecule.storage import schema
+from molecule.storage.history import history_search
 from molecule.storage.row_encryption import decrypt_rows
 from molecule.storage.row_types import HistoryQuery
 

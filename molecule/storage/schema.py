@@ -14,7 +14,8 @@ from pathlib import Path
 from typing import Any, Final
 
 from molecule.model.errors import DamagedData, DiskFailed, MoleculeError, StorageFull
-from molecule.storage import daily_balances, row_checksums, search_index
+from molecule.storage import daily_balances, row_checksums
+from molecule.storage.history import search_index
 from molecule.storage.records import key_index
 from molecule.storage.records import tables as record_tables
 

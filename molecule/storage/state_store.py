@@ -29,7 +29,6 @@ from molecule.storage import (
     retention_sql,
     row_reencryption,
     schema,
-    search_index,
     sql_queries,
     timeline_packs,
     unused_space,
@@ -38,8 +37,9 @@ from molecule.storage.counted_writes import read_counted_writes
 from molecule.storage.daily_balances import DailyBalances
 from molecule.storage.directory_lock import DirectoryLock
 from molecule.storage.erasure_queries import ErasureQueries
-from molecule.storage.history_reports import HistoryReports
-from molecule.storage.history_search import Order
+from molecule.storage.history import search_index
+from molecule.storage.history.history_reports import HistoryReports
+from molecule.storage.history.history_search import Order
 from molecule.storage.read_pool import ReadPool
 from molecule.storage.records import key_index
 from molecule.storage.records.queries import RecordQueries

@@ -39,11 +39,11 @@ from molecule.formats.binary.layout import BINARY_FORMATS
 from molecule.formats.binary.messages import BinaryMessages
 from molecule.formats.codecs.codec import Decode
 from molecule.formats.codecs.errors import Misfit, Undecodable
-from molecule.formats.decompression import decompress
+from molecule.formats.compression.decompression import decompress
+from molecule.formats.compression.zip_archives import MEMBERS, members_pattern
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import parse_json, read_all
 from molecule.formats.schema_field import SCHEMA, schema_of
-from molecule.formats.zip_archives import MEMBERS, members_pattern
 from molecule.model.document import Document
 from molecule.model.encoding.trace_context import HEADER
 from molecule.model.errors import StepError

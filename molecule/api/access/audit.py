@@ -9,7 +9,7 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import response_docs
 from molecule.api.http.query_parameters import CURSOR, FRESH, PAGE, Parameter, parameter_docs
 from molecule.api.schemas.base_models import OpenShape
-from molecule.model.operations import audit
+from molecule.model.operations.access import audit
 
 _LIST: Final = (
     Parameter("actor", "An actor or the owner of an API token, such as `user:anna`. Allows `*`."),

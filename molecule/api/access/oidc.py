@@ -22,7 +22,7 @@ from molecule.api.http.query_parameters import Parameter
 from molecule.api.middleware.session_cookie import COOKIE_PREFIX, csrf_token, set_session_cookie
 from molecule.api.schemas.base_models import ClosedModel, OpenShape
 from molecule.model.errors import InvalidInput, MoleculeError
-from molecule.model.operations import identity
+from molecule.model.operations.access import identity
 
 _COOKIE: Final = f"{COOKIE_PREFIX}oidc"
 """Holds the secret of a sign-in and the path to return to, separated by a dot."""

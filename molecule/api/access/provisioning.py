@@ -11,7 +11,7 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import response_docs
 from molecule.api.http.query_parameters import PAGE
 from molecule.api.schemas.base_models import OpenShape
-from molecule.model.operations import scim
+from molecule.model.operations.access import scim
 
 
 class ScimStatusShape(OpenShape):

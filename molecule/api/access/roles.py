@@ -11,7 +11,7 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import FRESH, PAGE, Parameter
 from molecule.api.schemas.base_models import ClosedModel, OpenShape
-from molecule.model.operations import roles as operations
+from molecule.model.operations.access import roles as operations
 
 _SHOW: Final = (FRESH,)
 _GRANTS: Final = (

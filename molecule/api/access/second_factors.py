@@ -15,7 +15,7 @@ from molecule.api.http.api_context import ApiContext, json_response
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import PAGE
 from molecule.api.schemas.base_models import OpenShape
-from molecule.model.operations import identity
+from molecule.model.operations.access import identity
 
 
 class TotpKeyShape(OpenShape):

@@ -17,7 +17,7 @@ from molecule.api.middleware.session_cookie import csrf_token, set_session_cooki
 from molecule.api.schemas.base_models import ClosedModel, OpenShape
 from molecule.model.errors import Forbidden, InvalidInput, Unauthenticated
 from molecule.model.naming.bearer_secrets import SESSION_PREFIX, secret_digest, session_id
-from molecule.model.operations import identity
+from molecule.model.operations.access import identity
 
 _LIST: Final = (Parameter("user", "Name of the user."), *PAGE)
 

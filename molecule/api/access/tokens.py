@@ -11,7 +11,7 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import PAGE
 from molecule.api.schemas.base_models import ClosedModel, OpenShape
-from molecule.model.operations import identity
+from molecule.model.operations.access import identity
 
 _DAY_MS: Final = 86_400_000
 Name = Annotated[str, Path(min_length=1, max_length=256)]

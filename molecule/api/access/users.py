@@ -12,7 +12,7 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import PAGE
 from molecule.api.schemas.base_models import ClosedModel, OpenShape
-from molecule.model.operations import identity
+from molecule.model.operations.access import identity
 
 Password = Annotated[str, Field(max_length=1024)]
 

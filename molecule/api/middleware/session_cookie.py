@@ -18,7 +18,7 @@ from molecule.api.http.node_client import NodeClient, build_read_request
 from molecule.api.http.problem_details import problem_from_error
 from molecule.model.errors import Forbidden, MoleculeError
 from molecule.model.naming.bearer_secrets import SESSION_PREFIX
-from molecule.model.operations import audit
+from molecule.model.operations.access import audit
 
 COOKIE_PREFIX: Final = "__Host-molecule-"
 """Starts the name of every cookie of the API. A process can neither read nor set these."""

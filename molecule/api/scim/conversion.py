@@ -7,8 +7,8 @@ from scim2_models import Context, PatchOp, Resource, ResponseParameters
 
 from molecule.api.scim.schema import Collection, User
 from molecule.model.errors import InvalidInput
-from molecule.model.operations import scim
-from molecule.model.operations.scim import StoreArguments, StoredResource
+from molecule.model.operations.access import scim
+from molecule.model.operations.access.scim import StoreArguments, StoredResource
 
 
 def to_model(collection: Collection, stored: StoredResource, base_url: str) -> Resource[Any]:

@@ -12,7 +12,7 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.problem_details import problem_from_error
 from molecule.api.scim.responses import BASE_PATH, error_response
 from molecule.model.errors import MoleculeError
-from molecule.model.operations import scim
+from molecule.model.operations.access import scim
 
 _METHODS: Final = ["GET", "POST", "PUT", "PATCH", "DELETE"]
 _SCIM_TYPES: Final = {

@@ -22,7 +22,7 @@ from scim2_models import (
     Uniqueness,
 )
 
-from molecule.model.operations import scim
+from molecule.model.operations.access import scim
 
 _CORE: Final = "urn:ietf:params:scim:schemas:core:2.0"
 

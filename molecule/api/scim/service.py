@@ -24,8 +24,8 @@ from molecule.api.scim import conversion, schema
 from molecule.api.scim.responses import BASE_PATH, error_response, list_response, scim_response
 from molecule.api.scim.schema import COLLECTIONS, Collection, Group, User
 from molecule.model.errors import Conflict, NotFound, Unavailable
-from molecule.model.operations import scim
-from molecule.model.operations.scim import StoreArguments, StoredResource
+from molecule.model.operations.access import scim
+from molecule.model.operations.access.scim import StoreArguments, StoredResource
 
 _ATTEMPTS_MAX: Final = 8
 _ID_BYTES: Final = 12

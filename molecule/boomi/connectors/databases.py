@@ -2,11 +2,11 @@
 
 from xml.etree.ElementTree import Element
 
-from molecule.boomi import jdbc, sql_statements
 from molecule.boomi.connectors import databases_legacy, databases_v2
 from molecule.boomi.connectors.connection_model import Connection, password_name
 from molecule.boomi.export_reader import Component
-from molecule.boomi.sql_lookups import lookup
+from molecule.boomi.sql import jdbc, sql_statements
+from molecule.boomi.sql.sql_lookups import lookup
 from molecule.boomi.translation import Items, PathState, Step, UntranslatableError, child, is_set
 from molecule.boomi.values import Values
 

@@ -7,10 +7,10 @@ from dataclasses import dataclass, replace
 from typing import Final
 from xml.etree.ElementTree import Element
 
-from molecule.boomi import sql_statements
-from molecule.boomi.jdbc import Database
 from molecule.boomi.jsonata_text import field_name
-from molecule.boomi.sql_statements import HINT, nullable
+from molecule.boomi.sql import sql_statements
+from molecule.boomi.sql.jdbc import Database
+from molecule.boomi.sql.sql_statements import HINT, nullable
 from molecule.boomi.translation import PathState, Step, UntranslatableError, child, is_set
 from molecule.boomi.values import Values
 

@@ -7,11 +7,12 @@ from dataclasses import replace
 from typing import Final
 from xml.etree.ElementTree import Element
 
-from molecule.boomi import function_files, profiles, sql_statements
-from molecule.boomi.jdbc import Database
+from molecule.boomi import function_files, profiles
 from molecule.boomi.jsonata_text import field_name, quote
 from molecule.boomi.profiles import FieldPath, Node
-from molecule.boomi.sql_statements import HINT, QUOTED
+from molecule.boomi.sql import sql_statements
+from molecule.boomi.sql.jdbc import Database
+from molecule.boomi.sql.sql_statements import HINT, QUOTED
 from molecule.boomi.translation import (
     PathState,
     Step,

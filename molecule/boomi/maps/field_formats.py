@@ -4,11 +4,12 @@ import json
 import re
 from typing import Final
 
-from molecule.boomi import date_masks, sql_lookups
+from molecule.boomi import date_masks
 from molecule.boomi.jsonata_text import quote
 from molecule.boomi.maps import library
 from molecule.boomi.maps.expression_text import HINT, is_constant
 from molecule.boomi.profiles import Node, Profile
+from molecule.boomi.sql import sql_lookups
 from molecule.boomi.translation import Translation, UntranslatableError
 from molecule.expression import date_pictures, number_pictures
 

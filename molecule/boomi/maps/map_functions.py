@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Final
 from xml.etree.ElementTree import Element
 
-from molecule.boomi import caches, cross_references, properties, sql_lookups
+from molecule.boomi import caches, cross_references, properties
 from molecule.boomi.jsonata_text import quote
 from molecule.boomi.maps import (
     field_formats,
@@ -18,6 +18,7 @@ from molecule.boomi.maps.sources import Source
 from molecule.boomi.maps.totals import Totals
 from molecule.boomi.maps.value_functions import constant
 from molecule.boomi.scripts import map_scripts
+from molecule.boomi.sql import sql_lookups
 from molecule.boomi.translation import CREDENTIAL_HINT, UntranslatableError, child, is_set
 from molecule.boomi.values import Values
 

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from itertools import pairwise
 from typing import Any, Final
 
-from molecule.boomi import select_list
 from molecule.boomi.export_reader import ExportError
+from molecule.boomi.sql import select_list
 from molecule.boomi.verification.execution_documents import SavedDocument
 from molecule.component.config import Config
 from molecule.data.codec import lossless_json

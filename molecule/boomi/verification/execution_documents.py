@@ -10,11 +10,11 @@ from typing import Any, Final
 
 from molecule.boomi.export_reader import ExportError
 from molecule.formats import reading
+from molecule.formats.compression.zip_archives import is_data_file, zip_members
 from molecule.formats.format_detection import detect_format
 from molecule.formats.layouts import read_layout
 from molecule.formats.records import BadRecord, ReadOptions, UnreadableInput
 from molecule.formats.xml.documents import InvalidXml, decode_xml
-from molecule.formats.zip_archives import is_data_file, zip_members
 
 SIZE_HINT: Final = "choose an execution with fewer or smaller documents"
 _CHUNK_BYTES: Final = 64 * 1024

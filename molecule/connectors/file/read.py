@@ -36,6 +36,7 @@ from molecule.data.lists.list_builder import ListBuilder
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import nest, shared_type, unnest
 from molecule.expression.expression import data_error
+from molecule.formats.compression.zip_archives import MEMBERS, members_pattern
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import failed_record, read_all, record_facts
 from molecule.formats.records import (
@@ -54,7 +55,6 @@ from molecule.formats.records import (
 from molecule.formats.reported_rows import ROW_FORMATS, FileRows, LocatedReply
 from molecule.formats.schema_field import SCHEMA, record_schema, schema_of
 from molecule.formats.streaming.long_files import read_guarded, read_long
-from molecule.formats.zip_archives import MEMBERS, members_pattern
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError

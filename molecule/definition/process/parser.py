@@ -17,10 +17,7 @@ from molecule.definition.process import (
     compensation,
     fast_failover,
     message_batches,
-    progress_plan,
     record_flow,
-    rereads,
-    row_reports,
     subprocess_calls,
     variables,
 )
@@ -37,6 +34,7 @@ from molecule.definition.process.language_versions import (
     declared_version,
     keeps_types_by_value,
 )
+from molecule.definition.process.loads import progress_plan, rereads, row_reports
 from molecule.definition.process.model import (
     Options,
     ProcessDefinition,

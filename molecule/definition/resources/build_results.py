@@ -13,8 +13,8 @@ from molecule.component.registry import Component
 from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.component.triggering import TRIGGER_PROPERTY, DefaultOrder, Stamp
 from molecule.config import Limits
+from molecule.definition.process.loads.rereads import repeated_removals
 from molecule.definition.process.model import Options, ProcessDefinition, StepNode
-from molecule.definition.process.rereads import repeated_removals
 from molecule.definition.resources.listener_slashes import listener_of
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.expression.expression import NOTHING, data_error

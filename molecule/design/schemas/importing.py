@@ -14,11 +14,11 @@ from molecule.connectors.openapi.documents import decode
 from molecule.definition.imported import file_writer
 from molecule.design.schemas import boomi_profiles, json_schemas, native_files, pyx12_maps, samples
 from molecule.design.schemas.inputs import ImportRequest, Translation, choose
+from molecule.formats.compression.zip_archives import zip_members
 from molecule.formats.records import UnreadableInput
 from molecule.formats.schemas import field_lists, schema_files, shape_limits
 from molecule.formats.schemas.schema_files import NamedSchema
 from molecule.formats.schemas.sources import FOLDER
-from molecule.formats.zip_archives import zip_members
 from molecule.model.errors import InvalidConfig, StepError
 
 BYTES_MAX: Final = 64 * 2**20

@@ -12,7 +12,7 @@ from molecule.formats.codecs import varints
 from molecule.formats.codecs.avro.schema import AvroSchema
 from molecule.formats.codecs.codec import Decode
 from molecule.formats.codecs.errors import Misfit, Undecodable
-from molecule.formats.decompression import join_chunks
+from molecule.formats.compression.decompression import join_chunks
 from molecule.formats.records import (
     BadRecord,
     ReadOptions,

@@ -3,7 +3,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain, islice
 from typing import Any, Final
 
-from molecule.formats.decompression import join_chunks
+from molecule.formats.compression.decompression import join_chunks
 from molecule.formats.excel.cells import (
     InvalidCell,
     cell_value,

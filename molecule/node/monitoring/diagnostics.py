@@ -13,7 +13,7 @@ from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.model.settings import optional_extras
 from molecule.node.monitoring import safeguards
 from molecule.node.operation_handlers import View, handles_read
-from molecule.storage import usage_by_process
+from molecule.storage.history import usage_by_process
 
 _SAMPLE_SIZE: Final = 10_000
 """How many recently finished executions are sampled to find what fills the disk."""

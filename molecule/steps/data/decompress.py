@@ -14,11 +14,8 @@ from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
-from molecule.formats.decompression import decompress
-from molecule.formats.records import UnreadableInput
-from molecule.formats.streaming_split import part_of
-from molecule.formats.text_encoding import CHARSETS, decode_text
-from molecule.formats.zip_archives import (
+from molecule.formats.compression.decompression import decompress
+from molecule.formats.compression.zip_archives import (
     MEMBERS,
     decode_name,
     describe_no_match,
@@ -26,6 +23,9 @@ from molecule.formats.zip_archives import (
     is_selected,
     members_pattern,
 )
+from molecule.formats.records import UnreadableInput
+from molecule.formats.streaming_split import part_of
+from molecule.formats.text_encoding import CHARSETS, decode_text
 from molecule.model import error_text
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass

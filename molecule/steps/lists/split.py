@@ -20,6 +20,7 @@ from molecule.data.types.field_types import (
 )
 from molecule.data.types.typed_values import may_hold_types, untagged
 from molecule.expression.expression import NOTHING, data_error
+from molecule.formats.compression.zip_archives import MEMBERS, members_pattern
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import failed_record, read_all, record_facts
 from molecule.formats.records import (
@@ -35,7 +36,6 @@ from molecule.formats.schema_field import SCHEMA, record_schema, schema_of
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.mismatch import mismatch_error
 from molecule.formats.streaming_split import part_of
-from molecule.formats.zip_archives import MEMBERS, members_pattern
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError

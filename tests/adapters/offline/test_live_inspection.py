@@ -16,7 +16,7 @@ from molecule.raft.persistence import memory_log
 from molecule.raft.persistence.disk_files import DiskFiles
 from molecule.raft.persistence.journal import Journal
 from molecule.raft.persistence.recovery import open_journal
-from molecule.storage import usage_by_process
+from molecule.storage.history import usage_by_process
 from molecule.storage.state_store import StateStore
 from tests.adapters.offline.test_survivor_recovery import survivor
 from tests.unit.cluster.builders import Replica

@@ -4,7 +4,7 @@ import orjson
 import pytest
 
 from molecule.config import Limits
-from molecule.storage.history_search import Order
+from molecule.storage.history.history_search import Order
 from molecule.storage.row_types import HistoryQuery, HistoryRow, TextSearch
 from molecule.storage.state_store import StateStore
 from molecule.vault.storage_key import MemoryKey

@@ -10,10 +10,11 @@ import pytest
 
 from molecule.config import Limits
 from molecule.model.runtime.retention_classes import RetentionClass
-from molecule.storage import history_search, sql_queries
-from molecule.storage.history_search import SORT_FIELDS, Order
+from molecule.storage import sql_queries
+from molecule.storage.history import history_search
+from molecule.storage.history.history_search import SORT_FIELDS, Order
+from molecule.storage.history.search_index import BLOCK_ROWS
 from molecule.storage.row_types import HistoryQuery, HistoryRow, TextSearch
-from molecule.storage.search_index import BLOCK_ROWS
 from molecule.storage.state_store import StateStore
 from molecule.vault.storage_key import MemoryKey
 from tests.adapters.storage.builders import marked

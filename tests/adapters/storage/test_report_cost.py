@@ -9,7 +9,7 @@ import pytest
 
 from molecule.config import Limits
 from molecule.model.naming import part_ids
-from molecule.storage import history_reports
+from molecule.storage.history import history_reports
 from molecule.storage.row_types import HistoryRow
 from molecule.storage.state_store import StateStore
 from tests.adapters.storage.builders import marked

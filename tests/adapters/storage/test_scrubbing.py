@@ -11,9 +11,10 @@ import pytest
 
 from molecule.config import Limits
 from molecule.model.runtime.storage_cipher import PLAINTEXT
-from molecule.storage import row_reencryption, schema, search_index, unused_space
+from molecule.storage import row_reencryption, schema, unused_space
 from molecule.storage import row_types as rows
 from molecule.storage.documents.store import DocumentStore
+from molecule.storage.history import search_index
 from molecule.storage.state_store import StateStore
 from tests.adapters.vault.test_storage_key import MARKER, SECRET, assert_readable, batch, key_of
 from tests.cluster.test_credentials import holding

@@ -6,7 +6,7 @@ from molecule.config import Limits, NodeConfig, TlsFiles
 from molecule.model.settings import optional_extras
 from molecule.model.settings.backup_settings import BackupSettings
 from molecule.node.monitoring.diagnostics import NodeDiagnostics
-from molecule.storage import usage_by_process
+from molecule.storage.history import usage_by_process
 from molecule.storage.state_store import StateStore
 from tests.adapters.storage.builders import a_payload, an_end, an_event, marked
 

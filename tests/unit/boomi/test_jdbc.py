@@ -4,7 +4,8 @@ from xml.sax.saxutils import quoteattr
 
 import pytest
 
-from molecule.boomi import export_reader, jdbc, sql_statements
+from molecule.boomi import export_reader
+from molecule.boomi.sql import jdbc, sql_statements
 from molecule.boomi.translation import UntranslatableError
 from molecule.connectors.sql.dialects.base import Address
 from tests.unit.boomi import exports as x

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from molecule.boomi.select_list import column_names
+from molecule.boomi.sql.select_list import column_names
 from molecule.cli.main import main
 from tests.unit.boomi import exports as x
 

@@ -17,7 +17,7 @@ echo "${COMPREPLY[@]}"
 
 def test_bash_completes_a_lazily_imported_command(monkeypatch, capsys):
     app = App(name="molecule")  # Importing every command would take seconds.
-    app.command("molecule.cli.commands.execution:app", name="execution")
+    app.command("molecule.cli.commands.work.execution:app", name="execution")
     monkeypatch.setattr(main, "app", app)
     completion("bash")
     script = capsys.readouterr().out

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from molecule.formats.decompression import decompress
+from molecule.formats.compression.decompression import decompress
 from molecule.formats.records import UnreadableInput
 
 

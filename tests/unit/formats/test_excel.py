@@ -13,7 +13,7 @@ import openpyxl
 import pytest
 import xlsxwriter
 
-from molecule.formats import decompression
+from molecule.formats.compression import decompression
 from molecule.formats.excel import archive_limits as excel_archive
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from molecule.data.codec import lossless_json
 from molecule.formats import writing
-from molecule.formats.decompression import decompress_gzip
+from molecule.formats.compression.decompression import decompress_gzip
 from molecule.formats.layouts import CsvLayout
 from molecule.formats.reading import read
 from molecule.formats.records import BadRecord, ReadOptions, Record, UnreadableInput

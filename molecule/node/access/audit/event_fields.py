@@ -10,7 +10,8 @@ import orjson
 
 from molecule.access.policy import Actor, ActorKind
 from molecule.model.naming import effect_keys
-from molecule.model.operations import connections, design, environments, mcp, promotions, roles
+from molecule.model.operations import connections, design, environments, mcp, promotions
+from molecule.model.operations.access import roles
 from molecule.model.operations.base import ActionOperation, Operation
 from molecule.model.operations.cluster import (
     CHECK_UPGRADE,

@@ -14,7 +14,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.encoding import audit_chain
 from molecule.model.encoding.audit_chain import AuditChain, BrokenChain, ChainVerifier, Link
 from molecule.model.errors import Conflict, Forbidden, InvalidInput, MoleculeError, Unavailable
-from molecule.model.operations import audit
+from molecule.model.operations.access import audit
 from molecule.node.access.audit.key_digests import KeyDigests, digests_in
 from molecule.node.access.audit.writer import AuditWriter, is_enabled
 from molecule.node.access.request_guard import current_caller

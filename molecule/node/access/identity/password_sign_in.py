@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from molecule.model.errors import EnrollmentRequired, Forbidden, Unauthenticated
-from molecule.model.operations import identity
+from molecule.model.operations.access import identity
 from molecule.model.settings.security_settings import SecuritySettings
 from molecule.node.access.identity import totp
 from molecule.node.access.identity.password_check import PasswordCheck

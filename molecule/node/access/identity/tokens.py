@@ -9,7 +9,7 @@ from molecule.access.grants import Grant
 from molecule.access.policy import ADMIN, Actor, ActorKind
 from molecule.model.errors import AlreadyExists, Conflict, Forbidden, NotFound
 from molecule.model.naming.bearer_secrets import SECRET_BYTES, TOKEN_PREFIX, secret_digest
-from molecule.model.operations import identity
+from molecule.model.operations.access import identity
 from molecule.model.operations.base import NoArguments
 from molecule.node.access.identity import validation
 from molecule.node.access.identity.records import TOKENS, USERS, ApiToken

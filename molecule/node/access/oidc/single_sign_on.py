@@ -11,7 +11,7 @@ from molecule.access.built_in_roles import BUILT_IN_ROLES
 from molecule.access.grants import Grant, Right
 from molecule.access.policy import Actor
 from molecule.model.errors import Conflict, Forbidden, Unauthenticated
-from molecule.model.operations import identity as identity_operations
+from molecule.model.operations.access import identity as identity_operations
 from molecule.model.operations.base import NoArguments
 from molecule.node.access.external_credentials import is_jwt
 from molecule.node.access.identity import provisioned

@@ -9,7 +9,7 @@ from molecule.access.built_in_roles import BUILT_IN_ROLES
 from molecule.access.grants import Grant, Role, view_of
 from molecule.access.policy import Actor
 from molecule.model.errors import AlreadyExists, Conflict, InvalidInput, NotFound, WrongState
-from molecule.model.operations import roles as role_operations
+from molecule.model.operations.access import roles as role_operations
 from molecule.model.operations.base import NoArguments
 from molecule.node.access.identity.records import TOKENS
 from molecule.node.access.last_admin import keep_an_admin

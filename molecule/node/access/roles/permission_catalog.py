@@ -15,7 +15,7 @@ _CHECKED_BY_HANDLERS: Final = ("session.list", "session.revoke", "token.list", "
 
 def all_operations() -> set[Operation]:
     """Return every operation that the gateway can request."""
-    topics = pkgutil.iter_modules(operations.__path__, f"{operations.__name__}.")
+    topics = pkgutil.walk_packages(operations.__path__, f"{operations.__name__}.")
     modules = (importlib.import_module(topic.name) for topic in topics)
     values = (value for module in modules for value in vars(module).values())
     return {value for value in values if isinstance(value, Operation)}

@@ -13,7 +13,7 @@ import structlog
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import AlreadyExists, Conflict, InvalidInput, OutcomeUnknown
-from molecule.model.operations import scim
+from molecule.model.operations.access import scim
 from molecule.node.access.identity.provisioned import (
     GROUP_IDS,
     MEMBERSHIPS,

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Final
 
-from molecule.model.operations import scim
+from molecule.model.operations.access import scim
 from molecule.node.access.identity.provisioned import (
     MEMBERSHIPS,
     SCIM_GROUPS,

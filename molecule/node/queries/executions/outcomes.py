@@ -18,7 +18,7 @@ from molecule.node.clocks.time_slices import in_slices
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.executions import search as execution_search
 from molecule.node.queries.executions.retries import RetryIndex
-from molecule.storage.history_reports import FailureCount, OutcomeCount
+from molecule.storage.history.history_reports import FailureCount, OutcomeCount
 from molecule.storage.state_store import StateStore
 
 _MINUTE_MS: Final = 60_000

@@ -12,7 +12,7 @@ from molecule.cluster.state.execution import Execution
 from molecule.node.operation_handlers import View
 from molecule.node.queries.executions.search import Search
 from molecule.repair.families import Attempt, Family
-from molecule.storage.history_reports import Successor
+from molecule.storage.history.history_reports import Successor
 from molecule.storage.state_store import StateStore
 
 RECOVERY_KEY_PREFIX: Final = "recovery/"

@@ -21,8 +21,8 @@ from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.operation_handlers import View
 from molecule.node.queries.executions import search as execution_search
 from molecule.node.queries.executions.search import SCANNED_AT_ONCE, Search
-from molecule.storage.history_reports import HistoryReports
-from molecule.storage.history_search import SORT_FIELDS, Order, SortKey
+from molecule.storage.history.history_reports import HistoryReports
+from molecule.storage.history.history_search import SORT_FIELDS, Order, SortKey
 from molecule.storage.row_types import HistoryRow
 
 _TIME_FIELDS: Final = ("accepted", "ended", "duration")

@@ -22,7 +22,8 @@ from molecule.model.errors import (
     Overloaded,
     StorageFull,
 )
-from molecule.model.operations import audit, design, identity, mcp, roles
+from molecule.model.operations import design, mcp
+from molecule.model.operations.access import audit, identity, roles
 from molecule.model.operations.base import Operation
 from molecule.model.operations.cluster import PURGE_HISTORY
 from molecule.model.operations.deployments import APPLY

@@ -15,7 +15,7 @@ from molecule.node.access.payloads import payload_guard
 from molecule.node.queries.executions.outcomes import OutcomeQueries
 from molecule.node.queries.version_cache import VersionCache
 from molecule.node.tenants.deployment_reviews import DeploymentReviews
-from molecule.storage import history_search
+from molecule.storage.history import history_search
 from tests.adapters.node.deployment_site import Site
 from tests.adapters.node.gateway_fixture import GatewayFixture
 from tests.adapters.node.one_node import OneNode

@@ -7,7 +7,7 @@ import pytest
 
 from molecule.cli.client.load_progress import LiveLine
 from molecule.cli.client.options import CommonOptions
-from molecule.cli.commands import execution
+from molecule.cli.commands.work import execution
 
 PROGRESS = {
     "read": 200_000,

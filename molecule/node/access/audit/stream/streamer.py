@@ -17,7 +17,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import NodeConfig
 from molecule.model.encoding import audit_chain
 from molecule.model.errors import MoleculeError
-from molecule.model.operations import audit
+from molecule.model.operations.access import audit
 from molecule.node.access.audit.stream.otlp_sink import OtlpSink
 from molecule.node.access.audit.stream.sink import DeliveryFailed, Record, Sink
 from molecule.node.access.audit.stream.syslog_sink import SyslogSink

@@ -19,7 +19,7 @@ from molecule.cli.client.options import (
     idempotency_key,
     non_empty,
 )
-from molecule.cli.commands.execution import app
+from molecule.cli.commands.work.execution import app
 from molecule.cli.doubts import export
 from molecule.client import routes
 from molecule.client.routes import Route

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from molecule.boomi import function_files
-from molecule.boomi.jdbc import Database
+from molecule.boomi.sql.jdbc import Database
 from molecule.boomi.translation import Step, Translation, UntranslatableError, is_set
 
 HINT: Final = "write the `sql` step yourself; the translated connection is in connections/"

@@ -13,10 +13,10 @@ import orjson
 from molecule.model.naming import part_ids
 from molecule.model.runtime.storage_cipher import StorageCipher
 from molecule.storage import sql_queries
-from molecule.storage.history_search import Order
+from molecule.storage.history.history_search import Order
+from molecule.storage.history.search_index import BLOCK_ROWS, FIRST_UNSUMMARIZED
 from molecule.storage.read_pool import Rows
 from molecule.storage.row_types import HistoryQuery, HistoryRow
-from molecule.storage.search_index import BLOCK_ROWS, FIRST_UNSUMMARIZED
 
 _RECENT_SUCCESSORS_MAX: Final = 10_000
 

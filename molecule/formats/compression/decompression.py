@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from io import BytesIO
 from typing import Final
 
+from molecule.formats.compression.zip_archives import zip_members
 from molecule.formats.records import UnreadableInput
-from molecule.formats.zip_archives import zip_members
 
 _GZIP: Final = 31
 _OUT_BYTES: Final = 256 * 1024

@@ -18,9 +18,9 @@ import orjson
 
 from molecule.model.runtime.storage_cipher import StorageCipher
 from molecule.storage import schema, sql_queries
+from molecule.storage.history.search_index import BLOCK_ROWS, FIRST_UNSUMMARIZED
 from molecule.storage.row_encryption import Rows, decrypt_rows
 from molecule.storage.row_types import HistoryQuery, HistoryRow
-from molecule.storage.search_index import BLOCK_ROWS, FIRST_UNSUMMARIZED
 
 
 class _SortField(NamedTuple):

@@ -4,8 +4,9 @@ from collections.abc import Callable, Mapping
 from typing import Final, Protocol
 from xml.etree.ElementTree import Element
 
-from molecule.boomi import function_files, jdbc, select_list, sql_statements
+from molecule.boomi import function_files
 from molecule.boomi.jsonata_text import field_name, quote
+from molecule.boomi.sql import jdbc, select_list, sql_statements
 from molecule.boomi.translation import Step, Translation, UntranslatableError
 
 _ROW_VALUE: Final = """\

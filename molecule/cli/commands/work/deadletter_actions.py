@@ -26,7 +26,7 @@ from molecule.cli.client.options import (
     consent,
     non_empty,
 )
-from molecule.cli.commands.deadletter import ALL, DeadLetterFilter, app
+from molecule.cli.commands.work.deadletter import ALL, DeadLetterFilter, app
 from molecule.client import routes
 from molecule.client.routes import Route
 

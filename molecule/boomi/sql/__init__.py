@@ -1,0 +1,1 @@
+"""Translate the database addresses and SQL statements of Boomi components."""

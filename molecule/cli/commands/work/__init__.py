@@ -1,0 +1,1 @@
+"""Commands for accepted work: executions, approvals, dead letters and bulk actions."""

@@ -1,0 +1,1 @@
+"""Plan how a load records its progress, reads its source again and reports bad rows."""

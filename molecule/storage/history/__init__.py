@@ -1,0 +1,1 @@
+"""Search and summarize the history of finished executions."""
