@@ -57,6 +57,8 @@ class Capabilities:
     # Operations that write
     writes_batches: bool = False
     """The operation implements `BatchOperation` for this configuration."""
+    replays_batches: bool = False
+    """Sending a series of its requests again changes neither the target nor which rows fail."""
     adapts_target: bool = False
     """The operation creates or changes columns to fit all the rows of a request."""
     writes_jointly: bool = False

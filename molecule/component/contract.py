@@ -260,6 +260,18 @@ class ReportSent(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
+class Lineage:
+    """Relates a request to the earlier attempts, retries and redrives of its execution."""
+
+    origin: str
+    """The ID of the first execution, which all its retries and redrives share."""
+    redrive: str = ""
+    """The ID of this execution, if it redrives a dead letter."""
+    may_have_failed: bool = False
+    """False if no earlier request of any of them has failed."""
+
+
+@dataclass(frozen=True, slots=True)
 class RowKeys:
     """The effect key of each row of a write.
 
@@ -405,6 +417,10 @@ class CallContext:
     """For a `JointOperation`, all requests of the step. If None, write only the given one."""
     row_keys: RowKeys | None = field(default=None, kw_only=True)
     """The keys for `perform_rows`. For `perform`, set if a batch may have had the document."""
+    lineage: Lineage | None = field(default=None, kw_only=True)
+    """The relation to earlier attempts and executions. None in offline runs."""
+    step_path: str = field(default="", kw_only=True)
+    """The path of the step that sends the request. Empty in offline runs."""
     exchange_baseline: Callable[[str, bytes, EffectKey], Awaitable[bytes]] | None = field(
         default=None, kw_only=True
     )

@@ -316,7 +316,7 @@ class Interpreter:
             case RequestHeld(), Effects():
                 effects.on_request_held(run, frame, event)
             case RequestDelayed(), Effects():
-                effects.on_request_delayed(run, frame)
+                effects.on_request_delayed(run, frame, event)
             case _:
                 invariant(False, "the result type does not match its call", call=event.call)
 

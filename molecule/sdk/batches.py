@@ -1,6 +1,6 @@
 """The interface with which a component handles a list of any length, one batch at a time."""
 
-from molecule.component.contract import RowKeys
+from molecule.component.contract import Lineage, RowKeys
 from molecule.data.batches.contract import (
     BatchOperation,
     LongList,
@@ -19,6 +19,7 @@ __all__ = [
     "BatchListStep",
     "BatchOperation",
     "Column",
+    "Lineage",
     "ListBuilder",
     "LongList",
     "RowKeys",

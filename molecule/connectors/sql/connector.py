@@ -474,7 +474,11 @@ class Sql:
     async def record_claims(self, connection: "AsyncConnection", keys: Sequence[str]) -> None:
         """Check that the keys which a step has just claimed are new, and schedule the cleanup."""
         await effect_expiry.check_not_expired(self.dialect, connection, keys[0])
-        key = next(filter(effect_expiry.is_cleanup_due, keys), keys[0])
+        await self.schedule_cleanup(connection, keys)
+
+    async def schedule_cleanup(self, connection: "AsyncConnection", keys: Sequence[str]) -> None:
+        """Have expired keys deleted after the commit, at a rate that follows the stored keys."""
+        key = next(filter(effect_expiry.is_cleanup_due, keys), _claimed_key(connection) or keys[0])
         await connection.execution_options(**{_CLAIMED_OPTION: key})
 
     async def columns(self, connection: "AsyncConnection", table: str) -> Mapping[str, ColumnType]:

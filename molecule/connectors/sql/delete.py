@@ -64,8 +64,9 @@ class SqlDelete(WriteOperation):
         # A key must find the row that a write with `rounding: allow` has stored for it.
         target = TargetTable(check_table_name(config.text("table")), rounding="allow")
         super().__init__(config, target)
-        self.table_action = self.table_action._replace(deletes=True)
         self._source = RowSource(config)
+        match = tuple(self._source.match)
+        self.table_action = self.table_action._replace(match=match, deletes=True)
         self.row_mapping = self._source.mapping
         self.writes = declared_writes.of_table(
             WriteKind.DELETE, self._target.name, self._source.match

@@ -8,6 +8,7 @@ from molecule.connectors.sql import declared_writes, time_rules
 from molecule.connectors.sql.bulk import target_table
 from molecule.connectors.sql.bulk.writing import Written
 from molecule.connectors.sql.row_source import RowSource
+from molecule.connectors.sql.rows import ROW_LISTS
 from molecule.connectors.sql.write_operation import TableWriteOperation
 from molecule.model.document import Document
 from molecule.model.effect import Effect, WriteKind
@@ -33,6 +34,7 @@ from molecule.model.effect import Effect, WriteKind
                 "the same transaction as the write, so that a retry cannot overwrite "
                 "later changes."
             ),
+            "row_lists": ROW_LISTS,
             **target_table.FIELDS,
             **time_rules.FIELDS,
         },

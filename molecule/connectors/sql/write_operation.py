@@ -15,9 +15,10 @@ from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Receipt, Reply, Request, StepContext
 from molecule.connectors.sql import stored_results
-from molecule.connectors.sql.bulk import effect_ledger, interleaving, tables, writing
+from molecule.connectors.sql.bulk import effect_ledger, interleaving, replaced_rows, tables, writing
 from molecule.connectors.sql.bulk.claims import Claims
 from molecule.connectors.sql.bulk.fitting import TableWrite
+from molecule.connectors.sql.bulk.refusal_log import RefusalLog
 from molecule.connectors.sql.bulk.request_rows import RequestRows, bodies_of
 from molecule.connectors.sql.bulk.table_writer import Refusals
 from molecule.connectors.sql.bulk.target_table import TargetTable
@@ -35,6 +36,7 @@ from molecule.model.errors import StepError
 
 _ROW_CODES: Final = frozenset({"value", "integrity", "statement"})
 """The errors that a row can cause. A trigger's own error counts as a rejected statement."""
+_REFUSALS: Final = (ErrorClass.DATA, ErrorClass.PERMANENT)
 _LISTED_ROWS_MAX: Final = 100
 """If the documents have more rows on average, each is worth a transaction of its own."""
 
@@ -50,7 +52,10 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
         self._target = target
         self._exactly_once = config.boolean("exactly_once")
         self.adapts_target = target.adapts
-        self.table_action = interleaving.TableAction(target, self.time_rules, self._exactly_once)
+        self.table_action = interleaving.TableAction(
+            target, self.time_rules, self._exactly_once, tuple(target.key)
+        )
+        self._logs_refusals = self._exactly_once and bool(target.key)
 
     @with_time_rules
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
@@ -94,9 +99,6 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
         """Write the rows with a prepared statement, or return None without any effect."""
         return None
 
-    def _check_order(self, _write: TableWrite, _given: RequestRows, _claims: Claims, /) -> None:
-        """Refuse the documents that must not follow those which an earlier attempt has written."""
-
     async def _can_roll_back(self, write: TableWrite) -> bool:
         return await write.writer.can_roll_back()
 
@@ -117,8 +119,20 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
             given = await asyncio.to_thread(RequestRows.of, bodies)
         if not alone and len(given.rows) > _LISTED_ROWS_MAX * len(bodies):
             raise refuse_batches("each document is a long list of rows already")
+        try:
+            return await self._write_rows(client, given, call, alone=alone)
+        except StepError as error:
+            if self._logs_refusals and call.lineage and error.error_class in _REFUSALS:
+                log = RefusalLog(client, self._target, given, call, call.lineage)
+                await _record_refusals(log, {0} if alone else set(refused_rows(error)))
+            raise
+
+    async def _write_rows(
+        self, client: Sql, given: RequestRows, call: CallContext, *, alone: bool
+    ) -> Written:
         # A prepared statement claims only the call's own effect key.
-        if (alone or not self._exactly_once) and (
+        is_plain = alone and not self._refusal_log(client, given, call)
+        if (is_plain or not self._exactly_once) and (
             written := await self._run_prepared(client, given.rows, call)
         ):
             return written
@@ -161,14 +175,32 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
                     raise refused[min(refused)] from None
                 raise _of_documents(dict(refused), new, claims) from None
             # The check follows the write, so that a row which is still bad reports its own cause.
-            if claims and new.rows and new is not given and call.row_keys and call.row_keys.scope:
-                self._check_order(write, given, claims)
+            if claims and new.rows and (log := self._refusal_log(client, given, call)):
+                replaced = await log.record_writes(connection, claims.is_new)
+                if new is not given and call.row_keys and call.row_keys.scope:
+                    # The log lacks the rows that have failed before they reached the database.
+                    replaced |= self._replaced_in_request(given, claims)
+                if replaced:
+                    stale = replaced_rows.error()
+                    raise stale if alone else refuse_rows(dict.fromkeys(replaced, stale))
             results = new.by_document(results or []) if self.returns_results else []
             if self.returns_results and claims is not None:
                 results = await stored_results.complete(client.dialect, connection, claims, results)
             receipt = await self._receipt(write, len(given.rows))
         return Written(
             receipt, counts.changed, counts.updated, write.detail(), not new.bodies, results
+        )
+
+    def _refusal_log(self, client: Sql, given: RequestRows, call: CallContext) -> RefusalLog | None:
+        """Return the log, unless it certainly has no entries."""
+        if self._logs_refusals and call.lineage and call.lineage.may_have_failed:
+            return RefusalLog(client, self._target, given, call, call.lineage)
+        return None
+
+    def _replaced_in_request(self, given: RequestRows, claims: Claims) -> set[int]:
+        rows, match = zip(given.owners(), given.rows.values(), strict=True), self.table_action.match
+        return replaced_rows.find(
+            [replaced_rows.RowWrite(at, row, match, claims.is_new[at]) for at, row in rows]
         )
 
     async def _try_each(self, write: TableWrite, rows: Rows, cause: StepError) -> None:
@@ -186,12 +218,12 @@ class TableWriteOperation(WriteOperation):
 
     session_state = "generates"
     writes_in_order = True
-    batches_lists = True
 
     def __init__(self, config: Config, source: RowSource) -> None:
         super().__init__(config, TargetTable.of(config, source.match))
         self.declare_dates(config, "values")
         self._source = source
+        self.batches_lists = config.text("row_lists") == "shared"
         self.row_mapping = source.mapping
 
     def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
@@ -209,19 +241,20 @@ class TableWriteOperation(WriteOperation):
         await writing.write_list(write, rows)
         return None
 
-    def _check_order(self, write: TableWrite, given: RequestRows, claims: Claims, /) -> None:
-        if write.match_fields and (stale := given.overtaken(claims.is_new, write.match_fields)):
-            message = (
-                "an earlier attempt left this row out, and has written a later row with the same "
-                "key; dismiss this row, or send it again if it should replace the later one"
-            )
-            error = StepError(message, error_class=ErrorClass.DATA, error_code="integrity")
-            raise refuse_rows(dict.fromkeys(stale, error))
-
     async def _find_refused(
         self, write: TableWrite, rows: Rows, cause: StepError, /
     ) -> Refusals | None:
         return await writing.find_refused(write, rows, cause)
+
+
+async def _record_refusals(log: RefusalLog, documents: set[int]) -> None:
+    try:
+        if documents:
+            await log.record_refusals(documents)
+    except StepError as error:
+        # If the ledger itself is refused, no later row can be written either.
+        if error.error_class not in _REFUSALS:
+            raise
 
 
 def _of_documents(refused: Refusals, new: RequestRows, claims: Claims | None) -> StepError:

@@ -18,7 +18,8 @@ class OrderedOperation(Protocol):
         """Apply the changes of any such steps on one connection in order, or apply none.
 
         An error may name the failing change with `blame_row`, or list with `refuse_rows` those that
-        fail whatever the others do.
+        fail whatever the others do. An operation that cannot roll back, or cannot record the
+        changes under `request.scope`, raises `refuse_batches`.
         """
         ...
 
@@ -43,6 +44,13 @@ class Change(NamedTuple):
     body: Any
     types: FieldTypes
     effect_key: EffectKey
+    number: int = 0
+    """Identifies the change among those of its execution, in every attempt."""
+
+    @property
+    def rows(self) -> Sequence[Any]:
+        """The rows that the request sends."""
+        return self.body if isinstance(self.body, list) else (self.body,)
 
     @property
     def row_count(self) -> int:
@@ -57,6 +65,8 @@ class OrderedRequest(Request):
     changes: Sequence[Change] = ()
     later: Sequence[Change] = ()
     """The rest of the batch, if an earlier attempt may have written some of it."""
+    scope: str = ""
+    """If set, the target must apply each change's `number` only once within this scope."""
 
 
 @dataclass(frozen=True, slots=True)

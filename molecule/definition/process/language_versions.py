@@ -14,7 +14,7 @@ from typing import Final, Literal
 
 from molecule.component.registry import Component
 from molecule.component.spec import Field
-from molecule.component.triggering import PER_MESSAGE
+from molecule.component.triggering import PER_MESSAGE, REPEATED_KEYS
 from molecule.config import Limits
 from molecule.definition.syntax import safe_yaml
 from molecule.definition.syntax.findings import Findings
@@ -81,6 +81,16 @@ def _may_reject_records(step: YamlNode) -> bool:
 
 def _sends_values(step: YamlNode) -> bool:
     return not step.items.keys().isdisjoint(("table", "parameters", "arguments"))
+
+
+def _may_leave_lists_in_doubt(step: YamlNode) -> bool:
+    """Return whether a `once` write may have lists of rows, and leaves its batch size open."""
+    fields = step.items
+    has_ledger = "exactly_once" in fields and fields["exactly_once"].value is True
+    default = "once" if _text(step, "type") == "sql.insert" and not has_ledger else ""
+    is_one_row = "values" in fields and fields["values"].kind == "map"
+    is_once = (_text(step, "effect") or default) == "once"
+    return is_once and not is_one_row and "intents_per_commit" not in fields
 
 
 def _may_check_response(step: YamlNode) -> bool:
@@ -197,6 +207,17 @@ DEFAULTS: Final[tuple[Default, ...]] = (
         effect="With `fail`, a date such as 03/04/2026 fails the document instead of being read "
         "in the database's order.",
         applies=_sends_values,
+    ),
+    Default(
+        owner="step",
+        types=("sql.insert", "sql.upsert"),
+        path="row_lists",
+        version_1="separate",
+        version_2="shared",
+        release_0_5="separate",
+        effect="With `shared`, documents that are lists of rows share a transaction, so a crash "
+        "leaves up to 500 in doubt instead of one.",
+        applies=_may_leave_lists_in_doubt,
     ),
     Default(
         owner="step",
@@ -399,6 +420,17 @@ DEFAULTS: Final[tuple[Default, ...]] = (
         release_0_5="message",
         effect="With `auto`, waiting messages share an execution if the result is the same, and a "
         "message that fails then becomes a dead letter.",
+    ),
+    Default(
+        owner="trigger",
+        path="repeated_keys",
+        declaration=REPEATED_KEYS,
+        version_1="split",
+        version_2="keep",
+        release_0_5="split",
+        effect="With `keep`, a repeated key does not end a batch of SQL writes, which records its "
+        "progress in the table `molecule_effects`.",
+        applies=lambda trigger: _text(trigger, "per") == "batch",
     ),
     Default(
         owner="trigger",

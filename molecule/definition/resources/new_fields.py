@@ -47,6 +47,8 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     **{(name, "per"): 9 for name in ("amqp", "amqp1", "kafka", "mqtt", "nats", "queue", "redis")},
     **{(name, "schema"): 9 for name in _WITH_FORMATS},
     ("*", "per=auto"): 10,
+    ("*", "repeated_keys"): 10,
+    ("sql.*", "row_lists"): 10,
     ("call", "by"): 8,
     ("call", "processes"): 8,
     ("edi", "authorization*"): 9,

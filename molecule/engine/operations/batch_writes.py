@@ -57,8 +57,8 @@ def is_supported(run: Run, node: StepNode) -> bool:
 
 
 def _once_rows_max(run: Run, node: StepNode) -> int:
-    if node.output.mode is OutputMode.KEEP:
-        return _ONCE_ROWS_MAX
+    if not node.capabilities.returns_results:
+        return node.intents_per_commit or _ONCE_ROWS_MAX
     # A crash loses the results of all documents in doubt, so the user decides how many.
     chosen = (node.intents_per_commit, run.limits.intents_per_commit_max)
     return min(filter(None, chosen), default=1)

@@ -56,6 +56,7 @@ from molecule.engine.operations import (
 from molecule.engine.operations.in_doubt import EffectOutcome
 from molecule.engine.protocol.events import (
     OpenIntent,
+    RequestDelayed,
     RequestFailed,
     RequestHeld,
     RequestPerformed,
@@ -602,8 +603,11 @@ def on_request_held(run: Run, frame: Effects, event: RequestHeld) -> None:
     waits.hold_at_gate(run, frame, reason=event.reason)
 
 
-def on_request_delayed(run: Run, frame: Effects) -> None:
+def on_request_delayed(run: Run, frame: Effects, event: RequestDelayed) -> None:
     """Issue an unsent request again, with a new intent if it needs one, without using up a try."""
+    if event.needs_checkpoint:
+        operation_progress.count_result(run, frame)
+        frame.needs = run.progress.results
     if frame.needs_intent:
         frame.delays += 1
         run.confirm(frame.key, "failed_definitely")

@@ -218,6 +218,8 @@ class RequestDelayed:
 
     call: int
     at_ms: int
+    needs_checkpoint: bool = False
+    """The request waits instead for a checkpoint of `MessageWrites`."""
 
 
 @dataclass(slots=True)

@@ -26,9 +26,16 @@ class MessageWrites:
 
     def encode(self) -> list[Any]:
         """Return the form for a checkpoint."""
+        # Each refusal causes a checkpoint, and the refusals of a batch are often the same.
+        distinct: dict[tuple[Failure, str], int] = {}  # Equal failures may differ in details.
+        refused = [
+            [*key, distinct.setdefault((one, repr(one.details)), len(distinct))]
+            for key, one in self.refused.items()
+        ]
         return [
             list(self.through),
-            [[*key, failure.to_dict()] for key, failure in self.refused.items()],
+            [one.to_dict() for one, _ in distinct],
+            refused,
             [
                 [*key, one and [one.sent, one.accepted, one.skipped, one.already_written]]
                 for key, one in self.receipts.items()
@@ -37,7 +44,9 @@ class MessageWrites:
 
     def restore(self, encoded: list[Any]) -> None:
         """Load the result of `encode`."""
-        through, refused, receipts = encoded
+        through, distinct, refused, receipts = encoded
         self.through = tuple(through)
-        self.refused = {(path, name): failures.from_dict(one) for path, name, one in refused}
+        self.refused = {
+            (path, name): failures.from_dict(distinct[at]) for path, name, at in refused
+        }
         self.receipts = {(path, name): one and Receipt(*one) for path, name, one in receipts}

@@ -5,6 +5,7 @@ import time
 from collections.abc import Callable
 from typing import Final
 
+from molecule.component.contract import Lineage
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.checkpoints import positions
 from molecule.engine.protocol.events import OpenIntent, Started
@@ -63,6 +64,15 @@ def execution_facts(
         # Both need the same rules version.
         keeps_resume_point=keeps_failures and order.batches and parent is None,
     )
+
+
+def lineage(order: w.RunExecution) -> Lineage:
+    """Return the lineage of an attempt that has sent no request yet."""
+    origin = order.origin or order.execution
+    is_redrive = order.begins_at and part_ids.parent_of(order.execution) is None
+    is_first = origin == order.execution and order.attempt <= 1 and not order.assume
+    has_run = order.may_repeat or bool(order.position) or order.HasField("position_ref")
+    return Lineage(origin, order.execution if is_redrive else "", has_run or not is_first)
 
 
 def start_clock(cluster_time_ms: int) -> Callable[[], int]:

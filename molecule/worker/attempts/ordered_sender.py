@@ -5,6 +5,9 @@ first request therefore sends every write of a `WritePreview`. Each step then ge
 its own documents, and handles them like any reply.
 
 Invariant: no request succeeds before every write of the batch is committed or refused.
+
+Invariant: no write is tried again after a later one is committed. The target records the committed
+writes. Any other outcome, such as a refusal, is checkpointed before the next write is sent.
 """
 
 import time
@@ -16,7 +19,7 @@ from molecule.component.contract import Receipt, Reply
 from molecule.data.batches.contract import NO_BATCHES
 from molecule.data.batches.ordered_writes import Change, OrderedReply, OrderedRequest
 from molecule.engine.operations import batch_writes
-from molecule.engine.protocol.events import Event, RequestFailed, RequestPerformed
+from molecule.engine.protocol.events import Event, RequestDelayed, RequestFailed, RequestPerformed
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest
 from molecule.engine.state.message_writes import MessageWrites
@@ -48,14 +51,19 @@ class OrderedSender:
         messages: Mapping[str, int],
         outcomes: MessageWrites,
         *,
+        execution: str,
         lists: LongLists,
         now_ms: Callable[[], int],
     ) -> None:
         self._sender, self._requests, self._outcomes = sender, preview.requests, outcomes
         self.preview, self._lists, self._now_ms = preview, lists, now_ms
         inputs = {name: index for index, name in enumerate(messages)}
+        steps = len(self._requests)
         self._pending = sorted(
-            ((messages[name], index, inputs[name]), change)
+            (
+                (messages[name], index, inputs[name]),
+                change._replace(number=inputs[name] * steps + index),
+            )
             for index, requests in enumerate(self._requests.values())
             for name, change in requests.items()
             if isinstance(change, Change)
@@ -67,6 +75,9 @@ class OrderedSender:
         self._is_located = False
         """Whether the last of the suspects is the probable cause."""
         self._details: dict[str, None] = {}
+        self._scope = f"{execution}/:messages"
+        """Empty if the target cannot record its writes. A retry has its own, and writes again."""
+        self._needs_checkpoint = False
 
     async def perform(self, item: PerformRequest, opened: OpenedProcess) -> Event:
         """Send the remaining writes of the batch, and return the outcome of a step's request."""
@@ -74,9 +85,13 @@ class OrderedSender:
         if opened.gate(item.step.connection).has_rate:
             self._size_max = 1
         while changes := self._next_changes():
+            if self._needs_checkpoint:
+                self._needs_checkpoint = False
+                return RequestDelayed(item.call, self._now_ms(), needs_checkpoint=True)
             target = f"{len(changes)} writes in one transaction"
             later = [one for _, one in self._pending[len(changes) :]] if item.may_repeat else []
-            request = OrderedRequest(target, [one.body for one in changes], changes, later)
+            bodies = [one.body for one in changes]
+            request = OrderedRequest(target, bodies, changes, later, self._scope)
             shared = replace(item, request=request, write=None, earlier=None)
             event = await self._sender.perform(shared, opened)
             if isinstance(event, RequestPerformed) and isinstance(event.reply, OrderedReply):
@@ -117,20 +132,23 @@ class OrderedSender:
         for at, receipt in reply.receipts.items():
             self._outcomes.receipts[changes[at].step.path, changes[at].document] = receipt
         self._details[reply.detail] = None
+        self._needs_checkpoint = not self._scope
         self._suspects = max(self._suspects - len(changes), 0)
         self._size = max(self._size, len(changes) * _GROWTH)
 
     def _on_refused(self, changes: Sequence[Change], failure: Failure) -> None:
         """Record the writes that are certain to fail, or else narrow down the suspects."""
         self._suspects = 0
-        if refused := failure.refused or ({0: failure} if len(changes) == 1 else None):
+        if failure.code == NO_BATCHES and self._scope:
+            self._scope, self._size_max = "", 1
+            self._details[f"warning: each message is written alone: {failure.message}"] = None
+        elif refused := failure.refused or ({0: failure} if len(changes) == 1 else None):
+            self._needs_checkpoint = True
             for at, one in refused.items():
                 path = changes[at].step.path
                 self._outcomes.refused[path, changes[at].document] = replace(one, step=path)
             # If most writes fail, as with a missing table, large transactions are wasted.
             self._size = max(self._size // 2, 1) if len(changes) == 1 else self._size
-        elif failure.code == NO_BATCHES:
-            self._size_max = 1
         else:
             self._is_located = failure.row is not None
             self._suspects = len(changes) if failure.row is None else failure.row + 1

@@ -14,7 +14,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Final, Protocol
 
-from molecule.component.contract import CallContext, Reply, RowKeys
+from molecule.component.contract import CallContext, Lineage, Reply, RowKeys
 from molecule.connectors.support.pools.callers import Caller
 from molecule.connectors.support.pools.slots import SlotPool
 from molecule.definition.process.model import OnError
@@ -102,7 +102,9 @@ class RequestSender:
         report: Callable[[Event], None],
         rerouter: Rerouter,
         pool_waiter: PoolWaiter,
+        lineage: Lineage,
     ) -> None:
+        self._lineage = lineage
         self._pool_waiter = pool_waiter
         self._rerouter = rerouter
         self._long_lists = long_lists
@@ -306,6 +308,8 @@ class RequestSender:
                 upcoming_keys=item.upcoming_keys,
                 joint=self._long_lists.joint_requests(item),
                 row_keys=write.keys if write else _single_key(item),
+                lineage=self._lineage,
+                step_path=item.step.path,
                 exchange_baseline=self._internal_clients.exchange_baseline,
                 cluster=self._internal_clients.keys,
             )
@@ -332,6 +336,7 @@ class RequestSender:
         if backoff is not None:
             backoff.record(result if isinstance(result, Failure) else None)
         if isinstance(result, Failure):
+            self._lineage = replace(self._lineage, may_have_failed=True)
             if item.step.effect is Effect.ONCE and not retries.is_certainly_not_done(
                 result, sent=guard.sent
             ):

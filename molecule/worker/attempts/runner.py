@@ -219,6 +219,7 @@ class ExecutionRunner:
             report=self._events.put_nowait,
             rerouter=Rerouter(services.connections, order.version, can_move),
             pool_waiter=self._pool_waiter,
+            lineage=attempt_start.lineage(order),
         )
 
     @property
@@ -358,7 +359,13 @@ class ExecutionRunner:
         )
         outcomes = interpreter.message_writes
         self._ordered_sender = ordered_sender.OrderedSender(
-            self._sender, preview, messages, outcomes, lists=lists, now_ms=self._now_ms
+            self._sender,
+            preview,
+            messages,
+            outcomes,
+            execution=facts.execution,
+            lists=lists,
+            now_ms=self._now_ms,
         )
 
     def _may_start(self, instruction: Instruction) -> bool:

@@ -3,6 +3,7 @@
 import pytest
 import pytest_asyncio
 
+from molecule.connectors.sql.write_operation import WriteOperation
 from molecule.model.settings.limits import Limits
 from tests.connectors.sql import test_sql_batches, test_sql_refused_rows
 from tests.connectors.sql.test_sql_batches import ORIGIN, fail_after_commit
@@ -119,3 +120,31 @@ async def test_a_row_that_a_trigger_discards_does_not_get_the_next_key(db):
     await db.run(f"CREATE TRIGGER f BEFORE INSERT ON t FOR EACH ROW WHEN (NEW.n = 5) {action}")
     outcome = await db.load(f"{EXACTLY_ONCE}, on_error: dead_letter", ROWS).outcome()
     await assert_own_keys(db, outcome, (n for n in range(100) if n != 5))
+
+
+@pytest.mark.parametrize("database", ["sqlite"], indirect=True)
+@pytest.mark.parametrize(
+    ("setting", "count"),
+    [
+        ("", 1),
+        (", returning: id, row_lists: shared", 1),
+        (", intents_per_commit: 1", 1),
+        (", intents_per_commit: 10", 10),
+        (", row_lists: shared", 40),
+    ],
+)
+async def test_a_crash_leaves_one_list_in_doubt_in_version_1(db, monkeypatch, setting, count):
+    write = WriteOperation._write
+
+    async def crash(*arguments, **options):
+        await write(*arguments, **options)
+        monkeypatch.setattr(WriteOperation, "_write", write)
+        raise OwnerDied
+
+    monkeypatch.setattr(WriteOperation, "_write", crash)
+    given = [{"lines": [{"n": n}, {"n": 100 + n}]} for n in range(100)]
+    load = db.load(f"type: sql.insert, table: t, values: lines{setting}", given, language=1, **LONG)
+    assert (await load.outcome()).state == "IN_DOUBT"
+    ((key, (intent, _)),) = load.node.intents.items()
+    load.node.intents[key] = (intent, "fail")
+    assert len((await load.outcome()).dead_letters) == count

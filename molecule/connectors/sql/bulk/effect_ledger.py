@@ -29,6 +29,7 @@ from molecule.connectors.sql.prepared.session import Session
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
 
+DIGEST_LENGTH: Final = 20
 _BLOCK: Final = 1_024
 _BITS: Final = [1 << place for place in range(_BLOCK)]
 _GROUP_MIN: Final = 16
@@ -82,15 +83,52 @@ async def create(client: Sql, connection: "AsyncConnection") -> None:
     await client.dialect.claim_effect_key(connection, _CREATION_KEY)
 
 
+async def create_if_missing(client: Sql, connection: "AsyncConnection") -> None:
+    """Create the tables unless the effects table exists, which needs no right to create them."""
+    if not await client.dialect.read_columns(connection, EFFECTS_TABLE):
+        await create(client, connection)
+
+
 async def is_claimed(client: Sql, connection: "AsyncConnection", key: str) -> bool:
     """Return whether a write has committed this key of its own."""
     return bool(await _existing(client, connection, [key]))
 
 
-async def is_any_claimed(client: Sql, connection: "AsyncConnection", keys: RowKeys) -> bool:
-    """Return whether a write has committed one of these generated keys, alone or in a group."""
+async def claimed(client: Sql, connection: "AsyncConnection", keys: RowKeys) -> set[int]:
+    """Return the indexes of the generated keys that are committed, alone or in a group."""
     covered = await _covered(client, connection, keys, _families(keys))
-    return bool(covered or await _existing(client, connection, keys.all()))
+    own = await _existing(client, connection, keys.all())
+    return {at for at, key in enumerate(keys.all()) if at in covered or key in own}
+
+
+async def between(
+    client: Sql, connection: "AsyncConnection", ranges: Iterable[tuple[str, str]]
+) -> list[str]:
+    """Return the stored keys within any of these exclusive bounds."""
+    from sqlalchemy import or_
+
+    table = _table()
+    key = table.c.effect_key
+    wanted = ((key > _bound(client, low)) & (key < _bound(client, high)) for low, high in ranges)
+    result = await connection.execute(table.select().where(or_(*wanted)))
+    return list(map(_text, result.scalars()))
+
+
+async def add_entries(
+    client: Sql, connection: "AsyncConnection", lock: str, entries: Sequence[str]
+) -> None:
+    """Store keys that claim nothing, and that a concurrent request with this lock may store too."""
+    if not entries:
+        return
+    if isinstance(client.dialect, Postgresql):
+        statement = f"{_INSERT_ALL} ON CONFLICT DO NOTHING"
+        await connection.exec_driver_sql(statement, [(sorted(entries),)])
+    else:
+        await client.dialect.lock_row(connection, lock)
+        if missing := set(entries) - await _existing(client, connection, entries):
+            rows = [{"effect_key": _bound(client, entry)} for entry in missing]
+            await connection.execute(_table().insert(), rows)
+    await client.schedule_cleanup(connection, entries)
 
 
 async def claim_if_new(session: Session) -> bool:
@@ -131,6 +169,17 @@ async def claim_rows(
     return Claims(is_new, own, groups, covered)
 
 
+async def claim_numbers(
+    client: Sql, connection: "AsyncConnection", keys: RowKeys, call: CallContext
+) -> set[int]:
+    """Claim `keys.numbers` with group keys only, and return the indexes of those claimed before."""
+    await _lock(client, connection, keys, call)
+    families = _families(keys)
+    done = set(await _covered(client, connection, keys, families))
+    await _insert(client, connection, list(_group_keys(families, done, size_min=1)))
+    return done
+
+
 async def _lock(
     client: Sql, connection: "AsyncConnection", keys: RowKeys, call: CallContext
 ) -> None:
@@ -141,8 +190,7 @@ async def _lock(
         await connection.rollback()
         remaining_s = call.deadline - asyncio.get_running_loop().time()
         await client.dialect.begin_writing(connection, min(call.timeout_s, remaining_s))
-    if not await client.dialect.read_columns(connection, EFFECTS_TABLE):
-        await create(client, connection)
+    await create_if_missing(client, connection)
     if keys.scope:
         await client.dialect.lock_row(connection, _lock_name(keys))
         # An attempt that lost its lease while it waited must not rely on being the first.
@@ -165,7 +213,7 @@ def _families(keys: RowKeys) -> list[_Siblings]:
 
 def _step_start(keys: RowKeys) -> str:
     # Only letters and digits follow the execution id, so every collation keeps these keys together.
-    return f"{keys.scope.partition('/')[0]}/0{_digest(keys.scope)}"
+    return f"{keys.scope.partition('/')[0]}/0{digest(keys.scope)}"
 
 
 def _lock_name(keys: RowKeys) -> str:
@@ -174,15 +222,16 @@ def _lock_name(keys: RowKeys) -> str:
 
 def _group_key_bounds(keys: RowKeys) -> list[str]:
     # The bounds differ from the keys in a digit, because collations disagree about letters.
-    return [_block_start(_step_start(keys) + digit * 20, 0) for digit in "09"]
+    return [_block_start(_step_start(keys) + digit * DIGEST_LENGTH, 0) for digit in "09"]
 
 
 def _siblings_start(step_start: str, head: str, tail: str) -> str:
-    return step_start + _digest(f"{head}\0{tail}")
+    return step_start + digest(f"{head}\0{tail}")
 
 
-def _digest(text: str) -> str:
-    return f"{int.from_bytes(hashlib.sha256(text.encode()).digest()[:8]):020}"
+def digest(text: str) -> str:
+    """Return a hash of only digits, which every collation sorts alike."""
+    return f"{int.from_bytes(hashlib.sha256(text.encode()).digest()[:8]):0{DIGEST_LENGTH}}"
 
 
 def _block_start(start: str, block: int) -> str:
@@ -199,11 +248,8 @@ async def _covered(
     if len(families) == 1:
         low = _block_start(families[0].start, families[0].numbers[0] // _BLOCK)
         high = _block_start(families[0].start, families[0].numbers[-1] // _BLOCK + 1)
-    table = _table()
-    key = table.c.effect_key
-    query = table.select().where(key > _bound(client, low), key < _bound(client, high))
     bitmaps: dict[str, dict[str, int]] = defaultdict(dict)
-    for stored in map(_text, (await connection.execute(query)).scalars()):
+    for stored in await between(client, connection, [(low, high)]):
         start, _, bitmap = stored.rpartition("x")
         if stored.startswith(_step_start(keys)):
             bitmaps[start][stored] = int(bitmap, 16)
@@ -227,18 +273,20 @@ def _blocks(numbers: Sequence[int]) -> Iterator[tuple[int, slice]]:
         start = stop
 
 
-def _group_keys(families: Iterable[_Siblings], done: set[int]) -> dict[str, Sequence[int]]:
+def _group_keys(
+    families: Iterable[_Siblings], done: set[int], size_min: int = _GROUP_MIN
+) -> dict[str, Sequence[int]]:
     """Return the group keys for the rows that are not done, and the indexes that each covers."""
     groups: dict[str, Sequence[int]] = {}
     for family in families:
         numbers, indexes = family.numbers, family.indexes
-        if len(numbers) < _GROUP_MIN:
+        if len(numbers) < size_min:
             continue
         if done:
             numbers = [one for at, one in zip(indexes, numbers, strict=True) if at not in done]
             indexes = [at for at in indexes if at not in done]
         for block, span in _blocks(numbers):
-            if span.stop - span.start >= _GROUP_MIN:
+            if span.stop - span.start >= size_min:
                 key = f"{_block_start(family.start, block)}x{_bitmap(numbers[span]):x}"
                 groups[key] = indexes[span]
     return groups

@@ -1,16 +1,17 @@
 """Apply the inserts, upserts and deletes of several steps in one transaction, in a given order.
 
 Each row is a statement of its own, so collations, constraints and triggers see exactly the sequence
-that separate transactions would show them.
+that separate transactions would show them. The transaction claims its changes in the effect ledger,
+because a constraint may judge them differently if they are repeated on their own result.
 """
 
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from molecule.component.contract import CallContext, Receipt, Reply, RowKeys
-from molecule.connectors.sql.bulk import effect_ledger, tables, writing
+from molecule.connectors.sql.bulk import effect_ledger, replaced_rows, tables, writing
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.table_writer import StepRows
 from molecule.connectors.sql.bulk.target_table import TargetTable
@@ -23,6 +24,9 @@ from molecule.data.rows.row_batches import Rows
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
+if TYPE_CHECKING:
+    from sqlalchemy.ext.asyncio import AsyncConnection
+
 
 class TableAction(NamedTuple):
     """The settings of a step, which its operation provides as `table_action`."""
@@ -30,6 +34,7 @@ class TableAction(NamedTuple):
     table: TargetTable
     time_rules: TimeRules
     exactly_once: bool
+    match: tuple[str, ...]
     deletes: bool = False
 
 
@@ -46,8 +51,7 @@ class _Part:
         """The index of each row's change."""
         values = []
         for at in indexes:
-            body = changes[at].body
-            for row in body if isinstance(body, list) else (body,):
+            for row in changes[at].rows:
                 values.append(row)
                 self.owners.append(at)
         types = [changes[at].types for at in self.owners]
@@ -83,19 +87,88 @@ class _Part:
         }
 
 
+class _Ledger:
+    """The claims of one request."""
+
+    def __init__(self, client: Sql, request: OrderedRequest) -> None:
+        self._client, self._request = client, request
+        # Repeating only some of the steps would reorder them, so all use their keys if one does.
+        peers = request.changes[0].step.peers
+        self._uses_effect_keys = any(one.table_action.exactly_once for one in peers)
+        self.is_optional_claim_open = False
+        """Whether an error is that of a claim which no step has asked for."""
+
+    async def claim(self, connection: "AsyncConnection", call: CallContext) -> set[int]:
+        """Claim the changes, and return the indexes of those that were written before."""
+        client, changes, done = self._client, self._request.changes, set[int]()
+        if self._uses_effect_keys:
+            for number, (keys, indexes) in enumerate(self._keys(changes)):
+                own = replace(call, row_keys=keys)
+                claims = await effect_ledger.claim_rows(
+                    client, connection, own, is_first=not number
+                )
+                done.update(at for at, new in zip(indexes, claims.is_new, strict=True) if not new)
+        elif self._request.scope:
+            ((keys, _),) = self._keys(changes)
+            self.is_optional_claim_open = True
+            done = await effect_ledger.claim_numbers(client, connection, keys, call)
+            self.is_optional_claim_open = False
+        return done
+
+    async def replaced(self, connection: "AsyncConnection", done: set[int]) -> set[int]:
+        """Return the new changes that would undo a later one, as in the retry of a refused one."""
+        changes, later = self._request.changes, self._request.later
+        if len(done) == len(changes):
+            return set()
+        written: set[int] = set()
+        for keys, indexes in self._keys(later) if later else ():
+            claimed = await effect_ledger.claimed(self._client, connection, keys)
+            written.update(indexes[at] for at in claimed)
+        if not (done or written):
+            return set()
+        by_table: dict[str, list[replaced_rows.RowWrite]] = defaultdict(list)
+        for at, change in enumerate([*changes, *(later[at] for at in sorted(written))]):
+            action: TableAction = change.step.operation.table_action
+            is_new = at < len(changes) and at not in done
+            by_table[action.table.name.casefold().rpartition(".")[2]] += (
+                replaced_rows.RowWrite(at, row, action.match, is_new, action.deletes)
+                for row in change.rows
+            )
+        return set[int]().union(*map(replaced_rows.find, by_table.values()))
+
+    def _keys(self, changes: Sequence[Change]) -> list[tuple[RowKeys, Sequence[int]]]:
+        """Return the keys of each scope with the indexes of their changes, in lock order."""
+        if not self._uses_effect_keys:
+            scope, numbers = self._request.scope, [one.number for one in changes]
+            keys = RowKeys(scope, head=f"{scope}/", numbers=numbers)
+            return [(keys, range(len(changes)))] if scope else []
+        indexes: dict[str, list[int]] = defaultdict(list)
+        for at, change in enumerate(changes):
+            indexes[change.step.key_scope].append(at)
+        return [
+            (RowKeys(scope, [changes[at].effect_key for at in own]), own)
+            for scope, own in sorted(indexes.items())
+        ]
+
+
 async def write(client: Sql, request: OrderedRequest, call: CallContext) -> OrderedReply:
     """Implement `OrderedOperation.perform_in_order`."""
-    changes = request.changes
+    changes, ledger = request.changes, _Ledger(client, request)
     try:
-        return await _write(client, changes, request.later, call)
+        return await _write(client, changes, ledger, call)
     except StepError as error:
+        if ledger.is_optional_claim_open and error.error_class in (
+            ErrorClass.DATA,
+            ErrorClass.PERMANENT,
+        ):
+            raise refuse_batches(error.message) from error
         if len(changes) == 1 and isinstance(changes[0].body, dict):
             raise tables.with_column(error, changes[0].body) from error.__cause__
         raise
 
 
 async def _write(
-    client: Sql, changes: Sequence[Change], later: Sequence[Change], call: CallContext
+    client: Sql, changes: Sequence[Change], ledger: _Ledger, call: CallContext
 ) -> OrderedReply:
     parts, details = _parts(changes, set()), list[str]()
     for part in parts:
@@ -103,20 +176,7 @@ async def _write(
             async with part.action.table.transaction(client, call, part.rows) as adapted:
                 details += adapted.notes
     async with client.write_transaction(call) as connection:
-        done: set[int] = set()
-        has_later_write = False
-        # Repeating only some of the steps would reorder them, so all use the ledger if one does.
-        if any(one.table_action.exactly_once for one in changes[0].step.peers):
-            for part in parts:
-                keys = RowKeys(part.step.key_scope, [changes[at].effect_key for at in part.indexes])
-                claims = await effect_ledger.claim_rows(
-                    client, connection, replace(call, row_keys=keys), is_first=part is parts[0]
-                )
-                done.update(
-                    at for at, new in zip(part.indexes, claims.is_new, strict=True) if not new
-                )
-            for keys in _keys_by_step(later) if len(done) < len(changes) else ():
-                has_later_write |= await effect_ledger.is_any_claimed(client, connection, keys)
+        done = await ledger.claim(connection, call)
         parts = [part for part in (_parts(changes, done) if done else parts) if part.rows]
         for part in parts:
             opened = await part.action.table.join(client, connection, call)
@@ -124,7 +184,8 @@ async def _write(
                 raise refuse_batches("the table may have no transactions")
             own = replace(call, day_first_fields=part.step.day_first_fields)
             details.append((await part.fit(client, opened, own)).detail)
-        _refuse_overtaken(done, len(changes) if has_later_write else max(done, default=0))
+        if replaced := await ledger.replaced(connection, done):
+            raise refuse_rows(dict.fromkeys(replaced, replaced_rows.error()))
         missed = await _apply(parts, is_one_change=len(changes) == 1)
         receipts = {at: one for part in parts for at, one in part.receipts(changes, missed).items()}
     for at in done:
@@ -141,24 +202,6 @@ def _parts(changes: Sequence[Change], done: set[int]) -> list[_Part]:
             indexes[change.step].append(at)
     parts = [_Part(step, changes, own) for step, own in indexes.items()]
     return sorted(parts, key=lambda part: (part.action.table.name, part.step.path))
-
-
-def _keys_by_step(changes: Sequence[Change]) -> list[RowKeys]:
-    return [
-        RowKeys(step.key_scope, [one.effect_key for one in changes if one.step is step])
-        for step in dict.fromkeys(one.step for one in changes)
-    ]
-
-
-def _refuse_overtaken(done: set[int], last_written: int) -> None:
-    """Refuse the changes that an earlier attempt has left out before it wrote later ones."""
-    if overtaken := set(range(last_written)) - done:
-        message = (
-            "the database refused this row before a failover, and later messages have been "
-            "written since; redrive it to see the cause"
-        )
-        error = StepError(message, error_class=ErrorClass.DATA, error_code="integrity")
-        raise refuse_rows(dict.fromkeys(overtaken, error))
 
 
 async def _apply(parts: Sequence[_Part], *, is_one_change: bool) -> Counter[int]:

@@ -47,21 +47,10 @@ class RequestRows:
         """Return the index of the document that has a row."""
         return row if self.sizes is None else bisect_right(list(accumulate(self.sizes)), row)
 
-    def overtaken(self, is_new: Sequence[bool], match: Sequence[str]) -> list[int]:
-        """Return the new documents that would undo a later one with their key, which is written."""
-        flags = is_new if self.sizes is None else _repeated(is_new, self.sizes)
-        later: dict[tuple[str, ...], tuple[dict[str, Any], set[str]]] = {}
-        found = set()
-        for at, row in reversed(list(enumerate(self.rows.values()))):
-            key = tuple(str(row.get(name)) for name in match)
-            written, rewritten = later.setdefault(key, ({}, set()))
-            if not flags[at]:
-                written |= {name: row[name] for name in row.keys() - written.keys() - rewritten}
-            elif any(written.get(name, value) != value for name, value in row.items()):
-                found.add(self.document_of(at))
-            else:
-                rewritten.update(row)
-        return sorted(found)
+    def owners(self) -> Sequence[int]:
+        """Return the index of each row's document."""
+        documents = range(len(self.bodies))
+        return documents if self.sizes is None else _repeated(documents, self.sizes)
 
     def by_document(self, results: list[TypedResult]) -> list[TypedResult]:
         """Turn a result for each row into one for each document. A list of rows gets a list."""

@@ -168,6 +168,8 @@ def _write_problems(step: StepNode) -> _Problems:
         yield "outputs the response to each message", "set `output: keep`"
     if not declared.writes_batches:
         yield "does not declare that it can write several messages with one request", _ACCEPT
+    elif not (declared.writes_in_order or declared.replays_batches):
+        yield "does not declare that it can safely repeat a batch after a failover", _ACCEPT
     if step.writes.kind not in _BY_RECORD:
         yield "does not declare what it writes", "set its `write_kind`"
     if declared.adapts_target:

@@ -4,6 +4,7 @@ import pytest
 
 from molecule.component.triggering import PER_MESSAGE
 from molecule.config import Limits
+from molecule.connectors.sql.execute import SqlExecute
 from molecule.definition import package
 from molecule.definition.authoring import language_upgrade
 from molecule.definition.process import language_versions
@@ -113,6 +114,24 @@ def test_version_1_and_its_upgrade_keep_single_messages():
     for each in (files, files | {upgraded.file: upgraded.content}):
         definition = definition_of(each)
         assert (definition.trigger.batches_messages, definition.batching.explanation) == (False, "")
+
+
+@pytest.mark.parametrize("version", [1, 2])
+def test_an_explicit_batch_ends_before_a_repeated_key_in_version_1(version):
+    plan = definition_of(files_of(f"{UPSERT}, {DELETE}", "per: batch", version=version)).batching
+    assert (plan.may_reorder, plan.orders_writes) == (True, version == 2)
+
+
+@pytest.mark.parametrize("is_declared", [False, True])
+def test_another_writer_must_declare_that_a_repeat_is_safe(is_declared, monkeypatch):
+    monkeypatch.setattr(SqlExecute, "replays_batches", is_declared)
+    step = (
+        "{id: x, type: sql.execute, connection: db, statement: UPDATE t SET n = 1, "
+        "exactly_once: true, write_kind: overwrite}"
+    )
+    definition = definition_of(files_of(step))
+    assert definition.trigger.batches_messages == is_declared
+    assert ("safely repeat" in definition.batching.explanation) != is_declared
 
 
 def test_the_default_covers_exactly_the_message_triggers():
