@@ -69,6 +69,8 @@ MOVED: dict[str, str] = {
     "component.batches": "data.batches",
     "connectors.sql.cursor_values": "connectors.support.cursor_values",
     "component.formats": "formats",
+    "component.formats.decompression": "formats.compression.decompression",
+    "component.formats.zip_archives": "formats.compression.zip_archives",
     "component.formats.streaming.flat_xml": "formats.xml.flat_xml",
     "component.codecs": "formats.codecs",
     "component.schemas": "formats.schemas",
