@@ -25,7 +25,7 @@ class Config:
     default, use the `optional_` getter or check `has` first.
     """
 
-    __slots__ = ("_paths", "_values", "catches", "in_verify", "limits", "named")
+    __slots__ = ("_paths", "_values", "catches", "in_verify", "keeps_by_value", "limits", "named")
 
     def __init__(
         self,
@@ -36,11 +36,14 @@ class Config:
         catches: tuple[tuple[str, ...], ...] = (),
         named: Mapping[str, "Config"] | None = None,
         limits: Limits = _DEFAULT_LIMITS,
+        keeps_by_value: bool = False,
     ) -> None:
         self._values = values
         self._paths = frozenset(paths)
         self.limits = limits
         """The limits of the node that loads the component."""
+        self.keeps_by_value = keeps_by_value
+        """Whether the process has `keep_types: by_value`."""
         self.catches = catches
         """The error classes and codes of each `catch` item. An empty item catches every error."""
         self.named: Mapping[str, Config] = named or {}

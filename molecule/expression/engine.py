@@ -67,7 +67,7 @@ class Engine:
     called: set[str] = field(default_factory=set)
     read: set[str] = field(default_factory=set)
     _facts: dict[str, _FunctionFacts] = field(default_factory=dict)
-    keeps_by_value: bool = True
+    keeps_by_value: bool = False
     """Whether the process has `keep_types: by_value`."""
 
     def keeping_types(self, *, by_value: bool) -> "Engine":

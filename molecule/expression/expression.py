@@ -26,6 +26,7 @@ from molecule.expression.names import PER_DOCUMENT, Names
 from molecule.expression.nothing import NOTHING as NOTHING  # noqa: PLC0414 - part of this API
 from molecule.expression.state import cache_function
 from molecule.expression.types.tracer import Tracer
+from molecule.expression.types.value_tracer import ValueTracer
 from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
@@ -63,7 +64,8 @@ class Expression:
     def tracer(self) -> Tracer | None:
         """The analysis that gives results their types, or None without an `engine`."""
         if self._tracer is None and self.engine is not None:
-            object.__setattr__(self, "_tracer", Tracer(self.source, self.engine))
+            kind = ValueTracer if self.engine.keeps_by_value else Tracer
+            object.__setattr__(self, "_tracer", kind(self.source, self.engine))
         return self._tracer
 
     @property
@@ -82,7 +84,14 @@ class Expression:
     def with_type(self, result: Any, document: Document, names: Names) -> tuple[Any, str]:
         """Like `typed`, for a result that is already known."""
         tracer = self._tracer or self.tracer
-        return tracer.typed(result, document, names) if tracer else (result, "")
+        value, declared = tracer.typed(result, document, names) if tracer else (result, "")
+        return value if value is result else names.exposed(value), declared
+
+    def typed_whole(self, document: Document, names: Names) -> tuple[Any, str]:
+        """Like `typed`, for a result that becomes a document instead of a field."""
+        result, tracer = self.value(document, names), self.tracer
+        value, declared = tracer.typed_whole(result, document, names) if tracer else (result, "")
+        return names.exposed(value), declared
 
     def of(self, value: Any, properties: Mapping[str, Any], names: Names) -> Any:
         """Evaluate against a plain value, such as a table row. Raises `StepError`."""

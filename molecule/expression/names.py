@@ -93,6 +93,10 @@ class Names:
             return tagged(self.parent, nest(self.parent_types))
         return None if name == "variables" and self.shared is None else getattr(self, name)
 
+    def exposed(self, result: Any) -> Any:
+        """Return a typed result in the form in which the holder of these variables may see it."""
+        return result
+
     def bound(self, wanted: tuple[str, ...], properties: Mapping[str, Any]) -> dict[str, Any]:
         """Return the values of the `wanted` variables that are bound.
 

@@ -12,6 +12,7 @@ from typing import Any
 
 from molecule.data.types.exact_number import ExactNumber
 from molecule.data.types.typed_values import list_of, object_of
+from molecule.data.types.value_matching import completed_by_value, of_fields
 from molecule.expression.backend import ExpressionError
 from molecule.expression.engine import Engine
 from molecule.expression.expression import (
@@ -75,6 +76,8 @@ class Template:
     field: str
     fixed: bool
     """True if the template has no expressions, so its value is the same for every document."""
+    keeps_by_value: bool = False
+    """Whether the process has `keep_types: by_value`."""
 
     def includes(self, expression: str) -> bool:
         """Return whether the template is a string, one of whose parts is this very expression."""
@@ -88,7 +91,12 @@ class Template:
     def typed(self, document: Document, names: Names) -> tuple[Any, str]:
         """Return the result of `value` with its type."""
         value = self.value(document, names)
-        return (value, "") if self.fixed else _with_type(self.shape, value, document, names)
+        value, declared = (
+            (value, "") if self.fixed else _with_type(self.shape, value, document, names)
+        )
+        if self.keeps_by_value:
+            declared = completed_by_value(value, declared, document.value, document.types)
+        return names.exposed(value), declared
 
     def text(self, document: Document, names: Names, escape: Escape = str) -> str:
         """Render as a string, escaping each value.
@@ -115,8 +123,11 @@ class Template:
 
 
 def typed_content(template: Template | None, document: Document, names: Names) -> tuple[Any, str]:
-    """Return a template's value with its type, or else the document's."""
-    return template.typed(document, names) if template else (document.value, document.declared)
+    """Return a template's value with its type as a whole document, or else the document's."""
+    if template is None:
+        return document.value, document.declared
+    value, declared = template.typed(document, names)
+    return value, of_fields(declared) if template.keeps_by_value else declared
 
 
 def _with_type(shape: Any, value: Any, document: Document, names: Names) -> tuple[Any, str]:
@@ -150,7 +161,7 @@ def compile_template(
     Raises `ExpressionError`, whose position is relative to the offending string.
     """
     shape, fixed = _compile_literal(literal, engine, field, braces_max)
-    return Template(shape, field, fixed)
+    return Template(shape, field, fixed, engine.keeps_by_value)
 
 
 def compile_text(

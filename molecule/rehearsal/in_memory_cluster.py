@@ -226,7 +226,12 @@ class InMemoryCluster:
             self._copied |= {(table, name, value) for name, value in row["unique"].items()}
             text = lossless_json.canonical_json(row["value"])
             put = c.TableChange(
-                table=table, key=row["key"], action="put", value=text, unique=row["unique"]
+                table=table,
+                key=row["key"],
+                action="put",
+                value=text,
+                unique=row["unique"],
+                tags=row.get("tags", ""),
             )
             self._must_apply(edit_table=c.EditTable(environment=self._environment, change=put))
 

@@ -67,6 +67,7 @@ from molecule.rehearsal.simulation_dependencies import EXECUTION_ID, Surrounding
 from molecule.worker.runtime.memory_cache import Caches
 from molecule.worker.spilling.spill import Spill, SpilledBytes
 from molecule.worker.steps import component_calls
+from molecule.worker.steps.extension_calls import adapted
 from molecule.worker.steps.record_reader import RecordReader
 
 _Work = Call | Commit
@@ -507,7 +508,7 @@ def _diff_baselines(
         context = StepContext(
             path, Names(environment=process.environment.expression_value, shared=shared)
         )
-        request = steps[path].component.prepare(joined, context)
+        request = adapted(steps[path].component).prepare(joined, context)
         by_path[path] = payload.encode_value(request.body["entries"])
     return by_path
 

@@ -6,7 +6,7 @@ from molecule.component.clients.connection_choice import (
     chosen_client,
 )
 from molecule.component.contract import ClusterClient, FailedRecord, TableChange
-from molecule.data.batches.binary_fields import BINARY_DOCUMENT, BinaryDocument, content_of
+from molecule.data.batches.binary_fields import content_of
 from molecule.data.types.field_types import shared_fields
 from molecule.formats.edi.envelopes import Defect, Envelope, read_envelopes
 from molecule.formats.edi.layout import parse_edi_layout
@@ -20,10 +20,8 @@ from molecule.formats.schemas.json_schema import Schema
 from molecule.model.runtime.edi_exchanges import EXCHANGES_TABLE, Exchange, ExchangeState
 
 __all__ = [
-    "BINARY_DOCUMENT",
     "EXCHANGES_TABLE",
     "MORE_CONNECTIONS",
-    "BinaryDocument",
     "ClusterClient",
     "ConnectionChoice",
     "Defect",

@@ -17,6 +17,7 @@ from molecule.formats import writing
 from molecule.formats.layouts import read_layout
 from molecule.model.errors import StepError
 from molecule.sdk.testing import contract, make_step
+from molecule.sdk.testing.builders import parse_definition, steps_yaml
 from tests.components.builders import REGISTRY, a_context, a_document
 
 
@@ -142,9 +143,10 @@ def test_each_argument_of_a_routine_has_its_own_type():
     document = a_document(None).with_value(
         {"a": None, "b": None, "c": ["/9j/"], "d": "/9j/"}, types
     )
-    step = make_step(
+    steps = steps_yaml(
         "{type: sql.call, connection: c, routine: r, arguments: '[a, b, [c], d, $string(d)]'}"
     )
+    (step,) = parse_definition(f"options: {{keep_types: by_name}}\n{steps}", None, {}).steps
     assert step.component.prepare(document, a_context()).types == dict(
         zip("1234", types.values(), strict=True)
     )
@@ -165,11 +167,9 @@ def test_each_argument_of_a_routine_has_its_own_type():
         ),
     ],
 )
-def test_a_binary_document_is_text_only_in_version_1(fields):
-    copied = MAPPED.with_typed("/9j/", "bytea")
-    for setting, value in (("", "/9j/"), (", binary_document: bytes", PHOTO)):
-        step = make_step(f"{{{fields}{setting}}}").component
-        assert output_of(step, copied) == output_of(step, a_document(value))
+def test_a_binary_document_is_sent_as_its_bytes(fields):
+    step = make_step(f"{{{fields}}}").component
+    assert output_of(step, MAPPED.with_typed("/9j/", "bytea")) == output_of(step, a_document(PHOTO))
 
 
 def test_every_request_takes_typed_lists_and_tags_without_matching(monkeypatch):

@@ -23,6 +23,7 @@ from molecule.data.types.typed_values import tagged, unwrapped
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.worker.runtime.memory_cache import Caches
+from molecule.worker.steps.extension_calls import adapted_client
 from tests.fakes import target
 from tests.fakes.batched_execution import BatchedExecution
 from tests.fakes.dispatching_execution import PayloadReplica
@@ -80,6 +81,7 @@ PAUSES = [
 
 @operation("echo", Spec(summary="Return the document.", effect=None, errors="None."))
 class Echo:
+    __module__ = "molecule.steps"  # An extension would not see tags.
     effect, default_output, writes = Effect.IDEMPOTENT, "keep", SENDS
 
     def __init__(self, config):
@@ -94,6 +96,8 @@ class Echo:
 
 @operation("record", Spec(summary="Record the typed document.", effect=None, errors="None."))
 class Record(Echo):
+    __module__ = Echo.__module__
+
     async def perform(self, client, request, call):
         client.rows.append(Document("", request.body, types=request.types))
         return Reply()
@@ -143,7 +147,9 @@ class _Execution(BatchedExecution, DistributedExecution):
     cache = None
 
     def client(self, item):
-        return self.cache if item.step.spec.inside == "worker" else super().client(item)
+        inside = item.step.spec.inside
+        client = self.cache if inside == "worker" else super().client(item)
+        return adapted_client(item.step.component, inside, client)
 
 
 class Case:
@@ -288,7 +294,8 @@ def test_a_persistent_variable(value):
 @pytest.mark.parametrize("kind", ["table", "cache", "queue"])
 def test_a_stored_field(kind):
     case = Case(kind)
-    case.rows = [a_row(number, *value) for number, value in enumerate(SCALARS)]
+    values = SCALARS + UNTAGGABLE * (kind != "cache")
+    case.rows = [a_row(number, *value) for number, value in enumerate(values)]
     place = f"{kind}: c" + ", key: n" * (kind != "queue")
     put, get = f"{kind}.put, {place}, value: '${{v}}'", f"{kind}.get, {place}, output: {{into: v}}"
     case.run(a_process_of([put, "map, to: {n: n, decoy: decoy}", get, "record"]), case.rows)

@@ -117,7 +117,7 @@ def test_only_the_source_of_a_copy_decides_its_type(seed):
             declared = ""
         for spelling in spellings:
             source = spelling.replace("@", source)
-        expression = compile_one(source, ENGINE.keeping_types(by_value=seed % 2 == 0))
+        expression = compile_one(source, ENGINE)
         result, actual = expression.typed(document, names)
         assert (result, actual) == (expression.value(document, names), declared), source
         rows = Rows.of_documents([document, replace(document, id="1")])
@@ -143,6 +143,15 @@ OBJECTS = [
 @pytest.mark.usefixtures("without_matching")
 @pytest.mark.parametrize("seed", range(10))
 def test_a_batch_gets_the_values_and_types_of_its_single_rows(seed):
+    compare_batches_with_rows(seed, ENGINE)
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_a_batch_matches_values_as_its_single_rows_do(seed):
+    compare_batches_with_rows(seed, ENGINE.keeping_types(by_value=True))
+
+
+def compare_batches_with_rows(seed, engine):
     draw = random.Random(seed)
     for _ in range(30):
         declared, values = draw.choice([*SCALARS.items(), *CONTAINERS.items()])
@@ -151,7 +160,7 @@ def test_a_batch_gets_the_values_and_types_of_its_single_rows(seed):
         fields = FIELDS if isinstance(values[0], dict | list) else [*FIELDS, "lines.x"]
         source = draw.choice(OBJECTS).replace("@", f"({draw.choice(fields)})", 1)
         source = source.replace("@", f"({draw.choice(fields)})")
-        expression, names = compile_one(source, ENGINE), inputs[0][1]
+        expression, names = compile_one(source, engine), inputs[0][1]
         outcome = map_whole_rows(expression, Rows.of_documents(documents), names)
         mapped = {one.id: one for one in outcome.rows.documents()}
         for at, document in enumerate(documents):
@@ -160,7 +169,7 @@ def test_a_batch_gets_the_values_and_types_of_its_single_rows(seed):
                     expression.value(document, names)
                 assert failure.value.message == outcome.errors[at].message
                 continue
-            (value, types), row = expression.typed(document, names), mapped[document.id]
+            (value, types), row = expression.typed_whole(document, names), mapped[document.id]
             assert repr(row.value) == repr(value), source
             present = {name: row.types[name] for name in value or () if name in row.types}
             assert expanded(nest(present)) == expanded(types), (source, document.value["x"])
@@ -182,7 +191,6 @@ def typed(source, version=2):
 
 
 @pytest.mark.usefixtures("without_matching")
-@pytest.mark.parametrize("version", [1, 2])
 @pytest.mark.parametrize(
     ("source", "declared"),
     [
@@ -198,8 +206,16 @@ def typed(source, version=2):
         ('{"b": no, "c": $append(no, [day])}', "date[]"),
     ],
 )
-def test_the_type_of_a_field(source, declared, version):
-    assert unnest(typed(source, version)[1]).get("b") == declared
+def test_the_type_of_a_field(source, declared):
+    assert unnest(typed(source)[1]).get("b") == declared
+
+
+@pytest.mark.parametrize(("value", "declared"), [("7", "numeric(3)"), ("AAE=", "bytea")])
+def test_version_1_keeps_a_copy_that_is_short_or_equals_another_field(value, declared):
+    row = Document("0", {"x": value, "decoy": value}, types={"x": declared, "decoy": "text"})
+    source = '$merge([$, {"a": x, "b": decoy}])'
+    expression = compile_one(source, ENGINE.keeping_types(by_value=True))
+    assert unnest(expression.typed_whole(row, Names())[1]) == {**row.types, "a": declared}
 
 
 @pytest.mark.usefixtures("without_matching")
@@ -279,5 +295,7 @@ def test_a_function_for_each_field_gives_a_batch_the_result_of_its_rows(body, by
         cells = [{"x": value, "note": note} for value in values for note in (" a", "B")]
         rows = Rows.of_values(cells, {"x": declared, "note": "varchar(2)"})
         mapped = map_whole_rows(expression, rows, Names()).rows.documents()
-        expected = [expression.typed(one, Names()) for one in rows.documents()]
-        assert [(one.value, one.declared) for one in mapped] == expected
+        expected = [expression.typed_whole(one, Names()) for one in rows.documents()]
+        assert [(one.value, one.types) for one in mapped] == [
+            (value, unnest(own)) for value, own in expected
+        ]

@@ -25,9 +25,7 @@ from molecule.sdk import (
     to_json,
 )
 from molecule.sdk.edi import (
-    BINARY_DOCUMENT,
     MORE_CONNECTIONS,
-    BinaryDocument,
     ConnectionChoice,
     chosen_client,
     content_of,
@@ -48,7 +46,6 @@ _HEADER_LENGTH_MAX: Final = 255
                 "UTF-8, and any other value as JSON.",
                 required=False,
             ),
-            "binary_document": BINARY_DOCUMENT,
             "content_type": Field.text(
                 "Media type, such as `application/edi-x12` or `application/edifact`.",
                 default="application/octet-stream",
@@ -101,7 +98,6 @@ class As2Send(Capabilities):
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:
-        self._binary = BinaryDocument(config)
         self._content = config.optional_template("content")
         self._choice = ConnectionChoice(config)
         self._content_type = config.text("content_type")
@@ -111,9 +107,7 @@ class As2Send(Capabilities):
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Evaluate the content and its headers."""
-        content = content_of(
-            self._content, self._binary.as_read(document), context.names, takes_bytes=True
-        )
+        content = content_of(self._content, document, context.names, takes_bytes=True)
         body: dict[str, Any] = {"content": _encoded(content), "content_type": self._content_type}
         for name, template in self._headers.items():
             text = body[name] = template.text(document, context.names) if template else ""

@@ -26,7 +26,7 @@ from molecule.connectors.file.connector import File, as_step_error, check_name
 from molecule.connectors.file.directories import PinnedFolder, open_no_follow
 from molecule.connectors.file.outgoing import Outgoing
 from molecule.connectors.file.path_style import PathStyle
-from molecule.data.batches.binary_fields import BINARY_DOCUMENT, BinaryDocument, content_with_types
+from molecule.data.batches.binary_fields import content_with_types
 from molecule.formats import writing
 from molecule.formats.layouts import CsvLayout, read_layout
 from molecule.formats.records import CHARSETS, FORMATS
@@ -46,7 +46,6 @@ ACROSS_FAILOVER: Final = (
 FIELDS: Final[Mapping[str, Field]] = {
     "path": Field.template("Path of the file, relative to the connection root."),
     "content": Field.template("Content to write instead of the document.", required=False),
-    "binary_document": BINARY_DOCUMENT,
     "format": Field.choice(
         "Format of the file. `auto` writes bytes unchanged, a string as text, null as an empty "
         "file, and the rest as JSON.",
@@ -74,7 +73,6 @@ class BaseWrite(Capabilities):
 
     def __init__(self, config: Config) -> None:
         self._path = config.template("path")
-        self._binary = BinaryDocument(config)
         self._content = config.optional_template("content")
         self._format = config.text("format")
         self._charset = config.text("charset")
@@ -103,7 +101,7 @@ class BaseWrite(Capabilities):
         check_name(name)
         takes_bytes = self._format in ("auto", "bytes")
         value, types = content_with_types(
-            self._content, self._binary.as_read(document), context.names, takes_bytes=takes_bytes
+            self._content, document, context.names, takes_bytes=takes_bytes
         )
         if value is None and self._format == "auto":
             value = b""

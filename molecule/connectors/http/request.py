@@ -25,7 +25,6 @@ from molecule.connectors.http.response_bodies import (
     parse_body,
     parse_body_async,
 )
-from molecule.data.batches.binary_fields import BINARY_DOCUMENT, BinaryDocument
 from molecule.data.types.field_types import NO_TYPES, nest
 from molecule.data.types.shapes import UNKNOWN
 from molecule.expression.template import StringTemplate, Template
@@ -64,7 +63,6 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
                 "header says: JSON (the default), form, multipart, XML, CSV or text.",
                 required=False,
             ),
-            "binary_document": BINARY_DOCUMENT,
             **request_bodies.FIELDS,
             "schema": Field.schema(
                 "Schema of the response to a GET, and of the request body for other methods. See "
@@ -144,7 +142,6 @@ class HttpRequest(Capabilities):
     def __init__(self, config: Config) -> None:
         self._method = config.text("method")
         self._head = RequestHead(config, encodes_path=config.boolean("encode_path"))
-        self._binary = BinaryDocument(config)
         self._body = config.optional_template("body")
         self._schema = schema_of(config)
         self.fails_alone = self._schema is not None
@@ -185,7 +182,7 @@ class HttpRequest(Capabilities):
         ):
             body = body_value(
                 self._body,
-                self._binary.as_read(visible if self._body else document),
+                visible if self._body else document,
                 context.names,
                 headers,
             )

@@ -16,7 +16,7 @@ from molecule.component.writes import APPENDS
 from molecule.connectors.mail import mime
 from molecule.connectors.mail.connector import Envelope, Mail
 from molecule.connectors.mail.mime import Attachment, OutgoingMail, check_addresses
-from molecule.data.batches.binary_fields import BINARY_DOCUMENT, BinaryDocument, with_bytes
+from molecule.data.batches.binary_fields import with_bytes
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
@@ -59,7 +59,6 @@ _ADDRESS_FIELDS: Final = ("to", "cc", "bcc", "reply_to")
                 "fetched email, which need no `name`.",
                 default=[],
             ),
-            "binary_document": BINARY_DOCUMENT,
             "in_reply_to": Field.template(
                 "Message `id` of the email that this one replies to.", default=""
             ).formerly("answers"),
@@ -127,7 +126,6 @@ class MailSend(CoreCapabilities):
         self._subject = config.template("subject")
         self._text = config.optional_template("text")
         self._html = config.optional_template("html")
-        self._binary = BinaryDocument(config)
         self._attachments = config.template("attachments")
         self._in_reply_to = config.template("in_reply_to")
         self._recipients_max = config.integer("recipients_max")
@@ -154,9 +152,7 @@ class MailSend(CoreCapabilities):
             text=self._text.text(document, names) if self._text else None,
             html=self._html.text(document, names) if self._html else None,
             in_reply_to=self._in_reply_to.text(document, names),
-            attachments=_collect_attachments(
-                self._attachments.value(document, names), self._binary.as_read(document)
-            ),
+            attachments=_collect_attachments(self._attachments.value(document, names), document),
         )
         recipients = dict.fromkeys(
             address.addr_spec for name in _ADDRESS_FIELDS[:3] for address in by_field[name]

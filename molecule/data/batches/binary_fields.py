@@ -1,12 +1,9 @@
 """Restore the bytes of binary fields, which expressions and scripts return as base64 strings."""
 
 import base64
-from typing import Any, Final
+from typing import Any
 
-from molecule.component.config import Config
-from molecule.component.spec import Field
 from molecule.data.types.field_types import (
-    NO_TYPES,
     FieldTypes,
     is_binary,
     item_type,
@@ -18,25 +15,6 @@ from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.expression.template import Template, typed_content
 from molecule.model.document import Document
-
-BINARY_DOCUMENT: Final = Field.choice(
-    "Content if the whole document is a binary value that a step such as `map` or `split` has "
-    "copied: its `bytes`, or its `base64` text.",
-    ("bytes", "base64"),
-    default="bytes",
-)
-
-
-class BinaryDocument:
-    """Applies the setting `binary_document` of a step that accepts both text and bytes."""
-
-    def __init__(self, config: Config) -> None:
-        self._is_text = "binary_document" in config and config.text("binary_document") == "base64"
-
-    def as_read(self, document: Document) -> Document:
-        """Return the document, without its type if the step reads a binary value as text."""
-        is_text = self._is_text and document.types and isinstance(document.value, str)
-        return document.with_value(document.value, NO_TYPES) if is_text else document
 
 
 def with_bytes(value: Any, declared: str) -> Any:
@@ -80,7 +58,10 @@ def content_with_types(
     """Return the result of `content_of`, and the types of its fields."""
     if template is None and not (takes_bytes and isinstance(document.value, str)):
         return document.value, document.types
-    value, declared = typed_content(template, document, names)
+    if template is not None and takes_bytes:
+        value, declared = template.typed(document, names)
+    else:
+        value, declared = typed_content(template, document, names)
     if takes_bytes and isinstance(value, str):
         value = with_bytes(value, declared)
     return value, own_types(value, declared)

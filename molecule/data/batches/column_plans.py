@@ -3,7 +3,7 @@
 Invariant: a plan gives each row the value and the type that the expression itself gives it.
 """
 
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from molecule.expression.backend import ExpressionError
 from molecule.expression.compiled.values import Unsupported
@@ -15,10 +15,6 @@ from molecule.expression.types.data_flow import (
     is_operator,
     without_parentheses,
 )
-from molecule.expression.types.twin import CLEANING
-
-IF_UNCHANGED: Final = "unchanged"
-"""Marks a branch that cleans its value under `keep_types: by_value`."""
 
 
 class Choice(NamedTuple):
@@ -36,7 +32,7 @@ class EachField(NamedTuple):
     key: Expression
     value: Expression
     choice: Choice
-    """Its fields are `v` for a copy, and `IF_UNCHANGED`."""
+    """Its field is `v` for a copy."""
 
 
 class ColumnPlan(NamedTuple):
@@ -67,7 +63,7 @@ class _Planner:
     def __init__(self, expression: Expression, flow: DataFlow) -> None:
         self._expression, self._flow = expression, flow
         self._branches: list[tuple[str | None, list[object]]] = []
-        self._parameter, self._keeps_cleaned = "", False
+        self._parameter = ""
 
     def plan(self, term: Term) -> ColumnPlan:
         if is_operator(term, *CONDITIONALS):
@@ -88,8 +84,7 @@ class _Planner:
         key, value = body.operands
         if not (self._reads_only(key, names[1:]) and self._reads_only(value, names)):
             raise Unsupported
-        engine = self._expression.engine
-        self._parameter, self._keeps_cleaned = names[0], bool(engine and engine.keeps_by_value)
+        self._parameter = names[0]
         for_key, for_value, selector = (
             self._compile(f"({names[0]} := v; {names[1]} := k; {text})")
             for text in (self._text(key), self._text(value), self._selector(value, []))
@@ -113,8 +108,6 @@ class _Planner:
             return term.text
         if self._text(term) == self._parameter:
             return "v"
-        if self._keeps_cleaned and term.form is Form.CALL and term.text in CLEANING:
-            return self._field(without_parentheses(term.operands[0])) and IF_UNCHANGED
         if any(self._flow.origins(term)) or (self._parameter and not self._flow.is_computed(term)):
             raise Unsupported
         return None
@@ -135,7 +128,7 @@ class _Planner:
             defaults = defaults or self._flow.defaults(term)
             indexes = " : ".join(self._selector(branch, defaults) for branch in chosen)
             return f"({'$exists' if term.text == '??' else ''}({test}) ? {indexes})"
-        self._branches.append((self._field(term), [] if self._keeps_cleaned else defaults))
+        self._branches.append((self._field(term), defaults))
         return str(len(self._branches) - 1)
 
     def _layers(self, term: Term) -> list[Expressions | None]:

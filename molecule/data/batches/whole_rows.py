@@ -2,25 +2,42 @@
 
 from typing import Final
 
-from molecule.data.batches.column_plans import IF_UNCHANGED, ColumnPlan, EachField, plan_for
+from molecule.data.batches.column_plans import ColumnPlan, EachField, plan_for
 from molecule.data.batches.contract import RowsOutcome
 from molecule.data.batches.mapping import evaluate_column, map_rows, merge_rows, without_failed
+from molecule.data.batches.result_types import matched_rows
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import (
     BINARY,
+    NO_TYPES,
     admits,
     own_types,
 )
 from molecule.expression.compiled.values import Reader, Use
 from molecule.expression.expression import NOTHING, Expression, Expressions
 from molecule.expression.names import Names
+from molecule.expression.types.value_tracer import ValueTracer
 
 _READER: Final = Reader(length_max=65_536)
 
 
 def map_whole_rows(expression: Expression, rows: Rows, names: Names) -> RowsOutcome:
     """Return the rows with one expression's results, which may be `NOTHING`, as their values."""
+    outcome = _by_plan(expression, rows, names)
+    if not isinstance(tracer := expression.tracer, ValueTracer):
+        return outcome or _by_row(expression, rows, names)
+    if outcome is None:
+        evaluated = expression.over(rows, rows.properties, names)
+        mapped = rows.with_values(evaluated.values, NO_TYPES)
+        outcome = RowsOutcome(without_failed(mapped, evaluated.errors), evaluated.errors)
+    elif tracer.parts and outcome.rows.columns and all(outcome.rows.row_types()):
+        return outcome  # The fields of an object constructor have their own types.
+    inputs = without_failed(rows, outcome.errors)
+    return RowsOutcome(matched_rows(tracer, inputs, outcome.rows, names), outcome.errors)
+
+
+def _by_plan(expression: Expression, rows: Rows, names: Names) -> RowsOutcome | None:
     _, layers, each_field = plan_for(expression) if rows.columns else ColumnPlan()
     if each_field and (mapped := _map_each_field(each_field, rows, names)):
         return RowsOutcome(mapped)
@@ -30,6 +47,10 @@ def map_whole_rows(expression: Expression, rows: Rows, names: Names) -> RowsOutc
         errors = evaluate_column(expression, rows.take(failed), names)[1] if failed else {}
         if len(errors) == len(failed):
             return RowsOutcome(outcome.rows, {failed[at]: error for at, error in errors.items()})
+    return None
+
+
+def _by_row(expression: Expression, rows: Rows, names: Names) -> RowsOutcome:
     column, errors = evaluate_column(expression, rows, names)
     if errors:
         column = column.select(
@@ -91,9 +112,6 @@ def _map_each_field(plan: EachField, rows: Rows, names: Names) -> Rows | None:
             for own in set(types)
         }
         chosen = plan.choice.selector.over(cells, {}, names).values
-        kept = [
-            own if (field := fields[own][at]) and (field != IF_UNCHANGED or old == new) else ""
-            for own, at, old, new in zip(types, chosen, column.values, values, strict=True)
-        ]
+        kept = [own if fields[own][at] else "" for own, at in zip(types, chosen, strict=True)]
         columns[key] = Column.of_typed(values, kept)
     return rows.with_columns(columns)

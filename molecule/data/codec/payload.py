@@ -129,22 +129,19 @@ def without_tags(payload: bytes) -> bytes:
 def fitted(payload: bytes, bytes_max: int) -> bytes:
     """Return encoded documents, without their tags if they would exceed a limit with them.
 
-    Field types and binary properties are kept in either case.
+    Field types and binary properties are kept, which is all that `keep_types: by_value` promises.
     """
     return payload if len(payload) <= bytes_max else without_tags(payload)
 
 
 def without_types(payload: bytes) -> bytes:
     """Return encoded documents as the API shows them."""
-    if not (
-        b'"types":{' in payload or b'"tags":"[' in payload or released_types.may_be_in(payload)
-    ):
+    if not (b'"types":{' in payload or b'"tags":"[' in payload):
         return payload
     entries = lossless_json.loads_stored(payload)
     for entry in entries:
         entry.pop("types", None)
         entry.pop(TAGS, None)
-        entry.get("properties", {}).pop(released_types.TYPES_PROPERTY, None)
     return lossless_json.dumps(entries)
 
 

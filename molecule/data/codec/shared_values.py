@@ -4,10 +4,18 @@ Their JSON is canonical, because the cluster compares it, and has bytes as base6
 the API shows it. The text carries the value's encoded tags until a command takes them.
 """
 
+from collections.abc import Sequence
 from typing import Any
 
 from molecule.data.codec import lossless_json, released_types, type_tags
-from molecule.data.types.field_types import BINARY, FieldTypes, document_types
+from molecule.data.types.field_types import (
+    BINARY,
+    NO_TYPES,
+    FieldTypes,
+    document_types,
+    own_types,
+    shared_type,
+)
 from molecule.data.types.typed_objects import tag_of
 from molecule.data.types.typed_values import may_hold_types, tagged, untagged, unwrapped
 
@@ -40,11 +48,30 @@ def decode_items(text: str, tags: str) -> list[Any]:
     return list(type_tags.restore(items, tags))
 
 
+def lone_types(value: Any, tags: str) -> FieldTypes:
+    """Return the `Document.types` of a null or boolean, to which `decode` cannot give its tag."""
+    return lone_item_types([value], type_tags.of_items([tags])) if _is_lone(value) else NO_TYPES
+
+
+def lone_item_types(items: Sequence[Any], tags: str) -> FieldTypes:
+    """Like `lone_types`, for all the results of `decode_items` that have no tag."""
+    if not tags or not any(map(_is_lone, items)):
+        return NO_TYPES
+    stand_ins = type_tags.restore([""] * len(items), tags)
+    bare = [at for at, item in enumerate(items) if not tag_of(item)]
+    declared = shared_type([tag_of(stand_ins[at]) for at in bare], [items[at] for at in bare])
+    return NO_TYPES if declared.endswith("[]") else own_types(None, declared)
+
+
+def _is_lone(value: Any) -> bool:
+    return value is None or type(value) is bool
+
+
 def decode_item(text: str, tags: str = "") -> tuple[Any, FieldTypes]:
     """Return the value and the field types of one queue item."""
     item = type_tags.restore(released_types.read_item(lossless_json.loads_stored(text)), tags)
     value, declared = untagged(item) if tags else unwrapped(item)
-    return value, document_types(declared)
+    return value, document_types(declared) or lone_types(value, tags)
 
 
 def _with_base64(value: Any) -> Any:

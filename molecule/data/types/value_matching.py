@@ -1,14 +1,16 @@
 """Find types by comparing values, for code whose copies cannot be traced.
 
 Scripts, JavaScript functions, extensions, an operator's corrections and `sql.transform` with
-`types: values` return plain values. No other step may use this module.
+`types: values` return plain values. A process with `keep_types: by_value` also compares the results
+of its expressions, as release 0.5.0 did. Nothing else may use this module.
 
 A field keeps its type if the input has a field with the same name and value, at any depth. Bytes
 count as unchanged in their base64 form.
 """
 
 import base64
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
+from functools import lru_cache
 from typing import Any, Final
 
 import orjson
@@ -18,6 +20,7 @@ from molecule.data.types.field_types import (
     NO_TYPES,
     Family,
     FieldTypes,
+    binary_part,
     completed,
     document_types,
     is_binary,
@@ -55,9 +58,20 @@ class TypeSource:
 
     With `by_name`, only binary and JSON strings keep their types under another name, and no other
     field prevents that. Otherwise any distinctive string does, unless fields of two types hold it.
+    `doubts` receives the strings of an output that lack a type for either of those reasons.
+    With `by_name` or `keeps_items`, a whole document or an item that is one value has a type too.
     """
 
-    def __init__(self, *inputs: tuple[Any, str], by_name: bool = False) -> None:
+    def __init__(
+        self,
+        *inputs: tuple[Any, str],
+        by_name: bool = False,
+        keeps_items: bool = False,
+        doubts: set[str] | None = None,
+    ) -> None:
+        self._doubts = set() if doubts is None else doubts
+        self._keeps_items = by_name or keeps_items
+        self._typed_texts: set[str] = set()
         self._inputs, self._by_name = inputs, by_name
         self._by_field: dict[tuple[str, type, Any], str] = {}
         self._by_text: dict[str, str] = {}
@@ -72,7 +86,7 @@ class TypeSource:
             return output, document_types(declared)
         if type(output) is not dict or type(before) is not dict:
             output, declared = self.typed("", output)
-            return output, document_types(declared)
+            return output, document_types(declared if self._keeps_items else of_fields(declared))
         fields, inherited, types = dict(output), {}, unnest(declared)
         for name, cell in output.items():
             old = before.get(name, _ABSENT)
@@ -90,10 +104,15 @@ class TypeSource:
         if not self._is_indexed:
             self._is_indexed = True
             for value, declared in self._inputs:
-                self._index("", value, declared)
+                self._index(
+                    "", value, declared if self._keeps_items else without_item_types(declared)
+                )
         if isinstance(cell, str):
             renamed = "" if (name, cell) in self._untyped else self._by_text.get(cell, "")
-            return cell, self._by_field.get((name, str, cell)) or renamed
+            declared = self._by_field.get((name, str, cell)) or renamed
+            if not declared and cell in self._typed_texts:
+                self._doubts.add(cell)
+            return cell, declared
         if cell is None or isinstance(cell, int | float):
             return cell, self._by_field.get((name, type(cell), cell), "")
         is_array = self._by_array and type(cell) is list
@@ -102,7 +121,8 @@ class TypeSource:
         if depth < _DEPTH_MAX and type(cell) is dict:
             return object_of({key: self.typed(key, item, depth + 1) for key, item in cell.items()})
         if depth < _DEPTH_MAX and type(cell) is list:
-            return list_of([self.typed(f"{name}[]", item, depth + 1) for item in cell])
+            items = [self.typed(f"{name}[]", item, depth + 1) for item in cell]
+            return list_of(items) if self._keeps_items else _list_by_value(items)
         return cell, ""
 
     def _index(self, name: str, cell: Any, declared: str) -> None:
@@ -127,6 +147,8 @@ class TypeSource:
 
     def _index_text(self, name: str, text: str, declared: str) -> None:
         family = parse(declared).family
+        if family not in _PLAIN:
+            self._typed_texts.add(text)
         if declared:
             _add(self._by_field, (name, str, text), declared)
         else:
@@ -141,6 +163,61 @@ class TypeSource:
             _add(self._by_text, text, "" if family in _PLAIN else declared)
 
 
+def _list_by_value(items: list[tuple[Any, str]]) -> tuple[Any, str]:
+    """Like `list_of`, but a single value in a list keeps no other type than binary."""
+    values, declared = list_of(items)
+    if may_hold_types(values):
+        values = list_of([(item, binary_part(own)) for item, own in items])[0]
+    return values, without_item_types(declared)
+
+
+@lru_cache(maxsize=1024)
+def without_item_types(declared: str) -> str:
+    """Return a type in which a list of single values has a type only if it is an SQL array."""
+    if not (types := unnest(declared)):
+        return declared
+    kept = {name: without_item_types(own) for name, own in types.items() if name != "[]"}
+    return nest({name: own for name, own in kept.items() if own})
+
+
+def of_fields(declared: str) -> str:
+    """Return the type of a whole document under `by_value`, where only fields have types."""
+    return without_item_types(declared) if unnest(declared) else ""
+
+
+def kept_in(container: str, declared: str) -> str:
+    """Return what remains of a type under `by_value`, in the document or in a variable."""
+    is_binary_only = container in ("properties", "cached")
+    return without_item_types(binary_part(declared) if is_binary_only else declared)
+
+
+def of_strings(value: Any, declared: str, texts: Collection[str]) -> str:
+    """Return a value's type without the fields that hold none of these strings."""
+    items = value if isinstance(value, list) else [value]
+    while list in map(type, items):
+        items = [item for one in items for item in (one if type(one) is list else (one,))]
+    if not (types := unnest(declared)):
+        is_held = any(isinstance(item, str) and item in texts for item in items)
+        return declared if is_held and _is_hidden(declared.rstrip("[]")) else ""
+    objects = [item for item in items if isinstance(item, dict)]
+    kept = {at: of_strings([one.get(at) for one in objects], types[at], texts) for at in types}
+    return nest({name: own for name, own in kept.items() if own})
+
+
+def completed_by_value(output: Any, declared: str, value: Any, types: FieldTypes) -> str:
+    """Return the type of a container, whose untyped fields take the types of equal inputs."""
+    if not isinstance(output, dict | list):
+        return declared
+    return completed(without_item_types(declared), nest(inherited_types(value, types, output)))
+
+
+def stored_type(result: Any, declared: str, value: Any, types: FieldTypes) -> str:
+    """Return the type of a step's result that `output` stores in the step's input."""
+    if declared or not isinstance(result, str | list) or not has_types(value, types):
+        return declared
+    return TypeSource((value, value_type(value, types))).typed("", result)[1]
+
+
 def inherited_types(value: Any, types: FieldTypes, output: Any) -> FieldTypes:
     """Return the types of an output that was made from a value with `types`."""
     if output is value:
@@ -150,15 +227,13 @@ def inherited_types(value: Any, types: FieldTypes, output: Any) -> FieldTypes:
     return TypeSource((value, value_type(value, types))).typed_document(output)[1]
 
 
-def matcher(
-    inputs: Iterable[tuple[Any, str]], *, by_name: bool = False
-) -> Callable[[str, Any], str]:
+def matcher(inputs: Iterable[tuple[Any, str]]) -> Callable[[str, Any], str]:
     """Return a function that finds the type of a named value among these values with types.
 
     A value without a name takes that of an input's only field.
     """
     listed = list(inputs)
-    source = TypeSource(*listed, by_name=by_name)
+    source = TypeSource(*listed, by_name=True)
     only = [
         at for value, _ in listed if isinstance(value, dict) and len(value) == 1 for at in value
     ]

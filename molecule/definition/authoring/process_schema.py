@@ -234,7 +234,8 @@ _OPTIONS: Final[dict[str, Schema]] = {
     "keep_types": _enum_schema(
         "by_name",
         "by_value",
-        doc="With `by_value`, a value keeps its type if a function returns it unchanged.",
+        doc="With `by_value`, a result takes the type of an equal input, and variables and key "
+        "tables keep no types.",
     ),
     "missing_fields": _enum_schema(
         "warn",

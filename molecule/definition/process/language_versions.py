@@ -19,8 +19,6 @@ from molecule.config import Limits
 from molecule.definition.syntax import safe_yaml
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
-from molecule.expression.compiled.generator import DECIMAL_ARGUMENTS
-from molecule.expression.engine import ARGUMENTS_MAX
 
 RELEASES: Final = {1: "0.1.0", 2: "0.6.0"}
 """The release that introduced each language version."""
@@ -28,6 +26,10 @@ LATEST: Final = max(RELEASES)
 
 Owner = Literal["step", "trigger", "options"]
 Value = str | int | bool
+_RESHAPING: Final = (
+    *("aggregate", "call", "dispatch", "message", "running_total", "split"),
+    *("cache.put", "queue.put", "site.send", "table.put"),
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -102,26 +104,6 @@ def _may_check_response(step: YamlNode) -> bool:
     return _text(step, "type") != "http.request" or _text(step, "method") in ("", "GET")
 
 
-def _may_take_binary_document(step: YamlNode) -> bool:
-    """Return whether the step may use the whole document where both text and bytes are valid."""
-    fields, type_ = step.items, _text(step, "type")
-    if type_ == "mail.send":
-        files = fields.get("attachments")
-        return files is not None and any(
-            "from" not in one.items for one in files.elements or [files]
-        )
-    if type_.startswith(("data.", "pgp.")):
-        return "from" not in fields
-    content = fields.get("content") or fields.get("body")
-    if content is not None and not re.search(r"\$(?![\w{.])", str(content.plain())):
-        return False
-    if (headers := fields.get("headers")) is not None:
-        types = [one.text for at, one in headers.items.items() if at.lower() == "content-type"]
-        if headers.kind != "map" or any(not one.endswith(("json", "xml")) for one in types):
-            return True
-    return type_ == "as2.send" or _text(step, "format") == "auto"
-
-
 def _steps_in(node: YamlNode) -> Iterator[YamlNode]:
     if node.items.keys() >= {"id", "type"}:
         yield node
@@ -141,14 +123,13 @@ def _may_wait_for_target(process: YamlNode) -> bool:
     return has_target and _text(options, "durability") != "volatile"
 
 
-def _may_return_equal_values(process: YamlNode) -> bool:
-    """Return whether an expression may use a custom function, `$parse` or an item of JSON."""
-    text = str(process.plain())
-    called = set(re.findall(r"\$(\w+)\s*\(", text) + re.findall(r"~>\s*\$(\w+)", text))
-    return bool(
-        called - ARGUMENTS_MAX.keys() - {name[1:] for name in DECIMAL_ARGUMENTS}
-        or re.search(r"(function|\u03bb)\s*\(|\$(map|each)\b|[\w`]\[-?\d+\]", text)
-        or any(_text(step, "type") == "call" for step in _steps_in(process))
+def _may_move_typed_values(process: YamlNode) -> bool:
+    """Return whether the process may do more with a value than copy it from field to field."""
+    return bool(re.search(r"\$[^{]|\?|[\w`]\[", str(process.plain()))) or any(
+        _text(step, "type") in _RESHAPING
+        or ("to" in step.items and step.items["to"].kind != "map")
+        or ("output" in step.items and step.items["output"].kind == "map")
+        for step in _steps_in(process)
     )
 
 
@@ -259,16 +240,6 @@ DEFAULTS: Final[tuple[Default, ...]] = (
         effect="With `bytes`, the step reads the bytes of a mapped binary field instead of their "
         "base64 text.",
         applies=lambda step: "from" in step.items,
-    ),
-    Default(
-        owner="step",
-        path="binary_document",
-        version_1="base64",
-        version_2="bytes",
-        release_0_5="base64",
-        effect="With `bytes`, a document that is one copied binary value is written as its bytes "
-        "instead of their base64 text.",
-        applies=_may_take_binary_document,
     ),
     Default(
         owner="step",
@@ -499,8 +470,9 @@ DEFAULTS: Final[tuple[Default, ...]] = (
         version_1="by_value",
         version_2="by_name",
         release_0_5="by_value",
-        effect="With `by_value`, a value keeps its type if a function returns it unchanged.",
-        applies=_may_return_equal_values,
+        effect="With `by_value`, a result takes the type of an equal input, and variables and key "
+        "tables keep no types.",
+        applies=_may_move_typed_values,
     ),
 )
 

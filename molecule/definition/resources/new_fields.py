@@ -123,7 +123,6 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("script", "language"): 8,
     ("script", "keep_types"): 10,
     ("sql.transform", "types"): 10,
-    ("*", "binary_document"): 10,
     ("processes", "molecule=*2*"): 10,
     ("processes", "options.deadline.every"): 9,
     ("processes", "options.keep_types"): 10,

@@ -99,6 +99,7 @@ class ValueReader:
             catches=catches,
             named=named,
             limits=self.limits,
+            keeps_by_value=self.engine.keeps_by_value,
         )
 
     def key_of(self, node: YamlNode, name: str, former_name: str, where: str) -> str:

@@ -18,6 +18,7 @@ from molecule.data.types.field_types import (
     FieldTypes,
 )
 from molecule.data.types.typed_values import Typed, as_one
+from molecule.data.types.value_matching import stored_type
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.flow import (
@@ -129,7 +130,10 @@ def with_documents(
         case OutputMode.KEEP:
             return [document]
         case OutputMode.INTO:
-            return _store_into(node, document, *as_result(emitted))
+            result, declared = as_result(emitted)
+            if node.config.keeps_by_value:
+                declared = stored_type(result, declared, document.value, document.types)
+            return _store_into(node, document, result, declared)
         case OutputMode.REPLACE:
             if len({item.id for item in emitted}) == len(emitted):
                 return emitted

@@ -9,7 +9,7 @@ Invariant: the twin supplies only types. The value is always that of the express
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
-from typing import Any, Final
+from typing import Any
 
 from molecule.data.types.field_types import (
     Family,
@@ -19,8 +19,8 @@ from molecule.data.types.field_types import (
     parse,
     unnest,
 )
-from molecule.data.types.typed_values import Typed, may_hold_types, untagged
-from molecule.data.types.value_matching import matcher
+from molecule.data.types.typed_values import Typed, may_hold_types, untagged, unwrapped
+from molecule.data.types.value_matching import matcher, without_item_types
 from molecule.expression import tokenizer
 from molecule.expression.backend import ExpressionError, Program
 from molecule.expression.compiled.syntax import DOCUMENT, Path
@@ -35,8 +35,6 @@ from molecule.expression.types.data_flow import CACHES, SANDBOX, DataFlow, witho
 from molecule.expression.types.markers import CURRENT, Markers
 from molecule.expression.types.twin import TwinWriter
 from molecule.model.document import Document, Stored
-
-_ROUND_TRIPS: Final = ({"$parse", "$serialize"}, {"$parse", "$string"})
 
 Inputs = dict[str, tuple[Any, str]]
 """The returnable parts of the document and of each variable, with their types."""
@@ -72,8 +70,6 @@ class Tracer:
             self.origins[root] = None if known is None or name is None else known | {name}
         called = {token.text for text in trees for token in tokenizer.tokenize(text)}
         self.is_random = not called.isdisjoint(("$random", "$shuffle"))
-        if engine.keeps_by_value and any(pair <= called for pair in _ROUND_TRIPS):
-            self.origins = dict.fromkeys((*self.origins, DOCUMENT, SANDBOX))
 
     def analysis(self) -> tuple[DataFlow, dict[str, Term]]:
         """Parse the source and its custom functions. Raises `Unsupported`."""
@@ -98,7 +94,7 @@ class Tracer:
             return result, ""
         if CACHES not in self.origins and _is_new(result, inputs):
             return result, ""
-        by_value = matcher(inputs.values(), by_name=not self.engine.keeps_by_value)
+        by_value = matcher(inputs.values())
         if SANDBOX in self.origins or self._twin is None:
             return result, by_value("", result)
         gaps: list[str] = []
@@ -116,6 +112,10 @@ class Tracer:
         markers.marks_empty = False
         again = _run(self._twin, markers, inputs, document, names)
         return markers.typed(result, markers.combined(result, marked, again), by_value)
+
+    def typed_whole(self, result: Any, document: Document, names: Names) -> tuple[Any, str]:
+        """Like `typed`, for a result that becomes a document."""
+        return self.typed(result, document, names)
 
     def is_uniform(self, result: dict[str, Any], document: Document, names: Names) -> bool:
         """Return whether all flat rows with this one's fields and types get the same result type.
@@ -138,21 +138,28 @@ class Tracer:
     def inputs(self, document: Document, names: Names) -> Inputs:
         """Return the inputs that have any type and may reach the result."""
         inputs = {}
-        for root, fields in self.origins.items():
-            if root in (CACHES, SANDBOX):
-                continue
-            value, declared = _input(root, document, names)
-            if fields is not None and isinstance(value, dict):
-                types = unnest(declared)
-                value = {name: value[name] for name in fields if name in value}
-                declared = nest({name: types[name] for name in value if name in types})
-            if declared or may_hold_types(value):
-                inputs[root] = (value, declared)
+        for root in self.origins:
+            if root not in (CACHES, SANDBOX):
+                value, declared = self._returnable(root, document, names)
+                if declared or may_hold_types(value):
+                    inputs[root] = (value, declared)
         return inputs
+
+    def _returnable(self, root: str, document: Document, names: Names) -> tuple[Any, str]:
+        value, declared = _input(root, document, names)
+        if not isinstance(value, dict):
+            return value, declared
+        if (fields := self.origins[root]) is None:
+            return unwrapped(value, declared)
+        types = unnest(declared)
+        value = {name: value[name] for name in fields if name in value}
+        return value, nest({name: types[name] for name in value if name in types})
 
     def _follow(self, path: Path, result: Any, document: Document, names: Names) -> str | None:
         """Return the type of a path's result, or None if only the twin can find it."""
         value, declared = _input(path.root, document, names)
+        if self.engine.keeps_by_value:
+            declared = without_item_types(declared)
         is_collected = False
         for step in path.steps:
             if isinstance(step, str):
@@ -185,7 +192,7 @@ class Tracer:
     def _twin(self) -> Program | None:
         with suppress(Unsupported, ExpressionError):
             flow, trees = self.analysis()
-            writer = TwinWriter(flow, keeps_cleaned=self.engine.keeps_by_value)
+            writer = TwinWriter(flow)
             twins = {source: writer.rewrite(source, tree) for source, tree in trees.items()}
             used = [
                 replace(one, source=twins.get(one.source, "")) if one.file else one

@@ -38,7 +38,7 @@ _WRAPPERS: Final = {
 _REPLACED: Final = ("$distinct", "$sort", "$cached")
 _SHALLOW: Final = ("$count", "$type", "$keys", "$exists")
 _TAKING_PREDICATES: Final = ("$filter", "$sift", "$single")
-CLEANING: Final = (
+_ON_STRINGS: Final = (
     "$trim", "$replace", "$uppercase", "$lowercase", "$substring", "$substringBefore",
     "$substringAfter", "$pad",
 )  # fmt: skip
@@ -52,14 +52,10 @@ _ARGUMENTS_MIN: Final = {
 
 
 class TwinWriter:
-    """Rewrites an expression and its custom functions.
+    """Rewrites an expression and its custom functions."""
 
-    With `keeps_cleaned`, a value keeps its type if a function such as `function($v) {$trim($v)}`
-    leaves it unchanged. Processes of language version 1 rely on this to clean all fields of a row.
-    """
-
-    def __init__(self, flow: DataFlow, *, keeps_cleaned: bool) -> None:
-        self._flow, self._keeps_cleaned = flow, keeps_cleaned
+    def __init__(self, flow: DataFlow) -> None:
+        self._flow = flow
         self._defaults: list[list[Any]] = []
 
     def functions(self, twins: str) -> list[Function]:
@@ -70,7 +66,6 @@ class TwinWriter:
         return [
             Function("_resolve", 1, 1, lambda marked: CURRENT.get().plain(marked)),
             Function("_admits", 2, 2, self._admits),
-            Function("_cleaned", 2, 2, _cleaned),
             Function("_unify", 1, 1, _unify),
             Function("_marked_cached", 1, 3, _marked_cached),
             *(Function(name, 0, 2, source=_WRAPPERS[name]) for name in called),
@@ -79,28 +74,22 @@ class TwinWriter:
     def _admits(self, marker: str, conditional: float) -> bool:
         return admits(CURRENT.get().type_of(marker), self._defaults[int(conditional)])
 
-    def rewrite(self, source: str, term: Term, *, is_cleaning: bool = False) -> str:
+    def rewrite(self, source: str, term: Term) -> str:
         """Return the twin of one term of `source`."""
-        is_cleaning |= self._keeps_cleaned and term.form is Form.LAMBDA
-        texts = [self.rewrite(source, one, is_cleaning=is_cleaning) for one in term.operands]
+        texts = [self.rewrite(source, one) for one in term.operands]
         if term.form is Form.LAMBDA:
             head = source[term.position : term.operands[-1].position]
             return f"function({', '.join(texts[:-1])}){_signature(head)} {{{texts[-1]}}}"
         if term.form is Form.VARIABLE and term.text != "$error" and self._flow.computes(term.text):
-            call = f"{term.text}($_plain($v))"
-            is_kept = self._keeps_cleaned and term.text in CLEANING
-            return f"function($v) {{{f'$_cleaned({call}, $v)' if is_kept else call}}}"
+            return f"function($v) {{{term.text}($_plain($v))}}"
         if term.form is Form.CALL and self._flow.is_built_in(term.text):
-            call = self._call(term, list(texts))
-            is_kept = is_cleaning and term.text in CLEANING and bool(texts)
-            return f"$_cleaned({call}, {texts[0]})" if is_kept else call
+            return self._call(term, texts)
         if is_operator(term, "?:"):
             text = f"($_plain({texts[0]}) ? ({texts[0]}) : ({texts[1]}))"
         else:
             self._resolve(term, texts, self._read_operands(term))
             text = _with_operands(source, term, texts)
-        is_choice = is_operator(term, *CONDITIONALS) and not is_cleaning
-        if is_choice and (defaults := self._flow.defaults(term)):
+        if is_operator(term, *CONDITIONALS) and (defaults := self._flow.defaults(term)):
             self._defaults.append(defaults)
             return f" $_chosen({text}, {len(self._defaults) - 1})"
         return text
@@ -118,7 +107,7 @@ class TwinWriter:
 
     def _resolve(self, term: Term, texts: list[str], read: slice, by: str = "$_plain") -> None:
         for at in range(len(texts))[read]:
-            if not self._flow.is_computed(term.operands[at]) or "$_cleaned" in texts[at]:
+            if not self._flow.is_computed(term.operands[at]):
                 texts[at] = f" {by}({texts[at]})"
 
     def _call(self, term: Term, texts: list[str]) -> str:
@@ -128,7 +117,7 @@ class TwinWriter:
                 term,
                 texts,
                 slice(None),
-                "$_scalar" if name in (*_SHALLOW, *CLEANING) else "$_plain",
+                "$_scalar" if name in (*_SHALLOW, *_ON_STRINGS) else "$_plain",
             )
             if len(texts) < _ARGUMENTS_MIN.get(name, 1) or (
                 name in ("$substring", "$pad") and operands[0].form is Form.NUMBER
@@ -157,10 +146,6 @@ def _with_operands(source: str, term: Term, texts: list[str]) -> str:
         parts += [source[at : operand.position], text]
         at = operand.end
     return "".join([*parts, source[at : term.end]])
-
-
-def _cleaned(result: Any, argument: Any) -> Any:
-    return argument if result == CURRENT.get().plain(argument) else result
 
 
 def _unify(items: list[Any]) -> list[Any]:

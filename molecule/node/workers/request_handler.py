@@ -211,7 +211,7 @@ class WorkerStateReader:
             return None
         key = table.unique_index.get((get.by, get.key), "") if get.by else get.key
         row = table.rows.get(key)
-        return None if row is None else key_table_views.row_view(key, row)
+        return None if row is None else {**key_table_views.row_view(key, row), "tags": row.tags}
 
 
 class WorkerRequestHandler:

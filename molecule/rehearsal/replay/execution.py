@@ -42,6 +42,7 @@ from molecule.rehearsal.simulated_execution import EndlessExecution, RunResult, 
 from molecule.rehearsal.simulation_dependencies import Surroundings
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.worker.node_client.cluster_operations import ClusterOperations
+from molecule.worker.steps.extension_calls import adapted
 from molecule.worker.steps.long_lists import LongLists
 from molecule.worker.steps.write_preparation import PreparedWrite
 
@@ -259,7 +260,7 @@ class ReplayedExecution(SimulatedExecution):
             context = replace(write.context, names=part.names)
             for document in part.rows.documents():
                 try:
-                    request = step.component.prepare(document, context)
+                    request = adapted(step.component).prepare(document, context)
                 except StepError as error:
                     if not write.fails_alone(document, failures.from_error(error)):
                         raise

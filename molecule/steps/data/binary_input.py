@@ -5,18 +5,16 @@ from typing import Any, Final
 from molecule.component.config import Config
 from molecule.component.contract import Request, StepContext
 from molecule.component.spec import Field
-from molecule.data.batches.binary_fields import BINARY_DOCUMENT, BinaryDocument
 from molecule.model.document import Document, Stored
 from molecule.steps.data.content import as_written
 from molecule.steps.data.stored_content import input_content
 
-_MAPPED_BINARY: Final = Field.choice(
+MAPPED_BINARY: Final = Field.choice(
     "Input if `from` is a binary field that an expression has copied: its `bytes`, or its `base64` "
     "text. `warn` takes the text with a warning.",
     ("bytes", "warn", "base64"),
     default="bytes",
 )
-BINARY_FIELDS: Final = {"mapped_binary": _MAPPED_BINARY, "binary_document": BINARY_DOCUMENT}
 _WARNING: Final = (
     "warning: the step read a binary field as base64 text; set `mapped_binary` to `bytes` or "
     "`base64`"
@@ -24,10 +22,9 @@ _WARNING: Final = (
 
 
 class BinaryInput:
-    """Reads a step's input according to its `from` and its `BINARY_FIELDS`."""
+    """Reads a step's input according to its `from` and `mapped_binary`."""
 
     def __init__(self, config: Config) -> None:
-        self._binary = BinaryDocument(config)
         self._from = config.texts("from")
         self._form = config.text("mapped_binary") if "mapped_binary" in config else "bytes"
 
@@ -41,8 +38,6 @@ class BinaryInput:
 
     def request_body(self, document: Document) -> dict[str, Any]:
         """Return the input of an operation as `content`, with any warning for `detail_of`."""
-        if not self._from:
-            return {"content": input_content(self._binary.as_read(document), ())}
         if self._form == "bytes" or not document.types:
             return {"content": input_content(document, self._from)}
         content = input_content(as_written(document), self._from)

@@ -13,7 +13,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import EffectKey
-from molecule.steps.data.binary_input import BINARY_FIELDS, BinaryInput, detail_of
+from molecule.steps.data.binary_input import MAPPED_BINARY, BinaryInput, detail_of
 from molecule.steps.data.content import FROM
 from molecule.steps.data.crypto_keys import (
     ASSOCIATED,
@@ -44,7 +44,7 @@ _NONCE_LABEL: Final = b"molecule: nonces of data.encrypt"
                 default="bytes",
             ).formerly("written"),
             "from": FROM,
-            **BINARY_FIELDS,
+            "mapped_binary": MAPPED_BINARY,
         },
         effect=None,
         connection=True,

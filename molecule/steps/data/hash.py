@@ -10,7 +10,7 @@ from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
-from molecule.steps.data.binary_input import BINARY_FIELDS, BinaryInput
+from molecule.steps.data.binary_input import MAPPED_BINARY, BinaryInput
 from molecule.steps.data.content import FROM, emit_result
 from molecule.steps.data.stored_content import chunks_of
 
@@ -34,7 +34,7 @@ _ALGORITHMS: Final = {"sha256": "sha256", "sha512": "sha512", "md5_checksum": "m
                 "Encoding of the hash.", ("hex", "base64"), default="hex"
             ).formerly("written"),
             "from": FROM,
-            **BINARY_FIELDS,
+            "mapped_binary": MAPPED_BINARY,
         },
         errors="`data`: the input is not a string or bytes.",
         by_row=True,

@@ -11,7 +11,7 @@ from molecule.formats.text_encoding import CHARSETS, decode_text
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
-from molecule.steps.data.binary_input import BINARY_FIELDS, BinaryInput, detail_of
+from molecule.steps.data.binary_input import MAPPED_BINARY, BinaryInput, detail_of
 from molecule.steps.data.content import FROM
 from molecule.steps.data.stored_content import load, size_of, unload
 
@@ -91,7 +91,7 @@ class _PgpOperation:
             "sign": Field.boolean("Also sign the content with the connection's `private_key`."),
             "armor": _ARMOR,
             "from": FROM,
-            **BINARY_FIELDS,
+            "mapped_binary": MAPPED_BINARY,
         },
         effect=None,
         connection=True,
@@ -160,7 +160,7 @@ class PgpDecrypt(_PgpOperation):
             ),
             "armor": _ARMOR,
             "from": FROM,
-            **BINARY_FIELDS,
+            "mapped_binary": MAPPED_BINARY,
         },
         effect=None,
         connection=True,
@@ -195,7 +195,7 @@ class PgpSign(_PgpOperation):
                 required=False,
             ),
             **_UNPACKING_FIELDS,
-            **BINARY_FIELDS,
+            "mapped_binary": MAPPED_BINARY,
         },
         effect=None,
         connection=True,

@@ -9,7 +9,7 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.steps.data.binary_input import BINARY_FIELDS, BinaryInput, detail_of
+from molecule.steps.data.binary_input import MAPPED_BINARY, BinaryInput, detail_of
 from molecule.steps.data.content import FROM
 from molecule.steps.data.crypto_keys import (
     AS,
@@ -33,7 +33,7 @@ from molecule.steps.data.stored_content import load, size_of
             "as": AS,
             "encoding": SIGNATURE_ENCODING,
             "from": FROM,
-            **BINARY_FIELDS,
+            "mapped_binary": MAPPED_BINARY,
         },
         effect=None,
         connection=True,

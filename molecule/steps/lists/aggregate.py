@@ -16,6 +16,7 @@ from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import Family, list_type, parse, unnest, widest
 from molecule.data.types.typed_values import list_of
+from molecule.data.types.value_matching import inherited_types
 from molecule.expression.expression import NOTHING
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE
@@ -136,6 +137,7 @@ class Aggregate(BatchListStep):
         self._by = config.expressions("by")
         self._count = config.optional_text("count")
         self._functions = {name: config.expressions(name) for name in FUNCTIONS}
+        self._by_value = config.keeps_by_value
         self._to = config.expressions("to")
         columns = [*self._by.items, *([self._count] if self._count else ())]
         columns += [name for function in self._functions.values() for name in function.items]
@@ -210,8 +212,13 @@ class Aggregate(BatchListStep):
         ):
             document = documents[at]
             group = document.with_value(values, unnest(declared))
+            names = names_for(document, rows, groups.names)
             try:
-                added = self._to.typed(group, names_for(document, rows, groups.names))
+                if self._by_value:
+                    fields = self._to.values(group, names)
+                    added = fields, inherited_types(values, group.types, fields)
+                else:
+                    added = self._to.typed(group, names)
             except StepError as error:
                 errors.setdefault(at, error.with_traceback(None))
             else:

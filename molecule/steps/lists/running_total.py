@@ -91,6 +91,7 @@ class RunningTotal(BatchListStep, Capabilities):
     carries_state = True
 
     def __init__(self, config: Config) -> None:
+        self._by_value = config.keeps_by_value
         self._into = config.text("into")
         self._of = config.optional_expression("of")
         self._by = config.optional_expression("by")
@@ -156,7 +157,20 @@ class RunningTotal(BatchListStep, Capabilities):
             sums[at] = document_value(total.sum, as_text=total.is_text)
             if total.is_text and declared[at] in decimals:
                 types[at] = Family.DECIMAL.value
+        if self._by_value:
+            types = _matched_types(rows, sums)
         return sums, types, errors
+
+
+def _matched_types(rows: Rows, sums: list[Any]) -> list[str]:
+    """Give a total that equals a decimal of its row, as the first one does, that field's type."""
+    types = [""] * len(sums)
+    for column in rows.fields().values():
+        if parse(column.declared).family is Family.DECIMAL:
+            for at, declared in enumerate(column.value_types()):
+                if declared and type(sums[at]) is str and column.values[at] == sums[at]:
+                    types[at] = declared
+    return types
 
 
 def _evaluate(

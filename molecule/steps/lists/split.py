@@ -19,7 +19,9 @@ from molecule.data.types.field_types import (
     own_types,
 )
 from molecule.data.types.typed_values import may_hold_types, untagged
-from molecule.expression.expression import NOTHING, data_error
+from molecule.data.types.value_matching import TypeSource, has_types, of_fields
+from molecule.expression.expression import NOTHING, Expression, data_error
+from molecule.expression.names import Names
 from molecule.formats.compression.zip_archives import MEMBERS, members_pattern
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import failed_record, read_all, record_facts
@@ -129,6 +131,7 @@ class Split(Capabilities):
     """Splits a document into parts. Later steps see the original as `$parent`."""
 
     def __init__(self, config: Config) -> None:
+        self._by_value = config.keeps_by_value
         self._path = config.optional_expression("path")
         self._format = config.optional_text("format")
         self._charset = config.text("charset")
@@ -196,11 +199,12 @@ class Split(Capabilities):
         )
 
     def _items(self, document: Document, context: StepContext) -> Iterator[_Part | FailedRecord]:
-        value = self._path.value(document, context.names) if self._path else NOTHING
-        if self._path is None or value is NOTHING:
+        if self._path is None:
             return iter(())
-        value, declared = self._path.with_type(value, document, context.names)
-        items = _typed_items(value, declared)
+        if self._by_value and self._path.tracer and self._path.tracer.path is None:
+            items = _matched_items(self._path, document, context.names)
+        else:
+            items = _typed_items(*self._path.typed_whole(document, context.names))
         return items if self._schema is None else _conformed(items, self.record_schema, context)
 
     def _records(self, document: Document, context: StepContext) -> Iterator[_Part | FailedRecord]:
@@ -244,7 +248,21 @@ class Split(Capabilities):
         return ("\n".join(header + lines[start : start + self._size]) for start in starts)
 
 
+def _matched_items(path: Expression, document: Document, names: Names) -> Iterator[_Part]:
+    """Compare each item with the document, unless a variable gives the items their types."""
+    value, declared = path.value(document, names), ""
+    if path.program.names:
+        value, declared = path.with_type(value, document, names)
+    items = _typed_items(value, of_fields(declared))
+    if not has_types(document.value, document.types):
+        return items
+    source = TypeSource((document.value, document.declared))
+    return ((item, types) if types else source.typed_document(item) for item, types in items)
+
+
 def _typed_items(value: Any, declared: str) -> Iterator[_Part]:
+    if value is NOTHING:
+        return iter(())
     items, shared = (value, item_type(declared)) if isinstance(value, list) else ([value], declared)
     has_tags = may_hold_types(items)
     typed = (untagged(item, shared) if has_tags else (item, shared) for item in items)

@@ -9,8 +9,6 @@ from molecule.component.listener_protocols import HEADER_LENGTH_MAX, HEADER_NAME
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.binary_fields import (
-    BINARY_DOCUMENT,
-    BinaryDocument,
     content_of,
     is_binary_media,
 )
@@ -39,7 +37,6 @@ _WITHOUT_BODY: Final = (204, 304)
                 "Response headers, as names mapped to strings.", required=False
             ),
             "body": Field.template("Response body. Default: the document's value.", required=False),
-            "binary_document": BINARY_DOCUMENT,
         },
         of_whole=True,
         errors="`data` (`answer`): the status, a header or the body cannot be sent.",
@@ -65,7 +62,6 @@ class Respond:
     def __init__(self, config: Config) -> None:
         self._status = config.template("status")
         self._headers = config.optional_template("headers")
-        self._binary = BinaryDocument(config)
         self._body = config.optional_template("body")
 
     @property
@@ -90,9 +86,7 @@ class Respond:
         raw_headers = self._headers.value(document, names) if self._headers is not None else {}
         headers = _parse_headers(raw_headers)
         takes_bytes = is_binary_media(dict(headers).get("content-type", ""))
-        body = content_of(
-            self._body, self._binary.as_read(document), names, takes_bytes=takes_bytes
-        )
+        body = content_of(self._body, document, names, takes_bytes=takes_bytes)
         media_type, content = _encode_body(body)
         if status in _WITHOUT_BODY:
             content = b""

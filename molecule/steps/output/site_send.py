@@ -7,6 +7,7 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import SENDS
+from molecule.data.types.typed_values import plain
 from molecule.expression.expression import data_error
 from molecule.expression.template import typed_content
 from molecule.model.document import Document
@@ -83,6 +84,7 @@ class SiteSend(CoreCapabilities):
         for field, template in self._names.items():
             if template.fixed and not site_addresses.NAME.fullmatch(str(template.shape)):
                 raise InvalidConfig(_invalid_name(field, template.shape))
+        self._by_value = config.keeps_by_value
         self._value = config.optional_template("value")
         self._key = config.optional_expression("key")
 
@@ -95,6 +97,8 @@ class SiteSend(CoreCapabilities):
             if not site_addresses.NAME.fullmatch(body[field]):
                 raise data_error(_invalid_name(field, body[field]), field=field)
         value, declared = typed_content(self._value, document, names)
+        if self._by_value:
+            value, declared = plain(value), ""
         body["value"] = canonical_json(value, "value", declared)
         body["key"] = self._key.text(document, names) if self._key else ""
         process = "/".join(filter(None, (body["environment"], body["process"])))

@@ -93,7 +93,14 @@ class TableGet(Capabilities):
                 # An empty key is invalid, and must fail only its own document.
                 later = await client.read_rows(list(takewhile(lambda read: read.key, reads)))
             detail = request.target if result.answer == "done" else f"{request.target}: no row"
-            return Reply(values, detail, upcoming=tuple(map(self._values, later)))
+            upcoming = tuple(map(self._values, later))
+            types = shared_values.lone_types(values[0], result.tags)
+            others = {
+                at: own
+                for at, row in enumerate(upcoming)
+                if row and (own := shared_values.lone_types(row[0], later[at].tags)) != types
+            }
+            return Reply(values, detail, upcoming=upcoming, types=types, upcoming_types=others)
         key = request.body["key"]
         raise data_error(
             f"key: {key!r} is not in table {self._table}",

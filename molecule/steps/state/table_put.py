@@ -16,6 +16,7 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import Writes, named_by
 from molecule.data.codec import shared_values
+from molecule.data.types.typed_values import plain
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.expression.template import typed_content
@@ -108,6 +109,7 @@ class TablePut(CoreCapabilities):
             named_by("key", is_whole=config.text("if") == "always"),
         )
         self._key = config.expression("key")
+        self._by_value = config.keeps_by_value
         self._value = config.optional_template("value")
         self._unique = config.expressions("unique")
         self._if = config.text("if")
@@ -123,6 +125,8 @@ class TablePut(CoreCapabilities):
         names = context.names
         key = self._key.text(document, names)
         value, declared = typed_content(self._value, document, names)
+        if self._by_value:
+            value, declared = plain(value), ""
         condition, expected = self._condition(document, names)
         unique = {name: item.text(document, names) for name, item in self._unique.items.items()}
         return Request(

@@ -14,7 +14,14 @@ from molecule.data.batches.contract import RowsOutcome
 from molecule.data.batches.mapping import map_rows, merge_rows, without_failed
 from molecule.data.batches.whole_rows import map_whole_rows
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import FieldTypes, item_type, nest, own_types, unnest
+from molecule.data.types.field_types import (
+    FieldTypes,
+    item_type,
+    nest,
+    own_types,
+    unnest,
+)
+from molecule.data.types.value_matching import without_item_types
 from molecule.expression.expression import NOTHING, data_error
 from molecule.formats.streaming_split import part_of
 from molecule.model.document import Document
@@ -90,6 +97,7 @@ class Map(CoreCapabilities):
         self._whole = config.expression("to") if is_single_expression else None
         self._fields = None if is_single_expression else config.expressions("to")
         self._merge = config.boolean("merge")
+        self._by_value = config.keeps_by_value
         self._flatten = config.texts("flatten")
         self._keep_empty = config.boolean("keep_empty")
         if self._keep_empty and not self._flatten:
@@ -136,7 +144,8 @@ class Map(CoreCapabilities):
         if len(rows) > _FLAT_ROWS_MAX:
             message = f"flatten: more than {_FLAT_ROWS_MAX} rows; split the document first"
             raise StepError(message, error_class=ErrorClass.LIMIT, field="flatten")
-        declared = _flat_type(document.declared, self._flatten)
+        declared = without_item_types(document.declared) if self._by_value else document.declared
+        declared = _flat_type(declared, self._flatten)
         parts = (
             part_of(document, at, row).with_typed(row, declared) for at, row in enumerate(rows)
         )
@@ -159,7 +168,7 @@ class Map(CoreCapabilities):
     def _map(self, document: Document, context: StepContext) -> Document:
         if self._fields is None:
             value, declared = (
-                self._whole.typed(document, context.names) if self._whole else (NOTHING, "")
+                self._whole.typed_whole(document, context.names) if self._whole else (NOTHING, "")
             )
             if value is NOTHING:
                 raise data_error("to: the expression returned no value", field="to")

@@ -7,6 +7,7 @@ from molecule.component.contract import Emit, StepContext
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.types.field_types import own_types
+from molecule.expression.template import typed_content
 from molecule.model.document import Document
 
 
@@ -47,7 +48,7 @@ class Message:
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with its new value."""
-        value, declared = self._value.typed(document, context.names)
+        value, declared = typed_content(self._value, document, context.names)
         default_type = "text/plain" if isinstance(value, str) else "application/json"
         media_type = self._media_type or default_type
         types = own_types(value, declared)

@@ -219,14 +219,15 @@ class AssignmentClient:
         if item.rows is not None:
             end.rows.read, end.rows.written = item.rows
         if item.documents:
-            end.result.CopyFrom(await self._result_payload(item.documents))
+            end.result.CopyFrom(await self._result_payload(item))
         commands.append(c.Command(version=1, end_attempt=end))
         await self._send_commands(commands, report=commands[-1])
 
-    async def _result_payload(self, documents: Sequence[Document]) -> c.Payload:
-        content = payload.fitted(
-            payload.encode_documents(documents), self._limits.document_bytes_max
-        )
+    async def _result_payload(self, item: Finish) -> c.Payload:
+        documents: Sequence[Document] = item.documents
+        content = payload.encode_documents(documents)
+        if item.may_drop_tags:
+            content = payload.fitted(content, self._limits.document_bytes_max)
         if len(content) > self._limits.document_bytes_max:
             if part_ids.parent_of(self._execution) is not None:
                 error = LimitExceeded(

@@ -188,7 +188,8 @@ class ClusterOperations:
         command = c.Command(take_items=c.TakeItems(queue=queue, count=count, tries=tries))
         answer = await self._apply(command, effect_key)
         values = tuple(shared_values.decode_items(answer.value, answer.tags))
-        return TakenItems(values, is_older=answer.answer == queue_names.TAKEN_OLDER)
+        types = shared_values.lone_item_types(values, answer.tags)
+        return TakenItems(values, is_older=answer.answer == queue_names.TAKEN_OLDER, types=types)
 
     async def collect(self, added: CollectedDocument, *, effect_key: EffectKey) -> str:
         """Add a document to the list that a `collect` step gathers across executions."""

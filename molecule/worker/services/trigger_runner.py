@@ -19,6 +19,7 @@ import structlog
 
 from molecule.component.clients.queue_clients import QueuedItem
 from molecule.component.contract import Table
+from molecule.component.extensions.output_types import is_built_in
 from molecule.component.triggering import (
     TRIGGER_PROPERTY,
     BadRecord,
@@ -30,6 +31,7 @@ from molecule.component.triggering import (
     TriggerSubmission,
 )
 from molecule.data.codec import payload, shared_values
+from molecule.data.types.typed_values import plain
 from molecule.definition import network_dependencies
 from molecule.definition.resources.build_results import ProcessStamper
 from molecule.engine.protocol.failures import escape_invalid, from_error
@@ -89,7 +91,7 @@ class TriggerRunner(TriggerContext):
     _keeps_field_order = False
     _has_external_source = True
     _polls_queue = False
-    _repeats_keys = False
+    _repeats_keys = _takes_tags = _may_drop_tags = False
     _predecessor_query = ""
     """Set until the executions of any version with another `per` have finished."""
 
@@ -150,6 +152,8 @@ class TriggerRunner(TriggerContext):
     async def _run_once(self) -> None:
         with self._packages.using(self._order.version, self._order.environment) as opened:
             node = opened.process.definition.trigger
+            self._takes_tags = is_built_in(node.component)
+            self._may_drop_tags = node.config.keeps_by_value
             is_batched = node.config.has("per") and node.config.anything("per") == "batch"
             self._throttle = TriggerThrottle(node.type, self._limits, is_batched=is_batched)
             # Every built-in trigger polls. A custom one may block until its next event.
@@ -454,6 +458,7 @@ class TriggerRunner(TriggerContext):
         items = []
         for one in answer.group.items:
             value, types = shared_values.decode_item(one.value, one.tags)
+            value = value if self._takes_tags else plain(value)
             items.append(QueuedItem(one.serial, value, one.key, one.put_at_ms, types))
         return items
 
@@ -514,6 +519,8 @@ class TriggerRunner(TriggerContext):
         compared = submission.content.encode() or payload.without_tags(content)
         if self._keeps_field_order and not submission.content:
             compared = payload.without_tags(payload.encode_documents(submission.documents))
+        if self._may_drop_tags:
+            content = payload.fitted(content, self._limits.document_bytes_max)
         parent_trace = trace_context.parse_header(submission.traceparent)
         body = f"{self.environment}\n{self.process}\n".encode() + compared
         command = c.SubmitExecution(
@@ -524,7 +531,7 @@ class TriggerRunner(TriggerContext):
             # Pin the version that read the event, because the node's view of deployments may be
             # stale.
             version=self._order.version,
-            input=await self._payload(payload.fitted(content, self._limits.document_bytes_max)),
+            input=await self._payload(content),
             concurrency_key=submission.stamp.concurrency_key,
             track=dict(submission.stamp.track),
             group=group,

@@ -20,6 +20,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.worker.node_client.key_set_client import KeySetClient, Listing
 from molecule.worker.spilling.batch_store import BatchStore
+from molecule.worker.steps.extension_calls import adapted
 
 _WHOLE_LIST: Final = b"list"
 _PART_BYTES: Final = 1024 * 1024
@@ -37,7 +38,7 @@ class CarriedState:
     def start(self) -> Iterator[Rows | Document]:
         """Yield the output for a whole list, and keep the state if a redrive may follow."""
         state, count = self._step.load_state(b""), 0
-        for output in self._step.process_from(state, self._source):
+        for output in adapted(self._step).process_from(state, self._source):
             count += len(output) if isinstance(output, Rows) else 1
             yield output
         if self._item.has_dead_letters or count < self._source.count:
@@ -55,13 +56,13 @@ class CarriedState:
                     error_class=ErrorClass.LIMIT,
                 )
             state = self._state_before(listing, len(listing.sets))
-            if not deque(self._step.process_from(state, source), maxlen=1):
+            if not deque(adapted(self._step).process_from(state, source), maxlen=1):
                 return  # All documents were rejected again.
             # If a concurrent redrive is faster, the cluster ignores this record.
             listing = self._append(listing, writer, state)
         if not own:
             self._item.context.log("no total of the original execution is stored; starting at zero")
-        yield from self._step.process_from(self._state_before(listing, own), source)
+        yield from adapted(self._step).process_from(self._state_before(listing, own), source)
 
     def _state_before(self, listing: Listing, position: int) -> Any:
         parts = listing.sets[position - 1].parts[1:] if position else []

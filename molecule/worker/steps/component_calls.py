@@ -25,7 +25,7 @@ from molecule.component.contract import (
     Request,
     StepContext,
 )
-from molecule.component.extension_types import with_list_types, with_types
+from molecule.component.extensions.output_types import with_list_types, with_types
 from molecule.component.http_response import Answer
 from molecule.component.paging import perform_all
 from molecule.data.batches.ordered_writes import OrderedOperation, OrderedRequest
@@ -41,6 +41,7 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import MoleculeError, StepError
 from molecule.support.call_timeouts import time_limit
+from molecule.worker.steps.extension_calls import adapted, adapted_client
 
 _log = structlog.get_logger()
 _logged: set[tuple[str, type]] = set()
@@ -58,24 +59,31 @@ def run_step(instruction: RunStep, stop_at: float = math.inf) -> tuple[Outcome, 
     `time.perf_counter` value.
     """
     step = instruction.step
+    by_value = step.config.keeps_by_value
     if step.spec.per == "list":
         context = instruction.contexts[0]
-        result = _guarded(step, step.component.process_list, instruction.documents, context)
+        result = _guarded(
+            step, adapted(step.component).process_list, instruction.documents, context
+        )
         outcome = _outcome(step, result)
         if isinstance(outcome, tuple):
-            outcome = with_list_types(step.component, instruction.documents, outcome)
+            outcome = with_list_types(
+                step.component, instruction.documents, outcome, by_value=by_value
+            )
         return (outcome,)
     if len(instruction.documents) > 1 and step.capabilities.runs_scripts_ahead:
         step.component.run_scripts_ahead(instruction.documents, instruction.contexts)
     outcomes: list[Outcome] = []
     process = (
-        partial(_change_state, step) if selection.is_deferred(step) else step.component.process
+        partial(_change_state, step)
+        if selection.is_deferred(step)
+        else adapted(step.component).process
     )
     for document, context in zip(instruction.documents, instruction.contexts, strict=True):
         outcome = _outcome(step, _guarded(step, process, document, context))
-        outcomes.append(
-            with_types(step.component, document, outcome) if isinstance(outcome, tuple) else outcome
-        )
+        if isinstance(outcome, tuple):
+            outcome = with_types(step.component, document, outcome, by_value=by_value)
+        outcomes.append(outcome)
         if time.perf_counter() > stop_at:
             break
     return tuple(outcomes)
@@ -85,7 +93,7 @@ def _change_state(step: StepNode, document: Document, context: StepContext) -> A
     """Run a step whose `when` must see the changes that it made for earlier documents."""
     if not selection.holds(step, document, context.names):
         return Emit(None, document)
-    return step.component.process(document, context)
+    return adapted(step.component).process(document, context)
 
 
 def prepare(
@@ -97,8 +105,9 @@ def prepare(
     `time.perf_counter` value.
     """
     requests: list[Request | Failure] = []
+    method = adapted(instruction.step.component).prepare
     for document, context in zip(instruction.documents, instruction.contexts, strict=True):
-        requests.append(_prepare(instruction.step, document, context))
+        requests.append(_prepare(instruction.step, method, document, context))
         if time.perf_counter() > stop_at:
             break
     return tuple(requests)
@@ -132,6 +141,7 @@ async def perform(
     the effect may have happened.
     """
     step = instruction.step
+    client = adapted_client(step.component, step.spec.inside, client)
     reply: object
     try:
         # Let the operation's own timeout fire first, because it knows whether anything was sent.
@@ -174,8 +184,10 @@ def unexpected_error(step: StepNode, error: Exception) -> Failure:
     return _broken_component(step, f"failed unexpectedly: {error_text.describe(error)}")
 
 
-def _prepare(step: StepNode, document: Document, context: StepContext) -> Request | Failure:
-    result = _guarded(step, step.component.prepare, document, context)
+def _prepare(
+    step: StepNode, method: Callable[..., Any], document: Document, context: StepContext
+) -> Request | Failure:
+    result = _guarded(step, method, document, context)
     if isinstance(result, Request | Failure):
         return result
     return _broken_component(step, f"returned {error_text.kind_of(result)} instead of a Request")

@@ -21,6 +21,7 @@ from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.worker.spilling.batch_store import BatchStore
+from molecule.worker.steps.extension_calls import adapted_parts
 
 _REFUSED_MAX: Final = 100_000
 """Their dead letters are all in memory at once."""
@@ -42,6 +43,9 @@ class JointSource:
 
     def parts(self) -> Iterator[JointPart]:
         """Yield the documents that `when` selects, in order."""
+        return adapted_parts(self._step.component, self._selected_parts())
+
+    def _selected_parts(self) -> Iterator[JointPart]:
         for part in self._all_parts():
             rows = part.rows
             wanted = [True] * len(rows)

@@ -26,6 +26,7 @@ from molecule.engine.protocol.instructions import RunBatches, RunStep
 from molecule.model.document import Document
 from molecule.model.errors import StepError
 from molecule.worker.steps import component_calls
+from molecule.worker.steps.extension_calls import adapted
 
 _DOCUMENTS_PER_CALL: Final = 1_024
 """Bounds the output that a step such as `split` holds in memory."""
@@ -136,7 +137,7 @@ def _run_columns(item: RunBatches, rows: Rows) -> RowsOutcome | None:
         and (rows.own is None or step.built_in_type)
     ):
         context = batch_context(step, item.context, rows, item.names_of)
-        return None if context is None else step.component.process_rows(rows, context)
+        return None if context is None else adapted(step.component).process_rows(rows, context)
     return None
 
 

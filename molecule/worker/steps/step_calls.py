@@ -30,6 +30,7 @@ from molecule.worker.node_client.cluster_operations import ClusterOperations
 from molecule.worker.spilling.batch_store import BatchStore
 from molecule.worker.steps import component_calls, row_steps
 from molecule.worker.steps.carried_state import CarriedState
+from molecule.worker.steps.extension_calls import adapted
 from molecule.worker.steps.list_claims import ListClaims
 
 Outputs = StepOutcome | Failure
@@ -76,7 +77,9 @@ def run(
         if item.carry and source.count:
             state = CarriedState(item, source, store, cluster.key_sets(EffectKey(step.path)))
             return call.finish(state.resume() if item.carry == "resume" else state.start())
-        outcome = call.finish(step.component.process_long_list(source) if source.count else ())
+        outcome = call.finish(
+            adapted(step.component).process_long_list(source) if source.count else ()
+        )
         return replace(outcome, repeats=source.repeats)
     except StepError as error:
         return failures.from_error(error).at(step.path)

@@ -20,6 +20,7 @@ from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.worker.spilling.batch_store import BatchStore
 from molecule.worker.steps import step_calls
+from molecule.worker.steps.extension_calls import adapted
 from molecule.worker.steps.row_steps import batch_context, context_for
 
 
@@ -73,6 +74,7 @@ def joint_requests(item: PerformRequest, write: JointWrite, store: BatchStore) -
     """Yield the requests of a joint write, without the documents that bypass it or fail alone."""
     yield item.request
     step, context = item.step, write.context
+    operation = adapted(step.component)
     for document in step_calls.expanded(write.documents, store):
         if write.has_failed(document):
             continue
@@ -80,7 +82,7 @@ def joint_requests(item: PerformRequest, write: JointWrite, store: BatchStore) -
         context = context if names is context.names else replace(context, names=names)
         try:
             if selection.holds(step, document, names):
-                yield step.component.prepare(document, context)
+                yield operation.prepare(document, context)
         except StepError as error:
             if not write.fails_alone(document, failures.from_error(error)):
                 raise StepError(
@@ -102,7 +104,7 @@ def _prepare_columns(
         if wanted.errors:
             return None
         rows, indexes = rows.where(wanted.values), list(compress(indexes, wanted.values))
-    prepared = step.component.prepare_rows(rows, context) if rows else rows
+    prepared = adapted(step.component).prepare_rows(rows, context) if rows else rows
     if prepared is None:
         return None
     if step.effect_key is None or not rows:
@@ -129,6 +131,7 @@ def _prepare_each(
 ) -> PreparedWrite:
     requests, keys, errors = {}, [], {}
     context, properties = write.context, None
+    operation = adapted(step.component)
     for index, document in zip(indexes, rows.documents(), strict=True):
         if write.names_of is not None:
             names = write.names_of(document)
@@ -139,7 +142,7 @@ def _prepare_each(
         try:
             if not selection.holds(step, document, context.names):
                 continue
-            requests[index] = step.component.prepare(document, context)
+            requests[index] = operation.prepare(document, context)
             own_key = step.effect_key.text(document, context.names) if step.effect_key else ""
         except StepError as error:
             errors[index] = error.with_traceback(None)

@@ -57,7 +57,7 @@ def test_documents_survive_batches_and_payloads(seed):
         ({"total": "9.00", "other": 7}, {"total": MONEY}),
         ({"image": "/9g="}, {"image": "bytea"}),
         ({"lines": [{"id": 7}]}, {"lines": nest({"id": "integer"})}),
-        ("9.00", {"[]": MONEY}),
+        ("9.00", {}),
     ],
 )
 def test_only_unchanged_fields_keep_their_types(output, types):

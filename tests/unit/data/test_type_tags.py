@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import orjson
 import pytest
-import yaml
 
+from molecule.component.contract import TableChange
 from molecule.data.codec import payload, shared_values
 from molecule.data.rows import row_batches
 from molecule.data.rows.row_batches import Rows
@@ -14,9 +14,11 @@ from molecule.data.types.typed_objects import tag_of, types_of
 from molecule.data.types.typed_values import plain, tagged
 from molecule.model.document import Batch, Document, DocumentRef
 from molecule.model.encoding.secret_matcher import SecretMatcher
+from molecule.rehearsal.in_memory_cluster import InMemoryCluster
 from molecule.worker.node_client.cluster_operations import ClusterOperations
 from tests.fakes.executions import a_process
 from tests.fakes.keyed_execution import KeyedExecution, Replica
+from tests.fakes.target import now
 
 MIXED = [tagged(9.5, "numeric"), 9.5, {"$bytes": tagged("2026-03-01", "date")}, b"\n"]
 TYPES = {"amount": "numeric", "none": "jsonb not null", "photo": "bytea"}
@@ -33,7 +35,7 @@ def test_tags_are_kept_at_any_depth():
 
 def test_digests_and_the_api_do_not_see_tags():
     assert payload.encode_value(MIXED) == payload.encode_value(plain(MIXED))
-    untyped = payload.encode_documents([Document("0", plain(MIXED), properties=FIELDS)])
+    untyped = payload.encode_documents([Document("0", plain(MIXED), properties=RELEASED)])
     assert payload.without_types(payload.encode_documents([DOCUMENT])) == untyped
 
 
@@ -101,7 +103,12 @@ def test_the_condition_and_the_size_limit_of_a_key_table_ignore_types():
     assert finish.state == "COMPLETED", finish.failure
 
 
-@pytest.mark.parametrize("dump", [yaml.dump, yaml.safe_dump])
-def test_a_plug_in_can_write_tagged_values_as_yaml(dump):
-    assert dump(DOCUMENT.properties) == dump({**DOCUMENT.properties}) == dump(FIELDS)
-    assert dump(MIXED) == dump(plain(MIXED))
+def test_a_dry_run_copies_a_row_with_its_types():
+    text = shared_values.encode(DOCUMENT.properties)
+
+    async def read_row(table, by, key):
+        return {"key": key, "value": FIELDS, "unique": {}, "tags": shared_values.tags_in(text)}
+
+    cluster = InMemoryCluster("e1", "test", at_ms=0, read_row=read_row)
+    row = now(cluster.calls.table(TableChange("rows", "a", "get"), effect_key="read"))
+    assert types_of(shared_values.decode(row.value, row.tags)) == TYPES

@@ -6,9 +6,11 @@ import itertools
 import json
 import re
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
+from tests.upgrade import releases
 from tests.upgrade.results.targets import Servers, Targets
 from tests.upgrade.results.workloads import Job, Outcome, Workload
 from tests.upgrade.single_node import Api, running_node, wait_for
@@ -53,34 +55,69 @@ async def run_all(
         return outcomes
 
 
+async def run_across_upgrade(
+    source: Path, folder: Path, servers: Servers, workload: Workload, applied_later: Workload
+) -> list[dict[str, Outcome]]:
+    """Run a workload on a release, and upgrade that node to the current code.
+
+    Returns the outcomes on the release, of the versions that it deployed, and of `applied_later`.
+    """
+    start = partial(running_node, variables=servers.secrets)
+    environment = next(_environments)
+    targets = Targets(servers, workload, environment)
+    async with targets.opened():
+        with contextlib.ExitStack() as stack:
+            api = await asyncio.to_thread(stack.enter_context, start(source, folder / "old"))
+            error = await _apply(api, targets, workload, environment)
+            assert not error, error
+            released = await _run(api, servers, workload)
+        (folder / "new").mkdir()
+        (folder / "old" / "data").rename(folder / "new" / "data")
+        with contextlib.ExitStack() as stack:
+            node = start(releases.ROOT, folder / "new", kill=True)
+            api = await asyncio.to_thread(stack.enter_context, node)
+            wait_for(lambda: api.get("upgrade")["can_finalize"], "the node to report its release")
+            api.call("POST", "upgrade/finalize", {"reason": "tested"})
+            deployed = await _run_jobs(api, targets, workload, environment)
+            return [released, deployed, await _run(api, servers, applied_later)]
+
+
 async def _run(api: Api, servers: Servers, workload: Workload) -> dict[str, Outcome]:
     environment = next(_environments)
     targets = Targets(servers, workload, environment)
     async with targets.opened():
-        settings = {
-            "environment": environment,
-            "connections": {name: targets.settings(name) for name in workload.connectors},
-            "triggers": {job.process: "on" for job in workload.jobs if job.start != "submit"},
-            "values": workload.values,
-        }
-        body = {
-            "files": workload.files | {f"environments/{environment}.yaml": json.dumps(settings)}
-        }
-        applied = await asyncio.to_thread(
-            api.send, "POST", f"apply?environment={environment}", body
-        )
-        if not applied.is_success:
-            return {job.name: {"state": "INVALID", "error": applied.text} for job in workload.jobs}
-        outcomes, executions = {}, set()
-        for job in workload.jobs:
-            outcome = await asyncio.to_thread(_execute, api, environment, job, executions)
-            text = json.dumps(outcome | await targets.arrivals(job.tables))
-            for identifier in (*executions, environment):
-                text = text.replace(identifier, "ID")
-            for pattern in _VARYING:
-                text = re.sub(pattern, "VARIES", text)
-            outcomes[job.name] = json.loads(text)
-        return outcomes
+        if error := await _apply(api, targets, workload, environment):
+            return {job.name: {"state": "INVALID", "error": error} for job in workload.jobs}
+        return await _run_jobs(api, targets, workload, environment)
+
+
+async def _apply(api: Api, targets: Targets, workload: Workload, environment: str) -> str:
+    """Deploy a workload, and return the error if it is refused."""
+    settings = {
+        "environment": environment,
+        "connections": {name: targets.settings(name) for name in workload.connectors},
+        "triggers": {job.process: "on" for job in workload.jobs if job.start != "submit"}
+        | {job.starts: "on" for job in workload.jobs if job.starts},
+        "values": workload.values,
+    }
+    body = {"files": workload.files | {f"environments/{environment}.yaml": json.dumps(settings)}}
+    applied = await asyncio.to_thread(api.send, "POST", f"apply?environment={environment}", body)
+    return "" if applied.is_success else applied.text
+
+
+async def _run_jobs(
+    api: Api, targets: Targets, workload: Workload, environment: str
+) -> dict[str, Outcome]:
+    outcomes, executions = {}, set()
+    for job in workload.jobs:
+        outcome = await asyncio.to_thread(_execute, api, environment, job, executions)
+        text = json.dumps(outcome | await targets.arrivals(job.tables))
+        for identifier in (*executions, environment):
+            text = text.replace(identifier, "ID")
+        for pattern in _VARYING:
+            text = re.sub(pattern, "VARIES", text)
+        outcomes[job.name] = json.loads(text)
+    return outcomes
 
 
 def _execute(api: Api, environment: str, job: Job, executions: set[str]) -> Outcome:
@@ -100,6 +137,9 @@ def _execute(api: Api, environment: str, job: Job, executions: set[str]) -> Outc
         wait = "" if job.signals else "?wait=1s"
         body = {"process": job.process, "environment": environment, "documents": job.documents}
         response = api.send("POST", f"executions{wait}", body, key=key)
+    if job.starts:
+        search = f"executions?environment={environment}&process={job.starts}"
+        wait_for(lambda: api.get(search)["items"], f"{job.starts} to start")
     for signal in job.signals:
         query = f"?correlation={signal['correlation']}" if "correlation" in signal else ""
         path = f"executions/{response.json()['execution']}/signals/{signal['name']}{query}"

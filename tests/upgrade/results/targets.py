@@ -140,7 +140,7 @@ class Targets:
         return tables
 
 
-@functools.lru_cache(maxsize=128)
+@functools.lru_cache(maxsize=1024)
 def _decoded(suffix: str, content: bytes) -> Any:
     """Return a file's text, or its typed values if the format also records a time or a version."""
     if suffix == ".xlsx":

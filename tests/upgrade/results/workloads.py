@@ -25,6 +25,8 @@ class Job:
     signals: list[dict[str, Any]] = field(default_factory=list)
     tables: str = "%"
     """A `LIKE` pattern for the tables that the job can change."""
+    starts: str = ""
+    """A process whose trigger reacts to the job."""
 
 
 @dataclass

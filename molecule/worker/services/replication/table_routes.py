@@ -17,6 +17,7 @@ from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
 from molecule.model.runtime.replicated_tables import SQL_REPLICATE, TableState
+from molecule.worker.steps.extension_calls import adapted
 
 
 class Lineage(NamedTuple):
@@ -84,8 +85,8 @@ class TableRoutes:
         if step.spec.per == "block":
             return Emit(next(iter(step.paths)), row)
         if step.spec.per == "list":
-            return next(iter(step.component.process_list([row], self._context)), None)
-        emit: Emit = step.component.process(row, self._context)
+            return next(iter(adapted(step.component).process_list([row], self._context)), None)
+        emit: Emit = adapted(step.component).process(row, self._context)
         return emit
 
     def _follow(self, steps: Sequence[StepNode], route: Route | None) -> Route | None:

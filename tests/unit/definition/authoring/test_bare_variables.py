@@ -19,7 +19,7 @@ from tests.fakes.target import registry
 )
 def test_a_bare_variable_is_only_a_suggestion(text, count):
     process = (
-        "molecule: 1\nprocess: p\nowner: a@example.com\ntrigger: {type: target.never}\n"
+        "molecule: 2\nprocess: p\nowner: a@example.com\ntrigger: {type: target.never}\n"
         f"steps: [{{id: m, type: message, value: {{ids: ['{text}']}}}}]"
     )
     result = lint({"processes/p.yaml": process.encode()}, registry(), Limits())

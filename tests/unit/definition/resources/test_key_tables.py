@@ -10,7 +10,7 @@ from molecule.definition.resources.environment_export import format_environment
 
 REGISTRY = discover(extensions=False)
 PROCESS = b"""
-molecule: 1
+molecule: 2
 process: count
 steps:
   - {id: read, type: table.get, table: marks, key: id}

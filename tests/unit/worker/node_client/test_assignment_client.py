@@ -6,6 +6,8 @@ import orjson
 import pytest
 
 from molecule.config import Limits
+from molecule.data.codec import payload
+from molecule.data.types.typed_values import tagged
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import (
     Checkpoint,
@@ -104,6 +106,16 @@ async def test_an_iteration_whose_output_is_too_large_says_what_to_do() -> None:
         await AssignmentClient(RecordingChannel(), make_part_id("e1", 1), 1, limits).finish(end)
     assert "pass_output: false" in refused.value.message
     assert "document_bytes_max" in refused.value.message
+
+
+async def test_only_types_by_value_lets_an_output_fit_by_dropping_its_tags() -> None:
+    output = documents([tagged("/9g=", "bytea"), "text"])
+    limits = Limits(document_bytes_max=len(payload.encode_documents(output)) - 1)
+    client = AssignmentClient(RecordingChannel(), make_part_id("e1", 1), 1, limits)
+    end = Finish(ExecutionState.COMPLETED, output, None, (), (), ())
+    with pytest.raises(LimitExceeded):
+        await client.finish(end)
+    await client.finish(replace(end, may_drop_tags=True))
 
 
 async def test_an_oversized_dispatch_input_is_refused_in_the_worker() -> None:

@@ -6,9 +6,6 @@ chosen other types than those of its input keeps them. Built-in steps always set
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Any
-
-from yaml.representer import Representer, SafeRepresenter
 
 from molecule.component.contract import Emit
 from molecule.component.registry import BUILT_IN
@@ -16,39 +13,31 @@ from molecule.data.types.field_types import (
     NO_TYPES,
     FieldTypes,
 )
-from molecule.data.types.typed_values import Typed, unwrapped
 from molecule.data.types.value_matching import TypeSource, has_types
 from molecule.model.document import Document, as_list
 
 
-def _represent_in_yaml(dumper: Any, value: Typed) -> Any:
-    return dumper.represent_data(unwrapped(value)[0])
-
-
-# A plug-in may dump its properties, and PyYAML would refuse a subclass or write it as an object.
-SafeRepresenter.add_multi_representer(Typed, _represent_in_yaml)
-Representer.add_multi_representer(Typed, _represent_in_yaml)
-
-
-def with_types(step: object, document: Document, emits: tuple[Emit, ...]) -> tuple[Emit, ...]:
+def with_types(
+    step: object, document: Document, emits: tuple[Emit, ...], *, by_value: bool = True
+) -> tuple[Emit, ...]:
     """Return what a step emitted for one document, with inherited types."""
-    if _is_built_in(step):
+    if is_built_in(step):
         return emits
     is_unchanged = all(emit.document.value is document.value for emit in emits)
     if not document.types and (is_unchanged or not has_types(document.value, NO_TYPES)):
         return emits
-    source = TypeSource((document.value, document.declared))
+    source = TypeSource((document.value, document.declared), keeps_items=not by_value)
     return tuple(_inheriting(emit, source, document.types) for emit in emits)
 
 
 def with_list_types(
-    step: object, documents: Sequence[Document], emits: tuple[Emit, ...]
+    step: object, documents: Sequence[Document], emits: tuple[Emit, ...], *, by_value: bool = True
 ) -> tuple[Emit, ...]:
     """Return what a step emitted for a whole list, with inherited types."""
-    if _is_built_in(step) or not any(document.types for document in documents):
+    if is_built_in(step) or not any(document.types for document in documents):
         return emits
     by_id = {document.id: document for document in documents}
-    source = TypeSource(as_list(documents))
+    source = TypeSource(as_list(documents), keeps_items=not by_value)
     typed = []
     for emit in emits:
         before = by_id.get(emit.document.id, documents[0])
@@ -59,7 +48,8 @@ def with_list_types(
     return tuple(typed)
 
 
-def _is_built_in(step: object) -> bool:
+def is_built_in(step: object) -> bool:
+    """Return whether a component is part of Molecule, and so handles tagged values."""
     return type(step).__module__.startswith(BUILT_IN)
 
 

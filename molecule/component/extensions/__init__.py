@@ -1,0 +1,1 @@
+"""The boundary between the runtime and the components of extensions."""
