@@ -98,7 +98,8 @@ draftTest(
 
     await page.locator('[data-step="send"]').click();
     const settings = page.getByRole("region", { name: "Settings" });
-    await settings.getByRole("textbox", { name: "Path", exact: true }).clear();
+    // `clear` selects through the DOM, which CodeMirror may undo when it gets the focus.
+    await settings.getByRole("textbox", { name: "Path", exact: true }).press("ControlOrMeta+a");
     await page.keyboard.type("/orders/${$lowercase('A-2')}");
     await expect(settings).toContainText('"/orders/a-2"');
     await expect(yaml).toContainText(`path: "/orders/\${$lowercase('A-2')}", method: POST}`);
