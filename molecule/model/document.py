@@ -7,7 +7,7 @@ In a long list, one document with a `Batch` value stands for many.
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Final
 
 from molecule.data.types import typed_objects
 from molecule.data.types.field_types import (
@@ -17,11 +17,15 @@ from molecule.data.types.field_types import (
     nest,
     own_types,
     shared_type,
+    unnest,
     value_type,
 )
 from molecule.data.types.typed_values import list_of, untagged
 from molecule.data.types.value_matching import inherited_types
 from molecule.model.naming.ids import Digest, DocumentId
+
+TYPES_PROPERTY: Final = "$types"
+"""Names the binary properties for the API, plug-ins and nodes of release 0.5.0."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,6 +177,9 @@ class Document:
     ) -> "Document":
         """Return a copy with these properties added or replaced. The others keep their types."""
         merged = typed_objects.updated(self.properties, properties, types, without=without)
+        if isinstance(named := self.properties.get(TYPES_PROPERTY), str):
+            kept = {name: own for name, own in unnest(named).items() if name not in properties}
+            merged[TYPES_PROPERTY] = nest(kept)
         return Document(self.id, self.value, self.media_type, merged, self.types)
 
     @property

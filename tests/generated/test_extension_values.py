@@ -183,3 +183,16 @@ def test_properties_keep_their_types_in_a_list_of_any_length(monkeypatch):
     typed = [sdk.Document("0", {}).with_properties({"a": n}, own) for n, own in enumerate(types)]
     given = list(map(values.document, typed))
     assert [types_of(values.typed_document(one).properties) for one in given] == types
+
+
+def test_a_binary_property_is_named_and_stays_binary_as_in_release_0_5_0():
+    values = plain_values.PlainValues()
+    given = values.document(sdk.Document("0", {}).with_properties({"a": "/9g="}, {"a": "bytea"}))
+    assert given.properties == {"a": "/9g=", "$types": '{"a":"bytea"}'}
+    bound = values.names(sdk.Names(), None).bound(("properties",), given.properties)
+    assert bound == {"properties": {"a": "/9g="}}
+
+    resized = values.typed_document(replace(given, properties={**given.properties, "a": "AAE="}))
+    assert (resized.properties, types_of(resized.properties)) == ({"a": "AAE="}, {"a": "bytea"})
+    renamed = values.typed_document(given.with_properties({"a": "none"}))
+    assert (renamed.properties, types_of(renamed.properties)) == ({"a": "none"}, {})

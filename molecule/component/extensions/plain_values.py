@@ -19,7 +19,7 @@ from molecule.data.types.typed_values import may_hold_types, plain, tagged, unwr
 from molecule.expression.names import Names
 from molecule.expression.state.indexed_cache import Key
 from molecule.expression.state.shared_state import SharedState
-from molecule.model.document import Document
+from molecule.model.document import TYPES_PROPERTY, Document
 
 _HASHES_MAX: Final = 100_000
 """Beyond this many values of a long list, a property with its usual type is known by name alone."""
@@ -73,7 +73,7 @@ class PlainValues:
     def document(self, document: Document) -> Document:
         """Return a document without tags."""
         value = self._values.remove_all(document.value)
-        properties = self._properties.remove_all(document.properties)
+        properties = self._plain_properties(document.properties)
         if value is document.value and properties is document.properties:
             return document
         return replace(document, value=value, properties=properties)
@@ -85,7 +85,15 @@ class PlainValues:
         if any(one.has_bytes and type_tags.extract(one.values) for one in listed):
             values = list(map(self._values.remove_all, rows.values()))
             rows = rows.with_typed_values(values, rows.row_types())
-        return _with_properties(rows, self._properties.remove_all)
+        return _with_properties(rows, self._plain_properties)
+
+    def _plain_properties(self, properties: dict[str, Any]) -> dict[str, Any]:
+        """Remove the tags, and name the binary properties as plug-ins of release 0.5.0 expect."""
+        bare: dict[str, Any] = self._properties.remove_all(properties)
+        if bare is properties:
+            return bare
+        binary = released_types.write_properties(properties).get(TYPES_PROPERTY)
+        return {**bare, TYPES_PROPERTY: binary} if binary else bare
 
     def typed_document(self, document: Document) -> Document:
         """Return an output in which each unchanged field and property has its tags again."""
@@ -143,6 +151,10 @@ class _PlainNames(Names):
         value = Names.typed(self, name, properties)
         original = self.original.typed(name, properties)
         return original if value == original else value
+
+    def bound(self, wanted: tuple[str, ...], properties: Mapping[str, Any]) -> dict[str, Any]:
+        visible = {name: value for name, value in properties.items() if name != TYPES_PROPERTY}
+        return Names.bound(self, wanted, visible if TYPES_PROPERTY in properties else properties)
 
     def exposed(self, result: Any) -> Any:
         return plain(result)

@@ -19,9 +19,8 @@ from molecule.data.types.field_types import (
     value_type,
 )
 from molecule.data.types.typed_values import tagged
-from molecule.model.document import Document
+from molecule.model.document import TYPES_PROPERTY, Document
 
-TYPES_PROPERTY: Final = "$types"
 WRAPPED_ITEM_RULES: Final = 9
 """The first rules version in which every node reads wrapped queue items."""
 _PARENT: Final = "$parent"
