@@ -25,6 +25,8 @@ from molecule.model.effect import Effect
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 
+LaterRows = Mapping[EffectKey, Sequence[tuple[Any, FieldTypes]]]
+
 
 @dataclass(frozen=True, slots=True)
 class Emit:
@@ -419,6 +421,10 @@ class CallContext:
     """The keys for `perform_rows`. For `perform`, set if a batch may have had the document."""
     lineage: Lineage | None = field(default=None, kw_only=True)
     """The relation to earlier attempts and executions. None in offline runs."""
+    later_rows: Mapping[EffectKey, Sequence[tuple[Any, FieldTypes]]] | None = field(
+        default=None, kw_only=True
+    )
+    """For a repeated `sql.upsert`, the written rows that follow a document and may have its key."""
     step_path: str = field(default="", kw_only=True)
     """The path of the step that sends the request. Empty in offline runs."""
     exchange_baseline: Callable[[str, bytes, EffectKey], Awaitable[bytes]] | None = field(

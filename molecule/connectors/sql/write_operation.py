@@ -7,18 +7,29 @@ Invariant: a request that reports refused rows has written nothing.
 
 import asyncio
 from abc import ABC, abstractmethod
+from collections import defaultdict
+from collections.abc import Sequence
 from dataclasses import replace
 from itertools import compress
 from typing import Final
 
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
-from molecule.component.contract import CallContext, Receipt, Reply, Request, StepContext
+from molecule.component.contract import CallContext, LaterRows, Receipt, Reply, Request, StepContext
+from molecule.component.look_ahead import ListPart
 from molecule.connectors.sql import stored_results
-from molecule.connectors.sql.bulk import effect_ledger, interleaving, replaced_rows, tables, writing
+from molecule.connectors.sql.bulk import (
+    effect_ledger,
+    interleaving,
+    later_rows,
+    replaced_rows,
+    tables,
+    writing,
+)
 from molecule.connectors.sql.bulk.claims import Claims
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.refusal_log import RefusalLog
+from molecule.connectors.sql.bulk.replaced_rows import RowWrite
 from molecule.connectors.sql.bulk.request_rows import RequestRows, bodies_of
 from molecule.connectors.sql.bulk.table_writer import Refusals
 from molecule.connectors.sql.bulk.target_table import TargetTable
@@ -55,7 +66,7 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
         self.table_action = interleaving.TableAction(
             target, self.time_rules, self._exactly_once, tuple(target.key)
         )
-        self._logs_refusals = self._exactly_once and bool(target.key)
+        self.looks_ahead = self._logs_refusals = self._exactly_once and bool(target.key)
 
     @with_time_rules
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
@@ -82,6 +93,12 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
     ) -> OrderedReply:
         """Write the documents of several steps in the given order."""
         return await interleaving.write(client, request, call)
+
+    async def find_later_rows(
+        self, client: Sql, parts: Sequence[ListPart], timeout_s: float
+    ) -> LaterRows:
+        """Return the written rows that follow each unwritten document and may have its key."""
+        return await later_rows.find(client, parts, self._target.key, timeout_s)
 
     @abstractmethod
     async def _apply(self, write: TableWrite, rows: Rows) -> list[TypedResult] | None:
@@ -131,7 +148,7 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
         self, client: Sql, given: RequestRows, call: CallContext, *, alone: bool
     ) -> Written:
         # A prepared statement claims only the call's own effect key.
-        is_plain = alone and not self._refusal_log(client, given, call)
+        is_plain = alone and not (call.later_rows or self._refusal_log(client, given, call))
         if (is_plain or not self._exactly_once) and (
             written := await self._run_prepared(client, given.rows, call)
         ):
@@ -175,11 +192,10 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
                     raise refused[min(refused)] from None
                 raise _of_documents(dict(refused), new, claims) from None
             # The check follows the write, so that a row which is still bad reports its own cause.
-            if claims and new.rows and (log := self._refusal_log(client, given, call)):
-                replaced = await log.record_writes(connection, claims.is_new)
-                if new is not given and call.row_keys and call.row_keys.scope:
-                    # The log lacks the rows that have failed before they reached the database.
-                    replaced |= self._replaced_in_request(given, claims)
+            if claims and new.rows:
+                replaced = await self._replaced_in_list(write, given, claims, call)
+                if log := self._refusal_log(client, given, call):
+                    replaced |= await log.record_writes(write, claims.is_new)
                 if replaced:
                     stale = replaced_rows.error()
                     raise stale if alone else refuse_rows(dict.fromkeys(replaced, stale))
@@ -197,11 +213,26 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
             return RefusalLog(client, self._target, given, call, call.lineage)
         return None
 
-    def _replaced_in_request(self, given: RequestRows, claims: Claims) -> set[int]:
-        rows, match = zip(given.owners(), given.rows.values(), strict=True), self.table_action.match
-        return replaced_rows.find(
-            [replaced_rows.RowWrite(at, row, match, claims.is_new[at]) for at, row in rows]
-        )
+    async def _replaced_in_list(
+        self, write: TableWrite, given: RequestRows, claims: Claims, call: CallContext
+    ) -> set[int]:
+        """Return the new documents that conflict with their `call.later_rows`."""
+        if not (later := call.later_rows):
+            return set()
+        keys = call.row_keys.all() if call.row_keys else [call.effect_key]
+        owners, match = given.owners(), self.table_action.match
+        indexes = [at for at, one in enumerate(owners) if claims.is_new[one] and keys[one] in later]
+        series: dict[int, list[RowWrite]] = defaultdict(list)
+        for at, row in zip(indexes, given.typed_rows(indexes), strict=True):
+            series[owners[at]].append(RowWrite(owners[at], *row, match, is_new=True))
+        for owner, writes in series.items():
+            writes.extend(RowWrite(owner, *row, match, is_new=False) for row in later[keys[owner]])
+        replaced = await replaced_rows.find(write, *series.values())
+        if replaced and call.row_keys and not call.row_keys.scope:
+            # If another execution has claimed the later row, a first run would write this one too.
+            write.notes = (*write.notes, replaced_rows.WARNING)
+            return set()
+        return replaced
 
     async def _try_each(self, write: TableWrite, rows: Rows, cause: StepError) -> None:
         """Write the rows strictly in order, or raise an error with all that are refused."""

@@ -260,6 +260,7 @@ def perform(run: Run, frame: Effects) -> None:
             upcoming_keys=keys or (),
             waits_for_target=frame.waits_for_target,
             day_first_fields=frame.day_first_fields,
+            remaining=batch_writes.remaining(run, frame) if may_repeat else None,
         ),
     )
 

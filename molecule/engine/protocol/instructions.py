@@ -283,6 +283,14 @@ class BatchWrite:
     """The batch that the next request will probably write."""
 
 
+@dataclass(frozen=True, eq=False)
+class RemainingList:
+    """The unfinished documents of a step. All requests for one list share this object."""
+
+    describe: Callable[[], BatchWrite | None]
+    """Returns the documents from the current request on, or None if there is only one."""
+
+
 @dataclass(frozen=True, slots=True)
 class JointList:
     """The facts that a joint write needs to read whole batches; see `JointRows`."""
@@ -343,6 +351,8 @@ class PerformRequest:
     waits_for_target: bool = False
     """Whether an outage delays the request; see `operations/outages.py`."""
     day_first_fields: tuple[str, ...] = ()
+    remaining: RemainingList | None = None
+    """Set if the request may repeat, and its operation has the capability `looks_ahead`."""
 
 
 @dataclass(slots=True)

@@ -92,7 +92,7 @@ class OrderedSender:
             later = [one for _, one in self._pending[len(changes) :]] if item.may_repeat else []
             bodies = [one.body for one in changes]
             request = OrderedRequest(target, bodies, changes, later, self._scope)
-            shared = replace(item, request=request, write=None, earlier=None)
+            shared = replace(item, request=request, write=None, earlier=None, remaining=None)
             event = await self._sender.perform(shared, opened)
             if isinstance(event, RequestPerformed) and isinstance(event.reply, OrderedReply):
                 self._on_written(changes, event.reply)

@@ -9,6 +9,7 @@ from itertools import count, islice
 from typing import Any, TypeVar
 
 from molecule.component.contract import JointRequests, PartStore, Reply
+from molecule.component.look_ahead import ListPart
 from molecule.data.lists.list_builder import ListBuilder
 from molecule.data.rows import long_results
 from molecule.engine.flow.delivered_claims import DeliveredRows
@@ -139,6 +140,11 @@ class LongLists:
             # This runs while the target works. If it fails, the next request reports the error.
             self._thread.submit(self.store.load_ahead, write.following)
         return prepared
+
+    def list_parts(self, item: PerformRequest, write: BatchWrite) -> list[ListPart]:
+        """Return the parts of a list, which are prepared as they are read."""
+        prepare = partial(write_preparation.prepare_valid, item.step, store=self.store)
+        return [partial(self._in_thread, prepare, one) for one in write_preparation.divided(write)]
 
     def joint_requests(self, item: PerformRequest) -> JointRequests | None:
         """Return the requests of a joint write, which are prepared as they are read."""

@@ -2,11 +2,12 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from itertools import compress
+from itertools import compress, groupby
 
 from molecule.component.contract import Reply, Request, RowKeys
 from molecule.data.batches.contract import refuse_batches, refuse_rows
 from molecule.data.batches.mapping import keys_and_errors
+from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_equality import is_identical
 from molecule.definition.process.model import StepNode
@@ -15,7 +16,7 @@ from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import BatchWrite, JointWrite, PerformRequest
 from molecule.expression.expression import data_error
-from molecule.model.document import is_batch
+from molecule.model.document import Stored, is_batch
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.worker.spilling.batch_store import BatchStore
@@ -54,8 +55,7 @@ class PreparedWrite:
 
 def prepare(step: StepNode, write: BatchWrite, store: BatchStore) -> PreparedWrite:
     """Prepare the write. Raises `StepError`, which lists the documents that are the cause."""
-    first = write.documents[0]
-    rows = store.load(first) if is_batch(first) else Rows.of_documents(write.documents)
+    rows = _load(write, store)
     indexes: Sequence[int] = range(len(rows))
     if write.refused:
         indexes = [index for index in indexes if index not in write.refused]
@@ -68,6 +68,29 @@ def prepare(step: StepNode, write: BatchWrite, store: BatchStore) -> PreparedWri
                 raise data_error("the output needs an object", row=index)
     by_column = _prepare_columns(step, write, rows, indexes)
     return by_column or _prepare_each(step, write, rows, indexes)
+
+
+def divided(write: BatchWrite) -> Iterator[BatchWrite]:
+    """Yield a write for each batch of a list, and for each run of ordinary documents."""
+    for are_batches, run in groupby(write.documents, is_batch):
+        items = tuple(one for one in run if are_batches or not isinstance(one.value, Stored))
+        size = 1 if are_batches else BATCH_ROWS
+        for start in range(0, len(items), size):
+            yield replace(write, documents=items[start : start + size])
+
+
+def prepare_valid(step: StepNode, write: BatchWrite, store: BatchStore) -> tuple[Rows, RowKeys]:
+    """Return the request bodies and keys of the documents that can be prepared."""
+    rows = _load(write, store)
+    indexes = range(len(rows))
+    by_column = _prepare_columns(step, write, rows, indexes)
+    prepared = by_column or _prepare_each(step, write, rows, indexes, is_sent=False)
+    return prepared.rows, prepared.keys
+
+
+def _load(write: BatchWrite, store: BatchStore) -> Rows:
+    first = write.documents[0]
+    return store.load(first) if is_batch(first) else Rows.of_documents(write.documents)
 
 
 def joint_requests(item: PerformRequest, write: JointWrite, store: BatchStore) -> Iterator[Request]:
@@ -127,7 +150,7 @@ def _key(write: BatchWrite, document_id: str) -> EffectKey:
 
 
 def _prepare_each(
-    step: StepNode, write: BatchWrite, rows: Rows, indexes: Sequence[int]
+    step: StepNode, write: BatchWrite, rows: Rows, indexes: Sequence[int], *, is_sent: bool = True
 ) -> PreparedWrite:
     requests, keys, errors = {}, [], {}
     context, properties = write.context, None
@@ -142,15 +165,16 @@ def _prepare_each(
         try:
             if not selection.holds(step, document, context.names):
                 continue
-            requests[index] = operation.prepare(document, context)
+            request = operation.prepare(document, context)
             own_key = step.effect_key.text(document, context.names) if step.effect_key else ""
         except StepError as error:
             errors[index] = error.with_traceback(None)
             continue
-        if isinstance(requests[index].body, list) and not step.capabilities.batches_lists:
+        if is_sent and isinstance(request.body, list) and not step.capabilities.batches_lists:
             raise refuse_batches("each document is a list of rows already")
+        requests[index] = request
         keys.append(EffectKey(own_key) or _key(write, document.id))
-    if errors:
+    if errors and is_sent:
         raise refuse_rows(errors)
     bodies, types = (
         [one.body for one in requests.values()],

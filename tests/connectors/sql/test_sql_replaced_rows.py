@@ -1,15 +1,22 @@
-"""A refused upsert that is tried again never overwrites a later row, on real databases."""
+"""A failed upsert that is tried again never overwrites a later row, on real databases."""
 
 import random
 import time
 
 import pytest
 
+from molecule.connectors.sql import effect_expiry
+from molecule.connectors.sql.bulk import later_rows
+from molecule.connectors.sql.write_operation import WriteOperation
 from molecule.data.codec import payload
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
 from molecule.model.naming import execution_ids
 from molecule.model.settings.limits import Limits
+from tests.components import postgresql_server
 from tests.connectors.sql import test_sql_batches
 from tests.connectors.sql.test_sql_batches import fail_after_commit
+from tests.fakes.loads import Load
 from tests.fakes.node_side import OwnerDied
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
@@ -91,3 +98,143 @@ async def test_a_failover_keeps_the_row_of_a_later_request(target, key, monkeypa
     (letter,) = (await load.outcome()).dead_letters
     assert "a later row" in str(letter)
     assert await target.run("SELECT id, n FROM t ORDER BY id") == [(n, n) for n in range(20)]
+
+
+def failing_map(level):
+    """Return a step that fails the events whose `bug` is above this level."""
+    row = f"'bug > {level} ? $number(event) : row'"
+    return f"{{id: m, type: map, to: {{event: event, row: {row}}}, on_error: dead_letter}}, "
+
+
+def with_bugs(rows, bugs):
+    return [event | {"bug": bug} for event, bug in zip(events(rows), bugs, strict=True)]
+
+
+async def create_with_text_key(target, check=""):
+    """Create the table with the default collation, which ignores case and accents on MariaDB."""
+    await target.run("DROP TABLE t")
+    await target.run(f"CREATE TABLE t (id varchar(9) PRIMARY KEY, n integer {check})")
+
+
+@pytest.mark.parametrize("seed", range(6))
+async def test_retries_after_failures_in_an_earlier_step_end_like_a_clean_run(target, seed):
+    rng, count = random.Random(seed), 1_200 if seed == 4 else 40
+    setting, options = DIVISIONS[seed % 3]
+    if seed == 3:
+        setting = ", row_lists: separate"
+    if seed == 4:
+        options = {"limits": Limits(batch_rows=200)}
+    prefixes = ("a", "A", "á", "0", "")
+    rows = [
+        {"id": f"{rng.choice(prefixes)}{rng.randrange(count // 10)}", "n": n} for n in range(count)
+    ]
+    rows[5]["n"], rows[9]["id"] = -1, None
+    bugs = [2 if count // 3 < n < count * 0.7 else rng.choice((0, 0, 1, 2)) for n in range(count)]
+    given = with_bugs([[row] for row in rows] if seed in (1, 3) else rows, bugs)
+    tables = []
+    for origin, levels in (("", [2]), (ORIGIN, [0, 1, 2, 2])):
+        await create_with_text_key(target, "CHECK (n >= 0)")
+        for level in levels:
+            outcome = await target.load(
+                UPSERT + setting, given, between=failing_map(level), origin=origin, **options
+            ).outcome()
+            assert outcome.state == "COMPLETED", outcome.error
+        tables.append(await target.run("SELECT n FROM t ORDER BY id"))
+    assert tables[0] == tables[1]
+    assert "a later row" in str(outcome.dead_letters)
+
+
+@KEYS
+@pytest.mark.parametrize("ids", [("a0B", "a0b"), ("007", "7"), ("a ", "a"), ("é", "e")])
+async def test_only_the_database_equates_keys(target, key, ids):
+    given = events([{"id": ids[0], "n": -1}, {"id": ids[1], "n": 2}])
+    await create_with_text_key(target)
+    await target.load(UPSERT, given).outcome()
+    clean = await target.run("SELECT n FROM t ORDER BY n")
+    await create_with_text_key(target, "CHECK (n >= 0)")
+    await target.load(UPSERT + key, given, origin=ORIGIN).outcome()
+    await create_with_text_key(target)
+    await target.run(f"INSERT INTO t VALUES ('{ids[1]}', 2)")
+    retry = await target.load(UPSERT + key, given, origin=ORIGIN).outcome()
+    assert await target.run("SELECT n FROM t ORDER BY n") == clean
+    assert len(retry.dead_letters) == 2 - len(clean)
+
+
+async def test_a_row_that_met_an_outage_does_not_replace_a_later_one(target, monkeypatch):
+    perform = WriteOperation.perform
+
+    async def unavailable(self, client, request, call):
+        if request.body["n"] == 1:
+            raise StepError("down", error_class=ErrorClass.TRANSIENT_DEFINITE)
+        return await perform(self, client, request, call)
+
+    write = f"{UPSERT}, output: {{into: reply}}, retry: {{max: 0}}"
+    given = events([{"id": 1, "n": 1}, {"id": 2, "n": 1}, {"id": 1, "n": 2}])
+    with monkeypatch.context() as patch:
+        patch.setattr(WriteOperation, "perform", unavailable)
+        assert len((await target.load(write, given, origin=ORIGIN).outcome()).dead_letters) == 2
+    await target.load(write, given, origin=ORIGIN).outcome()
+    assert await target.run("SELECT id, n FROM t ORDER BY id") == [(1, 2), (2, 1)]
+
+
+async def test_a_first_run_does_not_look_ahead(target, monkeypatch):
+    monkeypatch.delattr(later_rows, "find")
+    await target.load(UPSERT, events({"id": n, "n": n} for n in (-1, 1, 2))).outcome()
+    assert await target.ids() == [1, 2]
+
+
+@pytest.mark.parametrize(
+    ("step", "warns"),
+    [
+        ("WRITE, effect_key: event}", True),
+        ("{id: b, type: foreach, steps: [WRITE}]}", True),
+        (
+            (
+                "{id: b, type: try, each: true, body: [WRITE}], "
+                "catch: [{steps: [{id: s, type: stop}]}]}"
+            ),
+            False,
+        ),
+    ],
+    ids=["own key", "foreach", "try"],
+)
+async def test_a_retry_keeps_the_later_row_or_warns(target, step, warns):
+    step = step.replace("WRITE", f"{{id: write, connection: db, {UPSERT}")
+    given = with_bugs([{"id": 1, "n": 1}, {"id": 1, "n": 2}], [1, 0])
+    for level in (0, 1):
+        load = Load(
+            f"steps: [{failing_map(level)}{step}]", {"db": ("sql", target.settings)}, *given
+        )
+        load.origin = ORIGIN
+        await load.outcome()
+        assert ("wrote a missing row" in load.warnings) == bool(level and warns)
+    assert await target.run("SELECT n FROM t") == [(1 if warns else 2,)]
+
+
+async def test_the_log_needs_only_the_documented_grants_and_expires(tmp_path, monkeypatch):
+    async with postgresql_server.running() as server:
+        await server.run(
+            f"CREATE ROLE loader LOGIN PASSWORD '{postgresql_server.PASSWORD}'",
+            "REVOKE CREATE ON SCHEMA public FROM PUBLIC",
+            "CREATE TABLE t (id integer, n integer CONSTRAINT positive CHECK (n >= 0))",
+            "CREATE TABLE molecule_effects (effect_key varchar(800) PRIMARY KEY)",
+            "CREATE TABLE molecule_answers (effect_key varchar(800) PRIMARY KEY, answer text)",
+            "GRANT SELECT, INSERT, DELETE ON molecule_effects, molecule_answers TO loader",
+            "GRANT SELECT, INSERT, UPDATE ON t TO loader",
+        )
+        url = f"postgresql://loader@{server.url.partition('@')[2]}"
+        settings = server.settings().replace(server.url, url)
+        assert url in settings
+        target = test_sql_batches.Target((settings, server.run), tmp_path)
+        old = execution_ids.make_id(int((time.time() - 1_000 * 86_400) * 1000), 0)
+        given = events([{"id": 1, "n": -1}, {"id": 2, "n": -2}, {"id": 1, "n": 3}])
+        monkeypatch.setattr(effect_expiry, "is_cleanup_due", lambda _: False)
+        for _ in range(2):
+            await target.load(UPSERT, given, origin=old, language=1).outcome()
+            await server.run("ALTER TABLE t DROP CONSTRAINT IF EXISTS positive")
+        assert await target.run("SELECT * FROM t ORDER BY id") == [(1, 3), (2, -2)]
+        entries = f"SELECT * FROM molecule_effects WHERE effect_key LIKE '{old}/1%'"
+        assert len(await target.run(entries)) == 3
+        monkeypatch.setattr(effect_expiry, "is_cleanup_due", lambda _: True)
+        await target.load(UPSERT, given, origin=ORIGIN, language=1).outcome()
+        assert await target.run(entries) == []

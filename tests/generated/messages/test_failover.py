@@ -173,3 +173,24 @@ async def test_an_explicit_batch_of_version_1_ends_at_a_repeated_key_and_needs_n
         assert len(executions(node)) == 2
     own_tables = "SELECT name FROM sqlite_master WHERE name LIKE 'molecule%'"
     assert await database.run("SELECT id FROM t", own_tables) == [[(2,), (3,)], []]
+
+
+@pytest.mark.parametrize(
+    ("collation", "tiers"), [("BINARY", [(-2,), (-1,), (1,)]), ("NOCASE", [(1,)])]
+)
+async def test_a_retry_compares_keys_as_the_table_does(collation, tiers, tmp_path):
+    database = Sqlite(tmp_path)
+    await database.run(
+        f"CREATE TABLE t (id text COLLATE {collation}, name text, tier integer)",
+        "CREATE TRIGGER k BEFORE INSERT ON t WHEN new.tier < 0 BEGIN SELECT RAISE(ABORT, 'x'); END",
+    )
+    bodies = [put("A", tier=-1), put("a", tier=1), put("B", tier=-2), delete("b")]
+    steps = streams.steps_of("decision", "t", exactly_once=True)
+    files = files_of(steps, database.settings, {"per": "auto"})
+    async with consuming(tmp_path / "node", files) as node:
+        await deliver(node, messages_of(bodies))
+        await node.settle()
+        await database.run("DROP TRIGGER k")
+        await node.retry(*executions(node))
+        await node.settle()
+    assert await database.run("SELECT tier FROM t ORDER BY tier") == [tiers]

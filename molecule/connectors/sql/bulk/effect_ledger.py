@@ -95,10 +95,11 @@ async def is_claimed(client: Sql, connection: "AsyncConnection", key: str) -> bo
 
 
 async def claimed(client: Sql, connection: "AsyncConnection", keys: RowKeys) -> set[int]:
-    """Return the indexes of the generated keys that are committed, alone or in a group."""
-    covered = await _covered(client, connection, keys, _families(keys))
-    own = await _existing(client, connection, keys.all())
-    return {at for at, key in enumerate(keys.all()) if at in covered or key in own}
+    """Return the indexes of the keys that are committed, alone or in a group."""
+    covered = await _covered(client, connection, keys, _families(keys) if keys.scope else [])
+    others = {at: key for at, key in enumerate(keys.all()) if at not in covered}
+    own = await _existing(client, connection, list(others.values()))
+    return {*covered, *(at for at, key in others.items() if key in own)}
 
 
 async def between(

@@ -17,6 +17,7 @@ from molecule.connectors.sql.bulk.table_writer import StepRows
 from molecule.connectors.sql.bulk.target_table import TargetTable
 from molecule.connectors.sql.bulk.write_counts import WriteCounts
 from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.dialects.base import split_table_name
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.data.batches.contract import blame_row, refuse_batches, refuse_rows, refused_rows
 from molecule.data.batches.ordered_writes import Change, OrderedReply, OrderedRequest, WritingStep
@@ -26,6 +27,9 @@ from molecule.model.errors import StepError
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
+
+
+_WritesByTable = dict[str, list[replaced_rows.RowWrite]]
 
 
 class TableAction(NamedTuple):
@@ -41,6 +45,7 @@ class TableAction(NamedTuple):
 class _Part:
     """The rows of one step."""
 
+    table: TableWrite
     fitted: StepRows
 
     def __init__(self, step: WritingStep, changes: Sequence[Change], indexes: list[int]) -> None:
@@ -67,6 +72,7 @@ class _Part:
                 raise refuse_rows({self.owners[at]: one for at, one in refused}) from None
             raise
         await writing.lock_rows(write, self.rows)
+        self.table = write
         self.fitted = StepRows(write.writer, rows, write.match, self.action.deletes)
         return Reply(detail=write.detail())
 
@@ -115,26 +121,26 @@ class _Ledger:
             self.is_optional_claim_open = False
         return done
 
-    async def replaced(self, connection: "AsyncConnection", done: set[int]) -> set[int]:
-        """Return the new changes that would undo a later one, as in the retry of a refused one."""
+    async def history(self, connection: "AsyncConnection", done: set[int]) -> _WritesByTable:
+        """Return the new and the written rows in order, or nothing unless both kinds exist."""
         changes, later = self._request.changes, self._request.later
         if len(done) == len(changes):
-            return set()
+            return {}
         written: set[int] = set()
         for keys, indexes in self._keys(later) if later else ():
             claimed = await effect_ledger.claimed(self._client, connection, keys)
             written.update(indexes[at] for at in claimed)
         if not (done or written):
-            return set()
-        by_table: dict[str, list[replaced_rows.RowWrite]] = defaultdict(list)
+            return {}
+        by_table: _WritesByTable = defaultdict(list)
         for at, change in enumerate([*changes, *(later[at] for at in sorted(written))]):
             action: TableAction = change.step.operation.table_action
             is_new = at < len(changes) and at not in done
-            by_table[action.table.name.casefold().rpartition(".")[2]] += (
-                replaced_rows.RowWrite(at, row, action.match, is_new, action.deletes)
+            by_table[_full_name(connection, action.table)] += (
+                replaced_rows.RowWrite(at, row, change.types, action.match, is_new, action.deletes)
                 for row in change.rows
             )
-        return set[int]().union(*map(replaced_rows.find, by_table.values()))
+        return by_table
 
     def _keys(self, changes: Sequence[Change]) -> list[tuple[RowKeys, Sequence[int]]]:
         """Return the keys of each scope with the indexes of their changes, in lock order."""
@@ -184,14 +190,33 @@ async def _write(
                 raise refuse_batches("the table may have no transactions")
             own = replace(call, day_first_fields=part.step.day_first_fields)
             details.append((await part.fit(client, opened, own)).detail)
-        if replaced := await ledger.replaced(connection, done):
-            raise refuse_rows(dict.fromkeys(replaced, replaced_rows.error()))
+        history = await ledger.history(connection, done)
+        # Keys are compared through their row, which exists before a delete and after an upsert.
+        await _refuse_replaced(connection, parts, history)
         missed = await _apply(parts, is_one_change=len(changes) == 1)
+        await _refuse_replaced(connection, parts, history)
         receipts = {at: one for part in parts for at, one in part.receipts(changes, missed).items()}
     for at in done:
         count = changes[at].row_count
         receipts[at] = Receipt(count, count, already_written=count)
     return OrderedReply(detail="; ".join(filter(None, details)), receipts=receipts)
+
+
+async def _refuse_replaced(
+    connection: "AsyncConnection", parts: Sequence[_Part], history: _WritesByTable
+) -> None:
+    """Refuse the new changes that would undo a later one, as in the retry of a refused one."""
+    if not history:
+        return
+    opened = {_full_name(connection, part.action.table): part.table for part in parts}
+    for name, table in opened.items():
+        if replaced := await replaced_rows.find(table, history[name]):
+            raise refuse_rows(dict.fromkeys(replaced, replaced_rows.error()))
+
+
+def _full_name(connection: "AsyncConnection", table: TargetTable) -> str:
+    schema, name = split_table_name(table.name)
+    return f"{schema or connection.dialect.default_schema_name}.{name}".casefold()
 
 
 def _parts(changes: Sequence[Change], done: set[int]) -> list[_Part]:

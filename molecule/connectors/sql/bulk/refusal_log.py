@@ -5,18 +5,20 @@ Once a row is refused, the effect ledger therefore gets entries for its `match` 
 each document that has been sent in vain, and the rank and values of each write. Other keys cost
 nothing. The entries start with the original execution's ID, and expire with its effect keys.
 
+Unlike `later_rows.py`, the log also works across iterations and with a step's own `effect_key`.
+
 Invariant: a refusal is committed before it is reported, and a write commits with its entries.
 """
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from molecule.component.contract import CallContext, Lineage
-from molecule.connectors.sql.bulk import effect_ledger, tables
+from molecule.connectors.sql.bulk import effect_ledger, match_keys, tables
 from molecule.connectors.sql.bulk.effect_ledger import DIGEST_LENGTH, digest
-from molecule.connectors.sql.bulk.replaced_rows import key_text
+from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.request_rows import RequestRows
 from molecule.connectors.sql.bulk.target_table import TargetTable
 from molecule.connectors.sql.connector import Sql
@@ -32,11 +34,11 @@ _VALUES_PER_RANK: Final = 2
 
 @dataclass(slots=True)
 class _KeyHistory:
-    """The entries of one `match` key. Documents, columns and values are digests."""
+    """The entries of one loose `match` key. Documents, columns and values are digests."""
 
     ranks: dict[str, int] = field(default_factory=dict)
     values: dict[str, dict[int, set[str]]] = field(default_factory=lambda: defaultdict(dict))
-    """The written values by column and rank."""
+    """The written values by column and rank. A column's digest includes the stored key."""
 
     def conflicts(self, rank: int, cells: Mapping[str, str]) -> bool:
         """Return whether a later write has left another value in one of the columns."""
@@ -81,28 +83,36 @@ class RefusalLog:
                     entries.append(f"{self._start}{key}1x{ranks[name]}x{name}")
             await effect_ledger.add_entries(self._client, connection, self._start, entries)
 
-    async def record_writes(
-        self, connection: "AsyncConnection", is_new: Sequence[bool]
-    ) -> set[int]:
+    async def record_writes(self, write: TableWrite, is_new: Sequence[bool]) -> set[int]:
         """Add the entries of the new documents, and return those that a later one has replaced."""
-        rows = self._given.rows
+        rows, connection = self._given.rows, write.writer.connection
         few = self._keys() if len(rows) <= _RANGES_MAX else []
         if not (histories := await self._read(connection, few)):
             return set()
         keys = few or await tables.computed(len(rows), self._keys)
         owners, effect_keys = self._given.owners(), self._effect_keys()
-        indexes = [at for at, key in enumerate(keys) if key in histories and is_new[owners[at]]]
-        replaced, writes = set(), []
-        for at, row in zip(indexes, rows.take(indexes).values() if indexes else (), strict=True):
-            history, cells = histories[keys[at]], self._cells(row)
-            effect_key = effect_keys[owners[at]]
-            rank = history.ranks.get(self._name(effect_key))
-            if rank is None:
+        ranks, retried = dict[int, int](), set()
+        for at, key in enumerate(keys):
+            if key not in histories or not is_new[owners[at]]:
+                continue
+            history, effect_key = histories[key], effect_keys[owners[at]]
+            if rank := history.ranks.get(self._name(effect_key)):
+                retried.add(at)
+            else:
                 rank = history.ranks.get(digest(effect_key), 2 * len(history.ranks))
-            elif history.conflicts(rank, cells):
-                replaced.add(owners[at])
-            writes.append((keys[at], history, rank, cells))
-        entries = [entry for write in writes for entry in self._entries(*write)]
+            if rank > 1 or history.values:  # Otherwise no row precedes or has followed this one.
+                ranks[at] = rank
+        cells = dict(zip(ranks, await self._cells(write, list(ranks)), strict=True))
+        replaced = {
+            owners[at]
+            for at, rank in ranks.items()
+            if at in retried and histories[keys[at]].conflicts(rank, cells[at])
+        }
+        entries = [
+            entry
+            for at, rank in ranks.items()
+            for entry in self._entries(keys[at], histories[keys[at]], rank, cells[at])
+        ]
         await effect_ledger.add_entries(self._client, connection, self._start, entries)
         return replaced
 
@@ -135,17 +145,19 @@ class RefusalLog:
         return histories
 
     def _keys(self) -> list[str]:
-        rows = self._given.rows
-        columns = rows.columns or {name: rows.as_column().field(name) for name in self._match}
-        texts = (map(key_text, columns[name].values) for name in self._match)
-        return [digest(repr(key)) for key in zip(*texts, strict=True)]
+        return [digest(repr(key)) for key in match_keys.loose(self._given.rows, self._match)]
 
-    def _cells(self, row: Mapping[str, Any]) -> dict[str, str]:
-        return {
-            digest(name.casefold()): digest(repr(value))
-            for name, value in row.items()
-            if name not in self._match
-        }
+    async def _cells(self, write: TableWrite, indexes: Sequence[int]) -> list[dict[str, str]]:
+        rows = self._given.typed_rows(indexes)
+        keys = [({name: row[name] for name in self._match}, types) for row, types in rows]
+        return [
+            {
+                digest(stored_key + name.casefold()): digest(repr(value))
+                for name, value in row.items()
+                if name not in self._match
+            }
+            for (row, _), stored_key in zip(rows, await match_keys.stored(write, keys), strict=True)
+        ]
 
     def _effect_keys(self) -> Sequence[str]:
         return self._call.row_keys.all() if self._call.row_keys else [self._call.effect_key]

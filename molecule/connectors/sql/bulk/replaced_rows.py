@@ -1,14 +1,23 @@
 """Find the rows that would undo a later write, which an earlier attempt has already committed."""
 
-import re
-from collections.abc import Mapping, Sequence
-from decimal import Decimal
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import partial
+from itertools import chain
 from typing import Any, Final, NamedTuple
 
+from molecule.connectors.sql.bulk import match_keys, tables
+from molecule.connectors.sql.bulk.fitting import TableWrite
+from molecule.connectors.sql.stored_results import TypedResult
+from molecule.data.types.field_types import FieldTypes
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
-_NUMBER: Final = re.compile(r"[+-]?[0-9]+(\.[0-9]*)?(e[+-]?[0-9]{1,3})?")
+WARNING: Final = (
+    "warning: this attempt wrote a missing row, and skipped a later row with the same key because "
+    "of its `effect_key`; if the later row should win, send it again with a new effect key"
+)
+_Match = tuple[str, ...]
 
 
 class RowWrite(NamedTuple):
@@ -16,32 +25,53 @@ class RowWrite(NamedTuple):
 
     document: int
     row: Mapping[str, Any]
-    match: tuple[str, ...]
+    types: FieldTypes
+    match: _Match
     is_new: bool
     deletes: bool = False
 
-
-def key_text(value: Any) -> str:
-    """Return a string that is equal for keys which a column's type or collation may equate."""
-    if isinstance(value, int):
-        return str(int(value))
-    text = str(value).strip().casefold()
-    if not _NUMBER.fullmatch(text):
-        return text
-    text = f"{Decimal(text):f}"
-    return text.rstrip("0").rstrip(".") if "." in text else text
+    def keys(self, matches: Collection[_Match]) -> Iterator[tuple[_Match, str, dict[str, Any]]]:
+        """Yield each match whose columns the row has, with the key's spelling and its fields."""
+        fields = {name.casefold(): name for name in self.row}
+        for match in filter(set(fields).issuperset, matches):
+            key = {fields[name]: self.row[fields[name]] for name in match}
+            yield match, repr(tuple(key.values())), key
 
 
-def find(writes: Sequence[RowWrite]) -> set[int]:
-    """Return the new documents that conflict with a later, written one. All have one table."""
+async def find(table: TableWrite, *series: Sequence[RowWrite]) -> set[int]:
+    """Return the new documents that conflict with a later, written one of the same series.
+
+    Two spellings of a key conflict only while the table has a row that matches both.
+    """
+    writes = list(chain.from_iterable(series))
     matches = {tuple(sorted(map(str.casefold, one.match))) for one in writes if one.match}
-    later: dict[tuple[Any, ...], dict[str, Any]] = {}
-    deleted: set[tuple[Any, ...]] = set()
+    stored = {}
+    for match in matches:
+        keys = await tables.computed(len(writes), partial(_ambiguous_keys, writes, match))
+        texts = await match_keys.stored(table, list(keys.values()))
+        stored[match] = dict(zip(keys, texts, strict=True))
+    return await tables.computed(
+        len(writes), lambda: {at for one in series for at in _conflicts(one, stored)}
+    )
+
+
+def _ambiguous_keys(writes: Sequence[RowWrite], match: _Match) -> dict[str, TypedResult]:
+    """Return, by their spelling, the keys that the database may equate with another spelling."""
+    similar: dict[tuple[str, ...], dict[str, TypedResult]] = defaultdict(dict)
+    for write in writes:
+        for _, spelling, key in write.keys([match]):
+            similar[tuple(map(match_keys.loose_text, key.values()))][spelling] = key, write.types
+    return dict(chain.from_iterable(keys.items() for keys in similar.values() if len(keys) > 1))
+
+
+def _conflicts(writes: Sequence[RowWrite], stored: Mapping[_Match, Mapping[str, str]]) -> set[int]:
+    later: dict[tuple[_Match, str], dict[str, Any]] = {}
+    deleted: set[tuple[_Match, str]] = set()
     replaced = set()
     for write in reversed(writes):
         row = {name.casefold(): value for name, value in write.row.items()}
-        for match in filter(set(row).issuperset, matches):
-            key = (match, *(key_text(row[name]) for name in match))
+        for match, spelling, _ in write.keys(stored):
+            key = (match, stored[match].get(spelling, spelling))
             if not write.is_new:
                 if write.deletes:
                     deleted.add(key)
@@ -62,7 +92,8 @@ def error() -> StepError:
     """Return the error of a replaced row."""
     return StepError(
         "an earlier attempt could not write this row, and has written a later row with the same "
-        "key; dismiss this row, or send it again if it should replace the later one",
+        "key; set this row aside with `on_error: dead_letter` and dismiss it, or send it again if "
+        "it should replace the later one",
         error_class=ErrorClass.DATA,
         error_code="integrity",
     )

@@ -52,6 +52,13 @@ class RequestRows:
         documents = range(len(self.bodies))
         return documents if self.sizes is None else _repeated(documents, self.sizes)
 
+    def typed_rows(self, indexes: Sequence[int]) -> list[TypedResult]:
+        """Return the rows at these ascending indexes, with their types."""
+        if not indexes:
+            return []
+        taken = self.rows.take(indexes)
+        return list(zip(taken.values(), taken.row_types(), strict=True))
+
     def by_document(self, results: list[TypedResult]) -> list[TypedResult]:
         """Turn a result for each row into one for each document. A list of rows gets a list."""
         if self.sizes is None:
