@@ -88,6 +88,7 @@ def _plan(  # noqa: PLR0917
         execution=case.execution,
         begins_at=start,
         skipped=tuple(dict.fromkeys([*request.skipped, *case.skipped, *order.skipped])),
+        uncompared=order.uncompared,
         objections=(*objections, *order.objections),
     )
 

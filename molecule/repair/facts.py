@@ -98,6 +98,8 @@ class NewerWork:
     """An execution with newer data that may concern the same records."""
     unpredicted: str = ""
     """Such an execution whose records are unknown."""
+    has_unknown_siblings: bool = False
+    """Whether the repair's records cannot be compared with the others of its own input."""
     is_complete: bool = True
     """False if later executions were purged, or are too many to compare."""
     running: str = ""
@@ -186,5 +188,7 @@ class Plan:
     skipped: tuple[str, ...] = ()
     resent: tuple[str, ...] = ()
     """The writes that have already run, and that run again."""
+    uncompared: tuple[str, ...] = ()
+    """The writes that may undo those of a later document in the same list."""
     objections: tuple[Objection, ...] = ()
     """The reasons for `ASK` or `WAIT`, or else the risks that the operator has accepted."""

@@ -16,12 +16,13 @@ class OrderCheck(NamedTuple):
 
     skipped: list[str]
     objections: list[Objection]
+    uncompared: tuple[str, ...]
 
 
 def check(case: Case, request: RepairRequest, owed: Iterable[StepProfile]) -> OrderCheck:
     """Compare the steps that would run with the newer work of the process."""
     steps = {one.path: one for one in owed if one.depends_on_order}
-    newer, result = case.newer, OrderCheck([], [])
+    newer, result = case.newer, OrderCheck([], [], _uncompared(case, steps.values()))
     if not steps:
         return result
     conflicts = {
@@ -49,9 +50,24 @@ def check(case: Case, request: RepairRequest, owed: Iterable[StepProfile]) -> Or
     elif not newer.is_complete:
         reason = "not all later executions can be compared, so these steps may overwrite newer data"
         result.objections.append(Objection(Risk.OVERWRITE, reason, tuple(steps), advice))
+    elif result.uncompared and (case.former_profile or case.profile).orders_writes:
+        reason = "its batch cannot be compared, so these steps may overwrite a later message"
+        result.objections.append(Objection(Risk.OVERWRITE, reason, result.uncompared, advice))
     if other := newer.running or ("" if request.may_overwrite else newer.running_newer):
         result.objections.append(busy(other))
     return result
+
+
+def _uncompared(case: Case, steps: Iterable[StepProfile]) -> tuple[str, ...]:
+    """Return the steps that may already have written a later document with the same key."""
+    if case.is_alone or not (case.letter or case.is_part):
+        return ()
+    return tuple(
+        one.path
+        for one in steps
+        if case.newer.has_unknown_siblings or not one.names_records
+        if case.is_part or case.past.may_have_run(one.path)
+    )
 
 
 def later_loads(case: Case, request: RepairRequest) -> Iterator[Objection]:

@@ -92,6 +92,9 @@ def summary(chosen: Plan) -> str:
     at_risk = (one.steps for one in chosen.objections if one.risk is Risk.OVERWRITE)
     if steps := dict.fromkeys(path for each in at_risk for path in each):
         parts.append(f"may overwrite other data: {', '.join(steps)}")
+    elif chosen.uncompared:
+        paths = ", ".join(chosen.uncompared)
+        parts.append(f"if a later row of its list has the same key, overwrites it: {paths}")
     return "; ".join(parts)
 
 

@@ -48,6 +48,7 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
             for one in steps
             if one.kind and one.path not in done and one.path in case.past.affected
         ),
+        uncompared=order.uncompared,
         objections=(*objections, *order.objections),
     )
 

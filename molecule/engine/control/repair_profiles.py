@@ -82,6 +82,8 @@ class _Analysis:
             is_ordered=self._is_ordered,
             is_serial=self._is_ordered and definition.options.concurrency_limit <= 1,
             has_one_record=not (definition.trigger.batches_messages or definition.rereads.reads),
+            batches_messages=definition.trigger.batches_messages,
+            orders_writes=definition.batching.orders_writes,
             is_scheduled=definition.trigger.capabilities.is_schedule
             and not any(
                 one.may_read(name) for one in self._every for name in ("trigger", "parent")

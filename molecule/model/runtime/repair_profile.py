@@ -89,6 +89,9 @@ class RepairProfile:
     """Whether the executions of one key run one at a time."""
     has_one_record: bool = False
     """Whether an execution's business keys describe all that it writes."""
+    batches_messages: bool = False
+    orders_writes: bool = False
+    """Whether a batch must leave the same data as its messages one at a time."""
     is_scheduled: bool = False
     """Whether a schedule starts the process, and no step reads the time that it fired for."""
     undoes: bool = False

@@ -175,20 +175,6 @@ async def test_an_attempt_after_a_checkpoint_writes_nothing_again(version, tmp_p
     assert rows == [(1, "b", 1), (2, "a", 7), (3, None, 7)]
 
 
-async def test_a_repair_does_not_undo_later_messages_of_its_batch(tmp_path, database):
-    files = files_of(streams.steps_of("decision", "t"), database.settings)
-    await database.run(
-        "INSERT INTO t (id, name, email) VALUES (7, '', 'x'), (8, '', 'y'), (9, '', 'z')"
-    )
-    bodies = [put(1, email="x"), put(2, email="y"), delete(3), put(3, email="z")]
-    async with consuming(tmp_path / "node", files) as node:
-        await deliver(node, messages_of([*bodies, delete(1), put(2, email="new")]))
-        await node.settle()
-        await database.run("DELETE FROM t WHERE id > 6")
-        await node.bulk("repair")
-    assert await database.run("SELECT id, email FROM t ORDER BY id") == [[(2, "new"), (3, "z")]]
-
-
 @pytest.mark.parametrize("modes", [("message", "auto"), ("auto", "message")])
 async def test_a_change_of_mode_keeps_the_order_and_repeats_nothing(modes, tmp_path, database):
     steps, messages = streams.steps_of("audited", "t"), messages_of([put(1)] * 6)

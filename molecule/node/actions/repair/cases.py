@@ -13,11 +13,11 @@ from molecule.model.runtime.repair_profile import RepairProfile
 from molecule.node.actions.repair.neighbours import Neighbour, Neighbours
 from molecule.node.actions.repair.newer_work import NewerWorkFinder
 from molecule.node.actions.repair.sources import (
-    PREDICTED_BYTES_MAX,
     Owner,
     RepairSources,
     letter_of,
     owner_of,
+    predicted_bytes_max,
 )
 from molecule.node.operation_handlers import View
 from molecule.repair import reruns
@@ -224,7 +224,7 @@ class CaseReader:
             own = replace(await index.describe(item), is_repair=True)
             runs_alone = item["runs_alone"]
         await index.load(own.age[0], self.seen_index)
-        is_small = content is not None and len(content) <= PREDICTED_BYTES_MAX
+        is_small = content is not None and len(content) <= predicted_bytes_max(profile)
         if profile.names_records and is_small and not runs_alone:
             run = w.RunExecution(
                 execution="repair",

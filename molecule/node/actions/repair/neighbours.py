@@ -1,7 +1,7 @@
 """Index the executions of a process by the age of their data and by the records that they write."""
 
 import asyncio
-from bisect import bisect_left, insort
+from bisect import bisect_left, bisect_right, insort
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
@@ -25,6 +25,7 @@ from molecule.node.actions.repair.sources import (
     Owner,
     RepairSources,
     letter_id,
+    predicted_bytes_max,
 )
 from molecule.node.operation_handlers import View
 from molecule.repair.families import Family
@@ -84,6 +85,11 @@ class _ByLabel:
         later = (one for label in labels for one in since(self.lists.get(label, []), own.age))
         later = (one for one in later if not one.shares_file_with(own))
         return next((one.id for one in later if (one.origin, one.age) != (own.origin, own.age)), "")
+
+    def has_same_input(self, own: Neighbour) -> bool:
+        every = self.lists.get(_ANY, [])
+        start, end = bisect_left(every, own.age, key=_AGE), bisect_right(every, own.age, key=_AGE)
+        return any(every[at].origin == own.origin for at in range(start, end))
 
 
 def since(ordered: list[Neighbour], age: Age) -> Iterator[Neighbour]:
@@ -263,7 +269,7 @@ class Neighbours:
         if profile is None or not profile.names_records or self._write_count > _WRITES_MAX:
             return None
         # An input that has crashed a worker must not reach a shared one.
-        if view["input_size_bytes"] > PREDICTED_BYTES_MAX or view["runs_alone"]:
+        if view["input_size_bytes"] > predicted_bytes_max(profile) or view["runs_alone"]:
             return None
         content = await self._sources.input(view["id"])
         if content is None:

@@ -34,6 +34,7 @@ class NewerWorkFinder:
             writes=writes,
             related=index.related.newer_than(own),
             unpredicted=index.unpredicted.newer_than(own),
+            has_unknown_siblings=writes is None or index.unpredicted.has_same_input(own),
             is_complete=index.is_complete(own.age[0]),
             running=next((one.id for one in racing if one.is_repair), ""),
             running_newer=next((one.id for one in racing if one.age > own.age), ""),

@@ -38,6 +38,8 @@ from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 
 PREDICTED_BYTES_MAX: Final = 256 * 1024
+_PREDICTED_BATCH_BYTES_MAX: Final = 8 * 1024 * 1024
+"""Enough for a full batch of messages with their headers."""
 _PROFILES_MAX: Final = 64
 _ERRORS_BY_CODE: Final = {InvalidInput.code: InvalidInput, Conflict.code: Conflict}
 
@@ -49,6 +51,11 @@ Predictions = list[list[PredictedWrite] | None]
 @cache
 def _adapters() -> tuple[TypeAdapter[RepairProfile], TypeAdapter[Predictions]]:
     return TypeAdapter(RepairProfile), TypeAdapter(Predictions)
+
+
+def predicted_bytes_max(profile: RepairProfile) -> int:
+    """Return the size of the largest input whose writes are predicted."""
+    return _PREDICTED_BATCH_BYTES_MAX if profile.batches_messages else PREDICTED_BYTES_MAX
 
 
 def owner_of(execution: View) -> Owner:
