@@ -93,9 +93,14 @@ def summary(chosen: Plan) -> str:
     if steps := dict.fromkeys(path for each in at_risk for path in each):
         parts.append(f"may overwrite other data: {', '.join(steps)}")
     elif chosen.uncompared:
-        paths = ", ".join(chosen.uncompared)
-        parts.append(f"if a later row of its list has the same key, overwrites it: {paths}")
+        parts.append(warning(chosen))
     return "; ".join(parts)
+
+
+def warning(chosen: Plan) -> str:
+    """Return the risk of a plan that has `uncompared` writes."""
+    paths = ", ".join(chosen.uncompared)
+    return f"if its input has a later row with the same key, step {paths} overwrites that row"
 
 
 def _candidates(case: Case, request: RepairRequest) -> Iterator[Plan]:

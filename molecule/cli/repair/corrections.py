@@ -95,6 +95,8 @@ def _plan(cluster: ClusterClient, one: Correction, options: Mapping[str, Any]) -
     plan: Mapping[str, Any] = _redrive(cluster, one, {**options, "plan": True})["plan"] or {}
     way = f"refused: {plan['refused']}" if plan["refused"] else f"from step {plan['begins_at']}"
     output.print_status(f"row {one.row}: {one.changes} ({way})")
+    if warning := plan.get("warning"):
+        output.print_status(f"  warning: {warning}")
     item = {"row": one.row, "dead_letter": one.dead_letter, "changes": one.changes, **plan}
     return item | {"outcome": "refused" if plan["refused"] else "not started", "execution": ""}
 

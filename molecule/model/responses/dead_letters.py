@@ -52,6 +52,7 @@ class RedrivePlan(TypedDict):
     refused: ErrorText[str]
     version: NotRequired[Metadata[str | None]]
     begins_at: NotRequired[Metadata[str | None]]
+    warning: NotRequired[Metadata[str | None]]
 
 
 class DeadLetter(DeadLetterHead):

@@ -2,6 +2,7 @@
 
 import pytest
 
+from molecule.model.operations.dead_letters import LIST_DEAD_LETTERS, REDRIVE_DEAD_LETTER
 from molecule.node.actions.repair import sources
 from tests.generated.messages import streams
 from tests.generated.messages.consumer import consuming, deliver, files_of, messages_of
@@ -49,5 +50,8 @@ async def test_the_plan_warns_if_a_list_is_too_long_to_compare(count, warns, tmp
         plan = await node.act(
             "begin_bulk", "", plan=True, action="repair", filter={"process": "job"}
         )
+        (letter,) = (await node.read(LIST_DEAD_LETTERS.name, ""))["items"]
+        redrive = await node.act(REDRIVE_DEAD_LETTER.name, letter["id"], plan=True)
+    assert ("warning" in redrive["plan"]) == warns
     assert "to redrive from step save" in str(plan)
-    assert ("has the same key, overwrites it: save" in str(plan)) == warns
+    assert ("same key, step save overwrites that row" in str(plan)) == warns

@@ -67,6 +67,7 @@ export function RedriveDialog({ id, process, edit, onRedriven, onClose }: Props)
               {plan?.begins_at === FIRST_STEP
                 ? "the first step."
                 : `step ${plan?.begins_at}. Earlier steps are not repeated.`}
+              {plan?.warning && ` ${sentence(plan.warning)}`}
             </Notice>
           )
         }

@@ -165,6 +165,8 @@ def _resolve(
             output.print_status(f"would {action}:")
             kinds = _plan_groups(cluster, resolution, matches)
             output.show({"items": kinds}, form=shared.output, columns=_PLAN_COLUMNS)
+            for warning in dict.fromkeys(one["warning"] for one in kinds if one.get("warning")):
+                output.print_status(f"warning: {warning}")
             return ExitCode.DONE
     reason = str(resolution.body.get("reason", ""))
     options = {name: value for name, value in resolution.body.items() if name != "reason"}

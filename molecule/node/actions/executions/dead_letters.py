@@ -37,7 +37,7 @@ from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.replication import protobuf_conversion, rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.results import submission_result
-from molecule.repair import continuations
+from molecule.repair import continuations, planner
 from molecule.repair.facts import Plan, Way
 from molecule.storage.row_types import DeadLetterRow
 from molecule.wire.v1 import commands_pb2 as c
@@ -134,7 +134,8 @@ class DeadLetterActions:
                 raise
             return {"refused": error.message}
         start = plan.begins_at or BEGINNING
-        return {"refused": "", "version": subject.version.id, "begins_at": start}
+        warning = {"warning": planner.warning(plan)} if plan.uncompared else {}
+        return {"refused": "", "version": subject.version.id, "begins_at": start, **warning}
 
     async def _content(self, row: DeadLetterRow, fields: RedriveArguments) -> bytes:
         stored = await self._repairs.sources.payloads.read_row(row)

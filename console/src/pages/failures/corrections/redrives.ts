@@ -24,7 +24,8 @@ export async function planRedrive(id: string, correction: Correction): Promise<O
   const { plan } = await send(id, correction, true);
   if (plan?.refused) return { state: "refused", text: sentence(plan.refused) };
   const step = plan?.begins_at === "/" ? "the first step" : `step ${plan?.begins_at}`;
-  return { state: "planned", text: `Continues at ${step}` };
+  const warning = plan?.warning ? `. ${sentence(plan.warning)}` : "";
+  return { state: "planned", text: `Continues at ${step}${warning}` };
 }
 
 /** Redrive a row and wait for its end, so that the next row cannot overtake it. */
