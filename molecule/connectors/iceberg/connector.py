@@ -58,7 +58,8 @@ class Iceberg:
     async def open(self) -> None:
         """Read the secrets. The first call connects to the catalog."""
         try:
-            await asyncio.to_thread(import_module, f"{__package__}._table")
+            for module in ("pyiceberg", f"{__package__}._table"):
+                await asyncio.to_thread(import_module, module)
         except ImportError:
             raise sdk.missing_library("iceberg", "pyiceberg") from None
         await self._storage.open()
