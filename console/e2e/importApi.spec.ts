@@ -44,6 +44,7 @@ test("an OpenAPI file becomes a deployed, mapped call", async ({ page, open, api
   await page.getByRole("menuitem", { name: `${name}: Book` }).click();
   await expect(field("Shipment ID")).toHaveText("${shipmentId}");
   await field("Shipment ID").press("ControlOrMeta+a");
+  await page.keyboard.press("Delete");
   await page.keyboard.type("7");
   await page.locator('[data-step="request"]').click();
   await button("Open data mapper").click();
