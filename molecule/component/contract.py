@@ -271,6 +271,8 @@ class Lineage:
     """The ID of this execution, if it redrives a dead letter."""
     may_have_failed: bool = False
     """False if no earlier request of any of them has failed."""
+    execution: str = ""
+    fencing_token: int = 0
 
 
 @dataclass(frozen=True, slots=True)

@@ -255,6 +255,7 @@ class Owners:
         self.attempt_number = 1
         self.is_careful = False
         self.batches = False
+        self.execution = "e1"
         self.origin = ""
         """The execution that this one retries."""
         self.trace = b""
@@ -319,7 +320,7 @@ class Owners:
         """Return the order that the node would send to a worker now."""
         node = self.node
         return w.RunExecution(
-            execution="e1",
+            execution=self.execution,
             origin=self.origin,
             token=node.token,
             attempt=self.attempt_number,

@@ -7,7 +7,6 @@ Invariant: a request that reports refused rows has written nothing.
 
 import asyncio
 from abc import ABC, abstractmethod
-from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import compress
@@ -29,7 +28,7 @@ from molecule.connectors.sql.bulk import (
 from molecule.connectors.sql.bulk.claims import Claims
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.refusal_log import RefusalLog
-from molecule.connectors.sql.bulk.replaced_rows import RowWrite
+from molecule.connectors.sql.bulk.replaced_rows import ReplacedFields
 from molecule.connectors.sql.bulk.request_rows import RequestRows, bodies_of
 from molecule.connectors.sql.bulk.table_writer import Refusals
 from molecule.connectors.sql.bulk.target_table import TargetTable
@@ -153,23 +152,38 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
             written := await self._run_prepared(client, given.rows, call)
         ):
             return written
+        return await self._write_or_refuse(client, given, call, {}, alone=alone)
+
+    async def _write_or_refuse(
+        self,
+        client: Sql,
+        given: RequestRows,
+        call: CallContext,
+        omitted: ReplacedFields,
+        *,
+        alone: bool,
+    ) -> Written:
         try:
-            return await self._transact(client, given, call, alone=alone)
+            return await self._transact(client, given, call, omitted, alone=alone)
         except StepError as cause:
             if alone or cause.error_code not in _ROW_CODES or "row" in cause.facts:
                 raise
-            return await self._transact(client, given, call, alone=False, cause=cause)
+            return await self._transact(client, given, call, omitted, alone=False, cause=cause)
 
     async def _transact(
         self,
         client: Sql,
         given: RequestRows,
         call: CallContext,
+        omitted: ReplacedFields,
         *,
         alone: bool,
         cause: StepError | None = None,
     ) -> Written:
-        """Run one transaction. With the `cause` of an earlier failure, it tries each row."""
+        """Commit one transaction. With the `cause` of an earlier failure, it tries each row.
+
+        If it has overwritten later rows, it is rolled back and repeated with those fields omitted.
+        """
         async with self._target.transaction(client, call, given.rows) as write:
             connection, counts = write.writer.connection, write.writer.counts
             if not alone and not await self._can_roll_back(write):
@@ -178,8 +192,10 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
             if self._exactly_once:
                 claim = effect_ledger.claim if alone else effect_ledger.claim_rows
                 claims = await claim(client, connection, call)
-                new, counts.is_new = given.where(claims.is_new), claims.is_new
-                counts.already_written = len(given.rows) - len(new.rows)
+                may_replace = call.later_rows or self._refusal_log(client, given, call)
+                if may_replace and alone and not await self._can_roll_back(write):
+                    omitted = await self._replaced(client, write, given, claims, call)
+                new = await _unwritten(write, given, claims, omitted)
             try:
                 if new.rows and cause is not None:
                     await self._try_each(write, new.rows, cause)
@@ -192,20 +208,19 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
                     raise refused[min(refused)] from None
                 raise _of_documents(dict(refused), new, claims) from None
             # The check follows the write, so that a row which is still bad reports its own cause.
+            replaced: ReplacedFields = {}
             if claims and new.rows:
-                replaced = await self._replaced_in_list(write, given, claims, call)
-                if log := self._refusal_log(client, given, call):
-                    replaced |= await log.record_writes(write, claims.is_new)
-                if replaced:
-                    stale = replaced_rows.error()
-                    raise stale if alone else refuse_rows(dict.fromkeys(replaced, stale))
+                replaced = await self._replaced(client, write, given, claims, call)
             results = new.by_document(results or []) if self.returns_results else []
             if self.returns_results and claims is not None:
                 results = await stored_results.complete(client.dialect, connection, claims, results)
             receipt = await self._receipt(write, len(given.rows))
-        return Written(
-            receipt, counts.changed, counts.updated, write.detail(), not new.bodies, results
-        )
+            if replaced and not omitted:
+                await connection.rollback()
+        if replaced and not omitted:
+            return await self._write_or_refuse(client, given, call, replaced, alone=alone)
+        is_repeat = not (new.rows if omitted else new.bodies)
+        return Written(receipt, counts.changed, counts.updated, write.detail(), is_repeat, results)
 
     def _refusal_log(self, client: Sql, given: RequestRows, call: CallContext) -> RefusalLog | None:
         """Return the log, unless it certainly has no entries."""
@@ -213,25 +228,19 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
             return RefusalLog(client, self._target, given, call, call.lineage)
         return None
 
-    async def _replaced_in_list(
-        self, write: TableWrite, given: RequestRows, claims: Claims, call: CallContext
-    ) -> set[int]:
-        """Return the new documents that conflict with their `call.later_rows`."""
-        if not (later := call.later_rows):
-            return set()
-        keys = call.row_keys.all() if call.row_keys else [call.effect_key]
-        owners, match = given.owners(), self.table_action.match
-        indexes = [at for at, one in enumerate(owners) if claims.is_new[one] and keys[one] in later]
-        series: dict[int, list[RowWrite]] = defaultdict(list)
-        for at, row in zip(indexes, given.typed_rows(indexes), strict=True):
-            series[owners[at]].append(RowWrite(owners[at], *row, match, is_new=True))
-        for owner, writes in series.items():
-            writes.extend(RowWrite(owner, *row, match, is_new=False) for row in later[keys[owner]])
-        replaced = await replaced_rows.find(write, *series.values())
-        if replaced and call.row_keys and not call.row_keys.scope:
+    async def _replaced(
+        self, client: Sql, write: TableWrite, given: RequestRows, claims: Claims, call: CallContext
+    ) -> ReplacedFields:
+        """Return the fields of the new rows that would overwrite those of a later, written row."""
+        log = self._refusal_log(client, given, call)
+        replaced = await log.record_writes(write, claims.is_new) if log else {}
+        in_list = await later_rows.replaced(write, given, claims.is_new, call)
+        if not call.row_keys or call.row_keys.scope:
+            for at, fields in in_list.items():
+                replaced.setdefault(at, set()).update(fields)
+        elif in_list.keys() - replaced.keys():
             # If another execution has claimed the later row, a first run would write this one too.
             write.notes = (*write.notes, replaced_rows.WARNING)
-            return set()
         return replaced
 
     async def _try_each(self, write: TableWrite, rows: Rows, cause: StepError) -> None:
@@ -276,6 +285,20 @@ class TableWriteOperation(WriteOperation):
         self, write: TableWrite, rows: Rows, cause: StepError, /
     ) -> Refusals | None:
         return await writing.find_refused(write, rows, cause)
+
+
+async def _unwritten(
+    write: TableWrite, given: RequestRows, claims: Claims, omitted: ReplacedFields
+) -> RequestRows:
+    """Return the rows that need a statement, and count those that were written before."""
+    new, counts = given.where(claims.is_new), write.writer.counts
+    counts.is_new, counts.already_written = claims.is_new, len(given.rows) - len(new.rows)
+    if not omitted:
+        return new
+    write.notes = (*write.notes, replaced_rows.OMISSION_WARNING)
+    return await tables.computed(
+        len(given.rows), lambda: given.without_fields(claims.is_new, omitted, write.match_fields)
+    )
 
 
 async def _record_refusals(log: RefusalLog, documents: set[int]) -> None:

@@ -72,7 +72,8 @@ def lineage(order: w.RunExecution) -> Lineage:
     is_redrive = order.begins_at and part_ids.parent_of(order.execution) is None
     is_first = origin == order.execution and order.attempt <= 1 and not order.assume
     has_run = order.may_repeat or bool(order.position) or order.HasField("position_ref")
-    return Lineage(origin, order.execution if is_redrive else "", has_run or not is_first)
+    redrive = order.execution if is_redrive else ""
+    return Lineage(origin, redrive, has_run or not is_first, order.execution, order.token)
 
 
 def start_clock(cluster_time_ms: int) -> Callable[[], int]:

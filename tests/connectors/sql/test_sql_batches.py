@@ -1,5 +1,6 @@
 """SQL writes of many documents, against real databases, through the worker's runner."""
 
+import itertools
 import json
 import sqlite3
 from contextlib import closing
@@ -50,7 +51,7 @@ async def database(request, tmp_path_factory):
 class Target:
     def __init__(self, database, folder):
         self.settings, self._run = database
-        self.folder = folder
+        self.folder, self._retries = folder, itertools.count(2)
 
     async def run(self, sql):
         return [tuple(row) for row in (await self._run(sql))[0]]
@@ -63,7 +64,8 @@ class Target:
         step = f"{{id: write, connection: db, {write}}}"
         connections = {"files": ("file", f"{{root: {self.folder}}}"), "db": ("sql", self.settings)}
         load = Load(f"{head}steps: [{READ}, {between}{step}]", connections, **options)
-        load.origin = origin
+        if origin:
+            load.origin, load.execution = origin, f"e{next(self._retries)}"
         return load
 
 

@@ -1,5 +1,6 @@
 """A failed upsert that is tried again never overwrites a later row, on real databases."""
 
+import os
 import random
 import time
 
@@ -7,6 +8,7 @@ import pytest
 
 from molecule.connectors.sql import effect_expiry
 from molecule.connectors.sql.bulk import later_rows
+from molecule.connectors.sql.bulk.replaced_rows import OMISSION_WARNING
 from molecule.connectors.sql.write_operation import WriteOperation
 from molecule.data.codec import payload
 from molecule.model.effect import ErrorClass
@@ -55,11 +57,7 @@ async def test_a_retry_writes_the_refused_rows_that_are_not_replaced(target, key
         retry = await target.load(UPSERT + key + setting, given, origin=ORIGIN, **options).outcome()
         await drop_check(target)
     assert dict(await target.run("SELECT id, n FROM t")) == dict(pairs)
-    assert [letter[0].value["event"] for letter in retry.dead_letters] == [
-        f"e{at}"
-        for at, (id_, n) in enumerate(pairs)
-        if n < 0 and any(other == id_ and later > 0 for other, later in pairs[at:])
-    ]
+    assert not retry.dead_letters
 
 
 @KEYS
@@ -95,8 +93,8 @@ async def test_a_failover_keeps_the_row_of_a_later_request(target, key, monkeypa
     rows = [{"id": 10, "n": -1}, *({"id": n, "n": n, "s": "a"} for n in range(20))]
     fail_after_commit(monkeypatch, OwnerDied(), 3)
     load = target.load(UPSERT + key, events(rows), **SHORT)
-    (letter,) = (await load.outcome()).dead_letters
-    assert "a later row" in str(letter)
+    assert (await load.outcome()).state == "COMPLETED"
+    assert OMISSION_WARNING in load.warnings
     assert await target.run("SELECT id, n FROM t ORDER BY id") == [(n, n) for n in range(20)]
 
 
@@ -141,7 +139,96 @@ async def test_retries_after_failures_in_an_earlier_step_end_like_a_clean_run(ta
             assert outcome.state == "COMPLETED", outcome.error
         tables.append(await target.run("SELECT n FROM t ORDER BY id"))
     assert tables[0] == tables[1]
-    assert "a later row" in str(outcome.dead_letters)
+    assert len(outcome.dead_letters) == 2
+
+
+SEEDS = range(int(os.environ.get("MOLECULE_RETRY_SEEDS", "6")))
+"""Set the variable for a longer run."""
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+async def test_partial_rows_that_fail_in_several_ways_end_like_a_clean_run(target, seed):
+    """In each run, the map fails some rows and the database refuses some others."""
+    rng, model = random.Random(seed), {}
+    given = []
+    for n in range(30):
+        row = {"id": rng.randrange(6)} | rng.choice(({"n": n}, {"s": f"s{n}"}, {"n": n, "s": "s"}))
+        model[row["id"]] = model.get(row["id"], {"id": 0, "n": None, "s": "d"}) | row
+        faults = [*rng.choices(("map", "database"), k=rng.randrange(4)), "", "", "", ""]
+        given.append({"row": row, "faults": faults})
+    for run in range(4):
+        setting, options = rng.choice(DIVISIONS)
+        row = f'faults[{run}] = "database" ? $merge([row, {{"n": -1}}]) : row'
+        row = f'faults[{run}] = "map" ? $number(faults[{run}]) : {row}'
+        step = f"{{id: m, type: map, to: {{row: '{row}'}}, on_error: dead_letter}}, "
+        options = options | {"origin": ORIGIN, "language": 1 + seed % 2}
+        outcome = await target.load(UPSERT + setting, given, between=step, **options).outcome()
+        assert len(outcome.dead_letters) == sum(bool(one["faults"][run]) for one in given)
+    assert set(await target.run("SELECT * FROM t")) == {tuple(r.values()) for r in model.values()}
+
+
+@KEYS
+async def test_a_refused_row_replaces_an_earlier_one_that_only_the_retry_sends(target, key):
+    given = with_bugs([{"id": 1, "n": 1}, {"id": 1, "n": -2}], [1, 0])
+    for level in (0, 1):
+        await target.load(UPSERT + key, given, between=failing_map(level), origin=ORIGIN).outcome()
+    await drop_check(target)
+    await target.load(UPSERT + key, given, between=failing_map(1), origin=ORIGIN).outcome()
+    assert await target.run("SELECT n FROM t") == [(-2,)]
+
+
+async def test_a_refused_event_may_be_corrected_later_in_its_list(target):
+    given = [{"event": e, "row": {"id": 1, "n": n}} for e, n in (("a", -1), ("b", 2), ("a", 3))]
+    await target.load(f"{UPSERT}, effect_key: event, output: {{into: reply}}", given).outcome()
+    assert await target.run("SELECT n FROM t") == [(3,)]
+
+
+@KEYS
+async def test_only_the_replaced_rows_of_a_documents_list_are_left_out(target, key):
+    first = [{"id": 1, "n": -1, "s": "a"}, {"id": 2, "n": 2}, {"id": 3, "n": 3}]
+    given = events([first, [{"id": 1, "n": 4}, {"id": 2, "N": 5}]])
+    for _ in range(2):
+        await target.load(UPSERT + key, given, origin=ORIGIN).outcome()
+        await drop_check(target)
+    assert set(await target.run("SELECT * FROM t")) == {(1, 4, "a"), (2, 5, "d"), (3, 3, None)}
+
+
+async def test_a_row_that_is_written_after_a_failover_follows_the_refused_one(target):
+    write = f"{{id: write, connection: db, {UPSERT}}}"
+    steps = f"steps: [{{id: b, type: foreach, steps: [{write}]}}]"
+    for execution in ("e1", "e2"):
+        given = events([{"id": 1, "n": -1}, {"id": 1, "n": 2}])
+        limits = Limits(effects_per_checkpoint_max=1)
+        load = Load(steps, {"db": ("sql", target.settings)}, *given, limits=limits)
+        load.origin, load.execution = ORIGIN, execution
+        load.die_at(lambda _, load=load: load.attempts == 1 and bool(load.node.dead_letters))
+        await load.outcome()
+        assert load.attempts == (2 if execution == "e1" else 1)
+        await drop_check(target)
+    assert await target.run("SELECT n FROM t") == [(2,)]
+
+
+async def test_the_retry_of_a_try_block_keeps_the_later_row(target):
+    await target.run("DROP TABLE t")
+    await target.run("CREATE TABLE t (id integer PRIMARY KEY, n integer, s text NOT NULL)")
+    write = f"{{id: write, connection: db, {UPSERT.replace('dead_letter', 'continue')}}}"
+    body = f"[{write}, {{id: f, type: raise, code: X}}]"
+    catch = "[{steps: [{id: s, type: stop}]}]"
+    steps = f"steps: [{{id: b, type: try, retries: 1, delay: 0s, body: {body}, catch: {catch}}}]"
+    given = events([{"id": 1, "n": 1}, {"id": 1, "n": 2, "s": "a"}])
+    load = Load(steps, {"db": ("sql", target.settings)}, *given)
+    await load.outcome()
+    assert await target.run("SELECT n FROM t") == [(2,)]
+    assert OMISSION_WARNING in load.warnings
+
+
+@pytest.mark.parametrize("database", ["mariadb"], indirect=True)
+async def test_a_table_without_transactions_keeps_the_later_row(target):
+    await target.run("ALTER TABLE t ENGINE = MyISAM")
+    given = with_bugs([{"id": 1, "n": 1, "s": "a"}, {"id": 1, "n": 2}], [1, 0])
+    for level in (0, 1):
+        await target.load(UPSERT, given, between=failing_map(level), origin=ORIGIN).outcome()
+    assert await target.run("SELECT * FROM t") == [(1, 2, "a")]
 
 
 @KEYS
@@ -157,7 +244,7 @@ async def test_only_the_database_equates_keys(target, key, ids):
     await target.run(f"INSERT INTO t VALUES ('{ids[1]}', 2)")
     retry = await target.load(UPSERT + key, given, origin=ORIGIN).outcome()
     assert await target.run("SELECT n FROM t ORDER BY n") == clean
-    assert len(retry.dead_letters) == 2 - len(clean)
+    assert not retry.dead_letters
 
 
 async def test_a_row_that_met_an_outage_does_not_replace_a_later_one(target, monkeypatch):

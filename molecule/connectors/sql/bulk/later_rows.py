@@ -4,11 +4,14 @@ Memory grows only with the unwritten documents that precede a written one.
 """
 
 import asyncio
+from collections import defaultdict
 from collections.abc import Sequence
 
 from molecule.component.contract import CallContext, LaterRows, RowKeys
 from molecule.component.look_ahead import ListPart
-from molecule.connectors.sql.bulk import effect_ledger, match_keys
+from molecule.connectors.sql.bulk import effect_ledger, match_keys, replaced_rows
+from molecule.connectors.sql.bulk.fitting import TableWrite
+from molecule.connectors.sql.bulk.replaced_rows import ReplacedFields, RowWrite
 from molecule.connectors.sql.bulk.request_rows import RequestRows
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import EFFECTS_TABLE
@@ -32,6 +35,23 @@ async def find(
         unwritten_parts.clear()
         await asyncio.to_thread(candidates.add, bodies, keys, written)
     return await asyncio.to_thread(candidates.by_effect_key)
+
+
+async def replaced(
+    write: TableWrite, given: RequestRows, is_new: Sequence[bool], call: CallContext
+) -> ReplacedFields:
+    """Return the rows of the new documents that conflict with their `call.later_rows`."""
+    if not (later := call.later_rows):
+        return {}
+    keys = call.row_keys.all() if call.row_keys else [call.effect_key]
+    owners, match = given.owners(), tuple(write.match_fields)
+    indexes = [at for at, one in enumerate(owners) if is_new[one] and keys[one] in later]
+    series: dict[int, list[RowWrite]] = defaultdict(list)
+    for at, row in zip(indexes, given.typed_rows(indexes), strict=True):
+        series[owners[at]].append(RowWrite(at, *row, match, is_new=True))
+    for owner, writes in series.items():
+        writes.extend(RowWrite(-1, *row, match, is_new=False) for row in later[keys[owner]])
+    return await replaced_rows.find(write, *series.values())
 
 
 async def _written(client: Sql, keys: RowKeys, timeout_s: float) -> set[int]:

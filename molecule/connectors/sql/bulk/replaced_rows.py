@@ -17,13 +17,19 @@ WARNING: Final = (
     "warning: this attempt wrote a missing row, and skipped a later row with the same key because "
     "of its `effect_key`; if the later row should win, send it again with a new effect key"
 )
+OMISSION_WARNING: Final = (
+    "warning: this attempt left out values of a missing row, because a later row with the same key "
+    "has replaced them; if the earlier row should win, send it again"
+)
+ReplacedFields = dict[int, set[str]]
+"""By the index of a row or its document, the case-folded fields that later rows have set."""
 _Match = tuple[str, ...]
 
 
 class RowWrite(NamedTuple):
     """One row of a document's write. An insert has no `match`."""
 
-    document: int
+    position: int
     row: Mapping[str, Any]
     types: FieldTypes
     match: _Match
@@ -38,8 +44,8 @@ class RowWrite(NamedTuple):
             yield match, repr(tuple(key.values())), key
 
 
-async def find(table: TableWrite, *series: Sequence[RowWrite]) -> set[int]:
-    """Return the new documents that conflict with a later, written one of the same series.
+async def find(table: TableWrite, *series: Sequence[RowWrite]) -> ReplacedFields:
+    """Return the new rows that conflict with a later, written one of the same series.
 
     Two spellings of a key conflict only while the table has a row that matches both.
     """
@@ -51,7 +57,7 @@ async def find(table: TableWrite, *series: Sequence[RowWrite]) -> set[int]:
         texts = await match_keys.stored(table, list(keys.values()))
         stored[match] = dict(zip(keys, texts, strict=True))
     return await tables.computed(
-        len(writes), lambda: {at for one in series for at in _conflicts(one, stored)}
+        len(writes), lambda: dict(chain.from_iterable(_conflicts(one, stored) for one in series))
     )
 
 
@@ -64,10 +70,11 @@ def _ambiguous_keys(writes: Sequence[RowWrite], match: _Match) -> dict[str, Type
     return dict(chain.from_iterable(keys.items() for keys in similar.values() if len(keys) > 1))
 
 
-def _conflicts(writes: Sequence[RowWrite], stored: Mapping[_Match, Mapping[str, str]]) -> set[int]:
+def _conflicts(
+    writes: Sequence[RowWrite], stored: Mapping[_Match, Mapping[str, str]]
+) -> Iterator[tuple[int, set[str]]]:
     later: dict[tuple[_Match, str], dict[str, Any]] = {}
     deleted: set[tuple[_Match, str]] = set()
-    replaced = set()
     for write in reversed(writes):
         row = {name.casefold(): value for name, value in write.row.items()}
         for match, spelling, _ in write.keys(stored):
@@ -79,17 +86,16 @@ def _conflicts(writes: Sequence[RowWrite], stored: Mapping[_Match, Mapping[str, 
                     later[key] = row | later.get(key, {})
             elif write.deletes:
                 if key in later:
-                    replaced.add(write.document)
+                    yield write.position, set()
             elif key in deleted or any(
                 name not in match and row.get(name, value) != value
                 for name, value in later.get(key, {}).items()
             ):
-                replaced.add(write.document)
-    return replaced
+                yield write.position, set(later.get(key, row)).difference(match)
 
 
 def error() -> StepError:
-    """Return the error of a replaced row."""
+    """Return the error of a replaced message in a batch that is written in order."""
     return StepError(
         "an earlier attempt could not write this row, and has written a later row with the same "
         "key; set this row aside with `on_error: dead_letter` and dismiss it, or send it again if "

@@ -27,7 +27,7 @@ class Written(NamedTuple):
     """The stored rows that the upsert of a single row has matched."""
     notes: str = ""
     is_repeat: bool = False
-    """Whether the effect ledger had the keys of all documents."""
+    """Whether the effect ledger had the keys of all documents, or of rows that replace them."""
     results: Sequence[TypedResult] = ()
     """The `returning` columns of each document."""
 

@@ -1,0 +1,59 @@
+"""A retry of a load with repeated keys completes as in 0.5.0, and leaves each key's last values."""
+
+import itertools
+import sqlite3
+from contextlib import closing
+
+import pytest
+
+from tests.upgrade import releases
+from tests.upgrade.single_node import running_node
+
+pytestmark = pytest.mark.slow
+
+FAULTS = list(itertools.product(("", "map", "database"), repeat=3))
+"""For each key, the cause for which each of its three rows fails in the first run."""
+FILLERS = 5_000
+"""With this many rows between those of a key, the repair planner does not compare them."""
+BROKEN = 'fault = "map" ? $number(fault) : fault = "database" ? null : n'
+
+
+def steps(value, **write):
+    upsert = {"type": "sql.upsert", "connection": "db", "table": "t", "match": "id"}
+    return [
+        {"id": "rows", "type": "split", "path": "rows", "max": 99_999},
+        {"id": "map", "type": "map", "to": {"id": "id", "n": value}, "on_error": "dead_letter"},
+        {"id": "write", **upsert, "exactly_once": True, **write},
+    ]
+
+
+def values_after_retry(source, folder):
+    folder.mkdir()
+    rows = []
+    for n in range(3):
+        rows += [{"id": key, "n": n, "fault": faults[n]} for key, faults in enumerate(FAULTS)]
+        rows += [{"id": -1 - n * FILLERS - at, "n": 0} for at in range(FILLERS)]
+    connections = {"db": ("sql", {"url": f"sqlite:///{folder}/t.db"})}
+    with (
+        closing(sqlite3.connect(folder / "t.db")) as database,
+        running_node(source, folder / "node", kill=True) as api,
+    ):
+        database.execute("CREATE TABLE t (id integer PRIMARY KEY, n integer NOT NULL)")
+        api.apply("test", {"load": steps(BROKEN, on_error="dead_letter")}, connections=connections)
+        body = {"process": "load", "environment": "test", "documents": [{"rows": rows}]}
+        first = api.call("POST", "executions", body)["execution"]
+        api.wait_for_state(first, "COMPLETED")
+        api.apply("test", {"load": steps("n")}, connections=connections)
+        retry = api.call("POST", f"executions/{first}/retry", {})["execution"]
+        api.wait_for_state(retry, "COMPLETED")
+        assert database.execute("SELECT count(*) FROM t WHERE id < 0").fetchone() == (3 * FILLERS,)
+        return [n for (n,) in database.execute("SELECT n FROM t WHERE id >= 0 ORDER BY id")]
+
+
+def test_0_5_0_leaves_the_last_failed_row(tmp_path):
+    expected = [max((n for n in range(3) if faults[n]), default=2) for faults in FAULTS]
+    assert values_after_retry(releases.shared_source("0.5.0"), tmp_path / "old") == expected
+
+
+def test_this_release_leaves_the_last_row(tmp_path):
+    assert values_after_retry(releases.ROOT, tmp_path / "new") == [2] * len(FAULTS)
