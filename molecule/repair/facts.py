@@ -86,6 +86,8 @@ class NewerWrite(NamedTuple):
     execution: str
     fields: tuple[str, ...] | None
     is_certain: bool
+    is_same_list: bool = False
+    """Whether the same step wrote it for a later document, in an attempt at the whole input."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

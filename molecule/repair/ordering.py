@@ -2,13 +2,16 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
-from itertools import accumulate
+from itertools import accumulate, chain
 from typing import NamedTuple
 
 from molecule.model.effect import Effect
 from molecule.model.runtime.repair_profile import PredictedWrite, RepairProfile, StepProfile
 from molecule.repair.facts import Case, DeadLetter, NewerWrite, Objection, RepairRequest, Risk, Way
 from molecule.repair.past_effects import PastEffects
+
+_LastPositions = dict[tuple[str, str, str], tuple[int, ...]]
+"""By step, record and field, the position of the last document that a rerun writes to it."""
 
 
 class OrderCheck(NamedTuple):
@@ -19,8 +22,13 @@ class OrderCheck(NamedTuple):
     uncompared: tuple[str, ...]
 
 
-def check(case: Case, request: RepairRequest, owed: Iterable[StepProfile]) -> OrderCheck:
-    """Compare the steps that would run with the newer work of the process."""
+def check(
+    case: Case, request: RepairRequest, owed: Iterable[StepProfile], *, is_whole: bool = False
+) -> OrderCheck:
+    """Compare the steps that would run with the newer work of the process.
+
+    `is_whole` means that the repair runs the whole input again.
+    """
     steps = {one.path: one for one in owed if one.depends_on_order}
     newer, result = case.newer, OrderCheck([], [], _uncompared(case, steps.values()))
     if not steps:
@@ -35,11 +43,20 @@ def check(case: Case, request: RepairRequest, owed: Iterable[StepProfile]) -> Or
     for write, later in (newer.writes or {}).items():
         if write.step in steps and steps[write.step].names_records:
             requests[write.step, write.document].append((write, later))
-    for (path, document), writes in requests.items():
+    for (path, document), writes in list(requests.items()):
         if steps[path].can_skip and all(_is_obsolete(*each) for each in writes):
             result.skipped.append(f"{path} {document}")
-        elif others := [one.execution for _, later in writes for one in later]:
-            conflicts[path] = others[0]
+            del requests[path, document]
+    left_out = {*case.skipped, *request.skipped}
+    last = _last_positions(
+        write
+        for (path, document), writes in requests.items()
+        if is_whole and steps[path].keeps_order and f"{path} {document}" not in left_out
+        for write, _ in writes
+    )
+    for write, later in chain.from_iterable(requests.values()):
+        if lost := next((one for one in later if not _is_written_again(one, write, last)), None):
+            conflicts[write.step] = lost.execution
     advice = (
         "check the target, and leave out what is outdated with `molecule repair --skip STEP`, or "
         "everything with --dismiss"
@@ -116,6 +133,21 @@ def _is_obsolete(write: PredictedWrite, later: Iterable[NewerWrite]) -> bool:
     if not fields or write.fields is None:
         return False
     return () in fields or set(write.fields) <= set().union(*fields)
+
+
+def _last_positions(writes: Iterable[PredictedWrite]) -> _LastPositions:
+    return {
+        (write.step, write.record, field): write.order
+        for write in sorted(writes, key=lambda one: one.order)
+        for field in write.fields or ()
+    }
+
+
+def _is_written_again(newer: NewerWrite, write: PredictedWrite, last: _LastPositions) -> bool:
+    """Return whether the rerun itself sets all fields of a newer write after this one."""
+    if not (newer.is_same_list and newer.fields):
+        return False
+    return all(last.get((write.step, write.record, one), ()) > write.order for one in newer.fields)
 
 
 def performed(

@@ -111,6 +111,7 @@ class _Analysis:
             kind=node.writes.kind if is_write else None,
             depends_on_order=is_write and self._depends_on_order(node),
             names_records=is_write and self._names_records(node),
+            keeps_order=is_write and self._keeps_order(node, around),
             appends_list=node.appends_list,
             relies_on_keys=is_write and rereads.relies_on_keys(node),
             has_own_key=node.effect_key is not None,
@@ -151,6 +152,16 @@ class _Analysis:
         if self._removing[write.path] and write.writes.targets:
             return parent_deletion(self._every, write) is not None
         return write.writes.records is not None
+
+    def _keeps_order(self, write: StepNode, around: list[StepNode]) -> bool:
+        declared = write.capabilities
+        if not declared.writes_in_order or write.writes.kind is not WriteKind.OVERWRITE:
+            return False
+        if self._definition.batching.orders_writes:
+            return False
+        # A step that looks ahead skips its written rows, so it must find them all in one list.
+        is_looped = any(_is_foreach(one) or one.spec.per == "block:rounds" for one in around)
+        return not (declared.looks_ahead and (is_looped or write.effect_key is not None))
 
     def _consumes_source(self, write: StepNode) -> bool:
         may_consume = write.writes.consumes or write.writes.kind is WriteKind.UNKNOWN

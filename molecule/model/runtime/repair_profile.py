@@ -29,6 +29,8 @@ class StepProfile:
     """Whether sending an old document late can undo a newer one."""
     names_records: bool = False
     """Whether the records of its requests can be predicted."""
+    keeps_order: bool = False
+    """Whether writing its whole list again leaves each field with the list's last value."""
     appends_list: bool = False
     relies_on_keys: bool = False
     has_own_key: bool = False

@@ -1,7 +1,10 @@
 """A repaired dead letter does not silently undo a later row of its own input."""
 
+import random
+
 import pytest
 
+from molecule.model.errors import Conflict
 from molecule.model.operations.dead_letters import LIST_DEAD_LETTERS, REDRIVE_DEAD_LETTER
 from molecule.node.actions.repair import sources
 from tests.generated.messages import streams
@@ -55,3 +58,64 @@ async def test_the_plan_warns_if_a_list_is_too_long_to_compare(count, warns, tmp
     assert ("warning" in redrive["plan"]) == warns
     assert "to redrive from step save" in str(plan)
     assert ("same key, step save overwrites that row" in str(plan)) == warns
+
+
+def partial_upsert(database, level, **settings):
+    """Return a process that fails the documents whose `bug` is above this level."""
+    row = f"bug > {level} ? $number('x' & bug) : row"
+    write = {"type": "sql.upsert", "connection": "db", "table": "p", "match": "id", "values": "row"}
+    steps = [
+        {"id": "rows", "type": "split", "path": "rows"},
+        {"id": "map", "type": "map", "to": {"row": row}, "on_error": "dead_letter"},
+        {"id": "save", **write, **settings},
+    ]
+    return files_of(steps, database.settings, {"type": "manual"}, 1)
+
+
+@pytest.mark.parametrize("exactly_once", [False, True])
+@pytest.mark.parametrize("seed", range(4))
+async def test_each_retry_of_partial_rows_ends_like_a_first_run(
+    seed, exactly_once, tmp_path, database
+):
+    await database.run("CREATE TABLE p (id integer, a integer, b integer, c integer)")
+    rng = random.Random(seed)
+
+    def row(n):
+        return {"id": rng.randrange(12)} | dict.fromkeys(rng.sample("abc", rng.randint(1, 2)), n)
+
+    rows = [
+        {"bug": rng.randrange(3), "row": [row(n) for _ in range(1 + seed % 2)]} for n in range(40)
+    ]
+    versions = [partial_upsert(database, level, exactly_once=exactly_once) for level in range(3)]
+    async with consuming(tmp_path / "node", versions[0]) as node:
+        await node.submit({"rows": rows})
+        for level in (1, 2):
+            await node.settle()
+            await node.apply(versions[level])
+            await node.retry(node.started[-1].execution)
+            await node.settle()
+            model = {}
+            for one in (each for given in rows if given["bug"] <= level for each in given["row"]):
+                model[one["id"]] = model.get(one["id"], dict.fromkeys(("id", *"abc"))) | one
+            (stored,) = await database.run("SELECT * FROM p ORDER BY id")
+            assert stored == [tuple(model[key].values()) for key in sorted(model)]
+
+
+@pytest.mark.parametrize("cause", ["own key", "another execution", "redrive"])
+async def test_a_retry_asks_if_it_would_not_write_the_newer_value_again(cause, tmp_path, database):
+    await database.run("CREATE TABLE p (id integer, a integer, b integer)")
+    settings = {"exactly_once": True, "effect_key": "$string(row)"} if cause == "own key" else {}
+    later = {"bug": int(cause == "redrive"), "row": {"id": 1, "b": 2}}
+    async with consuming(tmp_path / "node", partial_upsert(database, 0, **settings)) as node:
+        first = await node.submit({"rows": [{"bug": 1, "row": {"id": 1, "a": 1, "b": 1}}, later]})
+        await node.settle()
+        await node.apply(partial_upsert(database, 1, **settings))
+        if cause == "another execution":
+            await node.submit({"rows": [later]})
+        elif cause == "redrive":
+            letters = (await node.read(LIST_DEAD_LETTERS.name, ""))["items"]
+            await node.act(REDRIVE_DEAD_LETTER.name, max(one["id"] for one in letters))
+        await node.settle()
+        with pytest.raises(Conflict, match="had newer data"):
+            await node.retry(first)
+    assert await database.run("SELECT * FROM p") == [[(1, None, 2)]]

@@ -57,3 +57,27 @@ def test_0_5_0_leaves_the_last_failed_row(tmp_path):
 
 def test_this_release_leaves_the_last_row(tmp_path):
     assert values_after_retry(releases.ROOT, tmp_path / "new") == [2] * len(FAULTS)
+
+
+@pytest.mark.parametrize("release", ["0.5.0", ""])
+def test_a_short_list_of_partial_rows_is_retried_without_a_question(release, tmp_path):
+    source = releases.shared_source(release) if release else releases.ROOT
+    write = steps("n", on_error="dead_letter")[-1]
+    processes = {"plain": [write | {"exactly_once": False}], "once": [write]}
+    with (
+        closing(sqlite3.connect(tmp_path / "t.db", isolation_level=None)) as database,
+        running_node(source, tmp_path / "node", kill=True) as api,
+    ):
+        database.execute("CREATE TABLE t (id text PRIMARY KEY, a integer UNIQUE, b integer)")
+        api.apply(
+            "test", processes, connections={"db": ("sql", {"url": f"sqlite:///{tmp_path}/t.db"})}
+        )
+        for a, name in enumerate(processes):
+            database.execute("INSERT INTO t VALUES ('other', ?, 0)", [a])
+            body = {"process": name, "documents": [{"id": name, "a": a}, {"id": name, "b": 2}]}
+            first = api.call("POST", "executions", body)["execution"]
+            api.wait_for_state(first, "COMPLETED")
+            database.execute("DELETE FROM t WHERE id = 'other'")
+            retry = api.call("POST", f"executions/{first}/retry", {})["execution"]
+            api.wait_for_state(retry, "COMPLETED")
+        assert set(database.execute("SELECT * FROM t")) == {("plain", 0, 2), ("once", 1, 2)}

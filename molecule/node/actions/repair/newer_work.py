@@ -21,6 +21,8 @@ class NewerWorkFinder:
     def __init__(self, sources: RepairSources) -> None:
         self._sources = sources
         self._outcomes: dict[str, _Outcomes] = {}
+        self._whole_attempts: set[str] = set()
+        """The executions in `_outcomes` that are no redrive, whose document may be corrected."""
 
     async def find(
         self, index: Neighbours, own: Neighbour, profile: RepairProfile, planned: list[Neighbour]
@@ -50,11 +52,16 @@ class NewerWorkFinder:
             if other.age < own.age and not is_same_file:
                 continue
             is_tie, is_sibling = other.age == own.age, other.origin == own.origin
-            for each, is_certain in (await self._outcomes_of(other)).get(write.record, ()):
+            outcomes = await self._outcomes_of(other)
+            is_same_input = is_tie and is_sibling and other.id in self._whole_attempts
+            for each, is_certain in outcomes.get(write.record, ()):
                 if not (is_tie and is_sibling) or each.order[: len(write.order)] > write.order:
                     is_later = (is_sibling or not is_tie) and not is_same_file
-                    found.append(NewerWrite(other.id, each.fields, is_certain and is_later))
-            if len(found) >= _COMPARED_MAX:
+                    is_same_list = is_same_input and each.step == write.step
+                    found.append(
+                        NewerWrite(other.id, each.fields, is_certain and is_later, is_same_list)
+                    )
+            if sum(not one.is_same_list for one in found) >= _COMPARED_MAX:
                 break
         return tuple(found)
 
@@ -71,6 +78,8 @@ class NewerWorkFinder:
         view, writes = await self._sources.view(other.id), other.writes or []
         if view is None:
             return [(write, False) for write in writes]
+        if not view["begins_at"]:
+            self._whole_attempts.add(other.id)
         past = await self._sources.past(view)
         profile = await self._sources.former_profile(owner_of(view), view["version"])
         if profile is None or view.get("caught_errors") or not past.is_complete:
