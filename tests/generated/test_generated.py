@@ -56,7 +56,7 @@ def test_seeds_agree(kind, first, count):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "seed", [129, 248, 325, 340, 418, 532, 579, 603, 1726, 1820, 3057, 13689, 16024]
+    "seed", [129, 248, 325, 340, 342, 418, 532, 579, 603, 1726, 1820, 3057, 13689, 16024]
 )
 def test_rare_histories_hold(seed):
     describe = failure_of("histories", seed)
