@@ -170,8 +170,7 @@ async def test_an_attempt_after_a_checkpoint_writes_nothing_again(version, tmp_p
         await node.settle()
         (name,) = executions(node)
         assert len(node.started) == 2
-        # A bulk write tries the message again, and finds it valid as an update, but replaced.
-        assert (await node.read("execution", name))["dead_letters"] == int(per == "auto")
+        assert (await node.read("execution", name))["dead_letters"] == 1
     (rows,) = await database.run("SELECT id, email, tier FROM t ORDER BY id")
     assert rows == [(1, "b", 1), (2, "a", 7), (3, None, 7)]
 
@@ -257,4 +256,5 @@ async def test_a_refused_message_does_not_overwrite_a_later_one_after_a_crash(
         assert await database.run("SELECT id, tier FROM t") == [[(1, 2)]]
         (name,) = executions(node)
         assert len(node.started) == 2
-        assert (await node.read("execution", name))["dead_letters"] == 1
+        # A bulk write tries the message again, and finds it valid as an update, but replaced.
+        assert (await node.read("execution", name))["dead_letters"] == int(per == "auto")
