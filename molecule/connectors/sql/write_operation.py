@@ -9,6 +9,7 @@ import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import compress
 from typing import Final
 
@@ -211,6 +212,11 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
             replaced: ReplacedFields = {}
             if claims and new.rows:
                 replaced = await self._replaced(client, write, given, claims, call)
+            if claims and replaced and not omitted:
+                lasting = partial(
+                    replaced_rows.lasting, replaced, given, claims.is_new, write.match_fields
+                )
+                replaced = await tables.computed(len(given.rows), lasting)
             results = new.by_document(results or []) if self.returns_results else []
             if self.returns_results and claims is not None:
                 results = await stored_results.complete(client.dialect, connection, claims, results)

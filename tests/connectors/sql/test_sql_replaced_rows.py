@@ -177,6 +177,19 @@ async def test_a_refused_row_replaces_an_earlier_one_that_only_the_retry_sends(t
     assert await target.run("SELECT n FROM t") == [(-2,)]
 
 
+async def test_a_replaced_row_is_written_if_its_transaction_also_has_the_last_one(target):
+    """The first row frees a unique value, which another key then uses for a moment."""
+    await target.run("CREATE UNIQUE INDEX t_n ON t (n)")
+    pairs = [(1, 1), (2, 2), (2, 7), (1, 2), (1, 3)]
+    given = with_bugs([{"id": id_, "n": n} for id_, n in pairs], [1, 1, 1, 0, 1])
+    for level in (0, 1):
+        retry = await target.load(
+            UPSERT, given, between=failing_map(level), origin=ORIGIN
+        ).outcome()
+    assert not retry.dead_letters
+    assert await target.run("SELECT id, n FROM t ORDER BY id") == [(1, 3), (2, 7)]
+
+
 async def test_a_refused_event_may_be_corrected_later_in_its_list(target):
     given = [{"event": e, "row": {"id": 1, "n": n}} for e, n in (("a", -1), ("b", 2), ("a", 3))]
     await target.load(f"{UPSERT}, effect_key: event, output: {{into: reply}}", given).outcome()

@@ -8,6 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from molecule.connectors.sql.bulk import match_keys, tables
 from molecule.connectors.sql.bulk.fitting import TableWrite
+from molecule.connectors.sql.bulk.request_rows import RequestRows
 from molecule.connectors.sql.stored_results import TypedResult
 from molecule.data.types.field_types import FieldTypes
 from molecule.model.effect import ErrorClass
@@ -92,6 +93,25 @@ def _conflicts(
                 for name, value in later.get(key, {}).items()
             ):
                 yield write.position, set(later.get(key, row)).difference(match)
+
+
+def lasting(
+    replaced: ReplacedFields, given: RequestRows, is_new: Sequence[bool], match: Sequence[str]
+) -> ReplacedFields:
+    """Return the replaced rows whose old values no later row of their transaction overwrites.
+
+    The others are harmless, and the table's triggers and unique columns may need them.
+    """
+    rows, owners, result = given.rows.values(), given.owners(), ReplacedFields()
+    current: dict[str, set[str]] = defaultdict(set)
+    for at in reversed(range(len(rows))):
+        fields = current[repr([rows[at][name] for name in match])]
+        if at in replaced:
+            if not replaced[at] <= fields:
+                result[at] = replaced[at]
+        elif is_new[owners[at]]:
+            fields.update(map(str.casefold, rows[at]))
+    return result
 
 
 def error() -> StepError:
