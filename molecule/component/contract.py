@@ -11,7 +11,7 @@ Invariant: `process`, `process_list` and `prepare` are pure. Only `perform`, `op
 from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
-from typing import Any, Protocol, runtime_checkable
+from typing import Any, NamedTuple, Protocol, runtime_checkable
 
 from molecule.component.http_response import Answer
 from molecule.data.lists.list_builder import ListBuilder, Spilled
@@ -24,8 +24,6 @@ from molecule.model.document import Document, DocumentRef
 from molecule.model.effect import Effect
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
-
-LaterRows = Mapping[EffectKey, Sequence[tuple[Any, FieldTypes]]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -275,6 +273,30 @@ class Lineage:
     fencing_token: int = 0
 
 
+class LaterRow(NamedTuple):
+    """A row that follows an unwritten document in its list, and may have its key."""
+
+    row: Any
+    types: FieldTypes
+    effect_key: EffectKey
+    is_written: bool
+
+
+@dataclass(frozen=True, slots=True)
+class LaterRows:
+    """The rest of a repeated write's list, which all requests for that list share."""
+
+    by_effect_key: Mapping[EffectKey, Sequence[LaterRow]]
+    """The later rows of each unwritten document, if at least one of them is written."""
+    is_complete: bool = True
+    """False if the step may get further rows in another iteration."""
+    refused: set[EffectKey] = field(default_factory=set)
+    """The documents that the target has refused since the list was read."""
+
+    def __bool__(self) -> bool:
+        return bool(self.by_effect_key)
+
+
 @dataclass(frozen=True, slots=True)
 class RowKeys:
     """The effect key of each row of a write.
@@ -423,10 +445,10 @@ class CallContext:
     """The keys for `perform_rows`. For `perform`, set if a batch may have had the document."""
     lineage: Lineage | None = field(default=None, kw_only=True)
     """The relation to earlier attempts and executions. None in offline runs."""
-    later_rows: Mapping[EffectKey, Sequence[tuple[Any, FieldTypes]]] | None = field(
-        default=None, kw_only=True
-    )
-    """For a repeated `sql.upsert`, the written rows that follow a document and may have its key."""
+    later_rows: LaterRows | None = field(default=None, kw_only=True)
+    """For a repeated `sql.upsert`, the rows that follow a document and may have its key."""
+    replays_writes: bool = field(default=False, kw_only=True)
+    """True if the process has `outdated_writes: replay`."""
     step_path: str = field(default="", kw_only=True)
     """The path of the step that sends the request. Empty in offline runs."""
     exchange_baseline: Callable[[str, bytes, EffectKey], Awaitable[bytes]] | None = field(

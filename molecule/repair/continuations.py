@@ -76,7 +76,7 @@ def _plan(  # noqa: PLR0917
     objections: list[Objection],
 ) -> Plan:
     owed = [one for one in owed if one.path not in request.skipped]
-    order = ordering.check(case, request, owed)
+    order = ordering.check(case, request, owed, way)
     objections += ordering.later_reruns(case, owed)
     objections += ordering.later_loads(case, request)
     left_out = {entry.partition(" ")[0] for entry in case.skipped}

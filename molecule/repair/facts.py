@@ -86,8 +86,12 @@ class NewerWrite(NamedTuple):
     execution: str
     fields: tuple[str, ...] | None
     is_certain: bool
-    is_same_list: bool = False
-    """Whether the same step wrote it for a later document, in an attempt at the whole input."""
+    sibling: PredictedWrite | None = None
+    """The write, if it belongs to a later document of the same input."""
+    is_redriven: bool = False
+    """Whether a redrive wrote that document, which an operator may have corrected."""
+    implies_earlier: bool = False
+    """Whether its execution can only have reached it by performing the compared write."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -130,6 +134,8 @@ class Case:
     is_part: bool = False
     """Whether the execution has only the document of a dead letter."""
     is_resumed: bool = False
+    continued: tuple[str, ...] = ()
+    """This execution and those that it has resumed, which together are one pass over the input."""
     is_alone: bool = False
     """Whether the dead letter's document was its whole list."""
     has_bad_data: bool = False

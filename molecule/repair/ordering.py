@@ -2,16 +2,14 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
-from itertools import accumulate, chain
+from itertools import accumulate
 from typing import NamedTuple
 
 from molecule.model.effect import Effect
 from molecule.model.runtime.repair_profile import PredictedWrite, RepairProfile, StepProfile
 from molecule.repair.facts import Case, DeadLetter, NewerWrite, Objection, RepairRequest, Risk, Way
 from molecule.repair.past_effects import PastEffects
-
-_LastPositions = dict[tuple[str, str, str], tuple[int, ...]]
-"""By step, record and field, the position of the last document that a rerun writes to it."""
+from molecule.repair.rewrites import Rewrites
 
 
 class OrderCheck(NamedTuple):
@@ -22,13 +20,8 @@ class OrderCheck(NamedTuple):
     uncompared: tuple[str, ...]
 
 
-def check(
-    case: Case, request: RepairRequest, owed: Iterable[StepProfile], *, is_whole: bool = False
-) -> OrderCheck:
-    """Compare the steps that would run with the newer work of the process.
-
-    `is_whole` means that the repair runs the whole input again.
-    """
+def check(case: Case, request: RepairRequest, owed: Iterable[StepProfile], way: Way) -> OrderCheck:
+    """Compare the steps that would run with the newer work of the process."""
     steps = {one.path: one for one in owed if one.depends_on_order}
     newer, result = case.newer, OrderCheck([], [], _uncompared(case, steps.values()))
     if not steps:
@@ -39,24 +32,29 @@ def check(
         else newer.related
         for path, step in steps.items()
     }
-    requests = defaultdict(list)
+    is_whole = way is not Way.REDRIVE and not (case.begins_at or case.is_part)
+    # A resume sends only what its predecessors would have sent next.
+    is_in_order = way is Way.RESUME and not (case.former_profile or case.profile).orders_writes
+    continued, requests = case.continued if is_in_order else (), defaultdict(list)
     for write, later in (newer.writes or {}).items():
         if write.step in steps and steps[write.step].names_records:
-            requests[write.step, write.document].append((write, later))
-    for (path, document), writes in list(requests.items()):
-        if steps[path].can_skip and all(_is_obsolete(*each) for each in writes):
-            result.skipped.append(f"{path} {document}")
-            del requests[path, document]
-    left_out = {*case.skipped, *request.skipped}
-    last = _last_positions(
-        write
-        for (path, document), writes in requests.items()
-        if is_whole and steps[path].keeps_order and f"{path} {document}" not in left_out
-        for write, _ in writes
-    )
-    for write, later in chain.from_iterable(requests.values()):
-        if lost := next((one for one in later if not _is_written_again(one, write, last)), None):
-            conflicts[write.step] = lost.execution
+            others = [one for one in later if one.execution not in continued]
+            requests[write.step, write.document].append((write, others))
+    rewrites, left_out = Rewrites(case, request), {*case.skipped, *request.skipped}
+    latest_first = sorted(requests.items(), key=lambda one: one[1][0][0].order, reverse=True)
+    for (path, document), writes in latest_first:
+        name = f"{path} {document}"
+        undone = (one for write, later in writes for one in later if rewrites.loses(one, write))
+        lost = next(undone, None)
+        may_skip = steps[path].can_skip and (lost is not None or not rewrites.replays)
+        if may_skip and all(_is_obsolete(*each) for each in writes):
+            result.skipped.append(name)
+            continue
+        if lost is not None:
+            conflicts[path] = lost.execution
+        if is_whole and name not in left_out:
+            rewrites.add(write for write, _ in writes)
+    result.skipped.reverse()
     advice = (
         "check the target, and leave out what is outdated with `molecule repair --skip STEP`, or "
         "everything with --dismiss"
@@ -135,19 +133,13 @@ def _is_obsolete(write: PredictedWrite, later: Iterable[NewerWrite]) -> bool:
     return () in fields or set(write.fields) <= set().union(*fields)
 
 
-def _last_positions(writes: Iterable[PredictedWrite]) -> _LastPositions:
-    return {
-        (write.step, write.record, field): write.order
-        for write in sorted(writes, key=lambda one: one.order)
-        for field in write.fields or ()
-    }
+class Outcome(NamedTuple):
+    """A write that an execution may have performed."""
 
-
-def _is_written_again(newer: NewerWrite, write: PredictedWrite, last: _LastPositions) -> bool:
-    """Return whether the rerun itself sets all fields of a newer write after this one."""
-    if not (newer.is_same_list and newer.fields):
-        return False
-    return all(last.get((write.step, write.record, one), ()) > write.order for one in newer.fields)
+    write: PredictedWrite
+    is_certain: bool = False
+    is_in_turn: bool = False
+    """Whether its step cannot have gone on to a later document without it."""
 
 
 def performed(
@@ -157,8 +149,8 @@ def performed(
     letters: Mapping[str, DeadLetter],
     *,
     ran_to_end: bool,
-) -> Iterator[tuple[PredictedWrite, bool]]:
-    """Yield the writes that an execution may have performed, and whether that is certain.
+) -> Iterator[Outcome]:
+    """Yield the writes that an execution may have performed.
 
     `letters` holds its dead letters by document.
     """
@@ -177,4 +169,7 @@ def performed(
         is_refused = stop is not None and stop.stood_at == stop.failed_at and not stop.may_be_done
         if past.may_have_run(step) and not is_refused:
             is_finished = ran_to_end or past.passed[step] == longest > 0
-            yield write, is_finished and stop is None and not (has_dropped or past.undone)
+            is_in_turn = stop is None and not (has_dropped or past.undone)
+            yield Outcome(
+                write, is_finished and is_in_turn, is_in_turn and not profile.orders_writes
+            )

@@ -30,9 +30,7 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
     objections += ordering.later_reruns(case, steps)
     objections += _passed_reservations(case, request)
     is_current = case.profile.reads_current and not case.begins_at
-    order = ordering.check(
-        case, request, [] if is_current else steps, is_whole=not (case.begins_at or case.is_part)
-    )
+    order = ordering.check(case, request, [] if is_current else steps, Way.RERUN)
     # A running repair may write its stored rows after this one has written the current ones.
     may_race = is_current and any(one.depends_on_order for one in steps)
     if (case.profile.is_mirror or may_race) and case.newer.running:

@@ -165,6 +165,7 @@ class HttpRequest(Capabilities):
         self.effect = (
             Effect.PURE if self._method in SAFE_METHODS else _EFFECTS.get(self._method, Effect.ONCE)
         )
+        self.reapplies_writes = self._method in ("PUT", "DELETE")
         self.writes = _declared_writes(self._method, config.optional_template("path"))
         self.default_output = "replace" if self._method in SAFE_METHODS else "keep"
         if self._method in SAFE_METHODS and self._body is not None:

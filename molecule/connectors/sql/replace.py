@@ -111,6 +111,7 @@ class SqlReplace(time_rules.DateOrderTraits):
             )
         self._if_empty = config.optional_text("if_empty") or ("clear" if source.where else "fail")
         self.needs_all_rows = not source.has_children
+        self.reapplies_writes = True
         self.writes = declared_writes.of_replacement(
             self._target.name, tuple(source.where) if source.has_children else ()
         )

@@ -62,6 +62,7 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
         self.time_rules = TimeRules.of(config)
         self._target = target
         self._exactly_once = config.boolean("exactly_once")
+        self.reapplies_writes = not self._exactly_once
         self.adapts_target = target.adapts
         self.table_action = interleaving.TableAction(
             target, self.time_rules, self._exactly_once, tuple(target.key)
@@ -141,7 +142,9 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
         except StepError as error:
             if self._logs_refusals and call.lineage and error.error_class in _REFUSALS:
                 log = RefusalLog(client, self._target, given, call, call.lineage)
-                await _record_refusals(log, {0} if alone else set(refused_rows(error)))
+                refused = {0} if alone else set(refused_rows(error))
+                later_rows.record_refusals(call, refused)
+                await _record_refusals(log, refused)
             raise
 
     async def _write_rows(
@@ -212,11 +215,6 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
             replaced: ReplacedFields = {}
             if claims and new.rows:
                 replaced = await self._replaced(client, write, given, claims, call)
-            if claims and replaced and not omitted:
-                lasting = partial(
-                    replaced_rows.lasting, replaced, given, claims.is_new, write.match_fields
-                )
-                replaced = await tables.computed(len(given.rows), lasting)
             results = new.by_document(results or []) if self.returns_results else []
             if self.returns_results and claims is not None:
                 results = await stored_results.complete(client.dialect, connection, claims, results)
@@ -237,7 +235,7 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
     async def _replaced(
         self, client: Sql, write: TableWrite, given: RequestRows, claims: Claims, call: CallContext
     ) -> ReplacedFields:
-        """Return the fields of the new rows that would overwrite those of a later, written row."""
+        """Return the fields to leave out of the new rows, because later, written rows have them."""
         log = self._refusal_log(client, given, call)
         replaced = await log.record_writes(write, claims.is_new) if log else {}
         in_list = await later_rows.replaced(write, given, claims.is_new, call)
@@ -247,7 +245,17 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
         elif in_list.keys() - replaced.keys():
             # If another execution has claimed the later row, a first run would write this one too.
             write.notes = (*write.notes, replaced_rows.WARNING)
-        return replaced
+        if replaced:
+            in_request = partial(
+                replaced_rows.lasting, replaced, given, claims.is_new, write.match_fields
+            )
+            replaced = await tables.computed(len(given.rows), in_request)
+        if not (replaced and call.replays_writes):
+            return replaced
+        lasting = await later_rows.replaced(write, given, claims.is_new, call, only_lasting=True)
+        if replaced.keys() - lasting.keys():
+            write.notes = (*write.notes, replaced_rows.REPLAY_WARNING)
+        return {at: fields for at, fields in replaced.items() if at in lasting}
 
     async def _try_each(self, write: TableWrite, rows: Rows, cause: StepError) -> None:
         """Write the rows strictly in order, or raise an error with all that are refused."""

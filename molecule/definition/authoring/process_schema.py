@@ -196,6 +196,11 @@ _OPTIONS: Final[dict[str, Schema]] = {
         **_DURATION,
         "description": "How long work without a waiting caller waits for an unreachable target.",
     },
+    "outdated_writes": _enum_schema(
+        "skip",
+        "replay",
+        doc="Whether a retry sends a write that a later document of its input has replaced.",
+    ),
     "pool_scope": _enum_schema(
         "connection",
         "process",

@@ -139,6 +139,15 @@ def keeps_types_by_value(process: YamlNode, version: int) -> bool:
     return written == "by_value" if written else version == 1
 
 
+def _may_overwrite_records(process: YamlNode) -> bool:
+    """Return whether a target's triggers or constraints may see several versions of a record."""
+    return any(
+        _text(step, "type") in ("call", "sql.delete", "sql.replace", "sql.upsert")
+        or _text(step, "method") in ("PUT", "DELETE")
+        for step in _steps_in(process)
+    )
+
+
 def _may_use_pool(process: YamlNode) -> bool:
     """Return whether a step may use a connection other than a local folder, which has no pool."""
     return any(
@@ -443,6 +452,16 @@ DEFAULTS: Final[tuple[Default, ...]] = (
         effect="Work without a waiting caller waits this long for an unreachable target, instead "
         "of failing after a few seconds.",
         applies=_may_wait_for_target,
+    ),
+    Default(
+        owner="options",
+        path="outdated_writes",
+        version_1="replay",
+        version_2="skip",
+        release_0_5="replay",
+        effect="With `skip`, a retry leaves out a write that a later document has replaced, even "
+        "if it also sends the latest values.",
+        applies=_may_overwrite_records,
     ),
     Default(
         owner="options",

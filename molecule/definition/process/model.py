@@ -277,6 +277,8 @@ class Options:
     expires_ms: int = 0
     outage_wait_ms: int = field(default=0, kw_only=True)
     """How long an execution without a waiting caller waits for an unreachable target."""
+    replays_writes: bool = field(default=False, kw_only=True)
+    """Whether a retry sends an outdated write, unless that is known to leave the old values."""
     pool_scope: str = field(default="connection", kw_only=True)
     """With `process`, other processes take neither its concurrency nor its session state."""
     keep_types: str = field(default="by_name", kw_only=True)

@@ -84,6 +84,8 @@ class _Analysis:
             has_one_record=not (definition.trigger.batches_messages or definition.rereads.reads),
             batches_messages=definition.trigger.batches_messages,
             orders_writes=definition.batching.orders_writes,
+            replays_writes=definition.options.replays_writes
+            and not definition.batching.orders_writes,
             is_scheduled=definition.trigger.capabilities.is_schedule
             and not any(
                 one.may_read(name) for one in self._every for name in ("trigger", "parent")
@@ -111,7 +113,10 @@ class _Analysis:
             kind=node.writes.kind if is_write else None,
             depends_on_order=is_write and self._depends_on_order(node),
             names_records=is_write and self._names_records(node),
+            key=tuple(map(str.casefold, node.writes.key)) if is_write else (),
             keeps_order=is_write and self._keeps_order(node, around),
+            reapplies_writes=node.effect is Effect.IDEMPOTENT
+            and node.capabilities.reapplies_writes,
             appends_list=node.appends_list,
             relies_on_keys=is_write and rereads.relies_on_keys(node),
             has_own_key=node.effect_key is not None,

@@ -19,7 +19,7 @@ from molecule.definition.process.model import OutputMode, StepNode, WhenEmpty
 from molecule.engine.flow import error_catching, step_contexts
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import BatchWrite, RemainingList
-from molecule.engine.state.frames import Batching, Effects, Sequence
+from molecule.engine.state.frames import Batching, Effects, Foreach, Repeat, Sequence, Streamed
 from molecule.engine.state.run_state import Run
 from molecule.engine.windowing import windows
 from molecule.model.document import Batch, Document, Stored, count_documents, is_batch
@@ -140,8 +140,19 @@ def describe(run: Run, frame: Effects) -> BatchWrite | None:
 def remaining(run: Run, frame: Effects) -> RemainingList | None:
     """Return the rest of the list for a request that may repeat, if its operation looks ahead."""
     if frame.remaining is None and run.facts.batches and frame.node.capabilities.looks_ahead:
-        frame.remaining = RemainingList(partial(_describe_remaining, run, frame))
+        frame.remaining = RemainingList(
+            partial(_describe_remaining, run, frame), _is_only_list(run, frame)
+        )
     return frame.remaining
+
+
+def _is_only_list(run: Run, frame: Effects) -> bool:
+    block = frame.sequence.parent
+    while block is not None:
+        if isinstance(block, Repeat | Streamed) or (isinstance(block, Foreach) and block.items > 1):
+            return False
+        block = block.sequence.parent
+    return run.facts.part_of is None
 
 
 def _describe_remaining(run: Run, frame: Effects) -> BatchWrite | None:

@@ -289,6 +289,8 @@ class RemainingList:
 
     describe: Callable[[], BatchWrite | None]
     """Returns the documents from the current request on, or None if there is only one."""
+    is_only_list: bool
+    """False if a loop may pass other lists to the step."""
 
 
 @dataclass(frozen=True, slots=True)

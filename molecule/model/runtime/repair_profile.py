@@ -15,7 +15,7 @@ RAN_TO_END: Final = "it ran to its end, and its failed documents are dead letter
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StepProfile:
-    """One step. The tuples hold the paths of steps."""
+    """One step. Except for `key`, the tuples hold the paths of steps."""
 
     path: str
     index: int
@@ -29,8 +29,12 @@ class StepProfile:
     """Whether sending an old document late can undo a newer one."""
     names_records: bool = False
     """Whether the records of its requests can be predicted."""
+    key: tuple[str, ...] = ()
+    """The case-folded fields that identify a record, if they are known."""
     keeps_order: bool = False
     """Whether writing its whole list again leaves each field with the list's last value."""
+    reapplies_writes: bool = False
+    """Whether a rerun sets the records of its written documents again."""
     appends_list: bool = False
     relies_on_keys: bool = False
     has_own_key: bool = False
@@ -94,6 +98,8 @@ class RepairProfile:
     batches_messages: bool = False
     orders_writes: bool = False
     """Whether a batch must leave the same data as its messages one at a time."""
+    replays_writes: bool = False
+    """Whether a retry sends an outdated write if it also sends the record's latest values."""
     is_scheduled: bool = False
     """Whether a schedule starts the process, and no step reads the time that it fired for."""
     undoes: bool = False

@@ -31,7 +31,8 @@ class LookAhead:
         if remaining not in self._results and (write := remaining.describe()):
             operation: LookAheadOperation = item.step.component
             parts, timeout_s = self._lists.list_parts(item, write), item.timeout_ms / 1_000
-            self._results[remaining] = await operation.find_later_rows(client, parts, timeout_s)
+            later = await operation.find_later_rows(client, parts, timeout_s)
+            self._results[remaining] = replace(later, is_complete=remaining.is_only_list)
         return self._results.get(remaining)
 
     def with_warning(self, item: PerformRequest, reply: Reply) -> Reply:

@@ -313,6 +313,7 @@ class RequestSender:
                 row_keys=write.keys if write else _single_key(item),
                 lineage=self._lineage,
                 later_rows=later_rows,
+                replays_writes=opened.process.definition.options.replays_writes,
                 step_path=item.step.path,
                 exchange_baseline=self._internal_clients.exchange_baseline,
                 cluster=self._internal_clients.keys,

@@ -1,5 +1,6 @@
 """A failed upsert that is tried again never overwrites a later row, on real databases."""
 
+import itertools
 import os
 import random
 import time
@@ -8,7 +9,7 @@ import pytest
 
 from molecule.connectors.sql import effect_expiry
 from molecule.connectors.sql.bulk import later_rows
-from molecule.connectors.sql.bulk.replaced_rows import OMISSION_WARNING
+from molecule.connectors.sql.bulk.replaced_rows import OMISSION_WARNING, REPLAY_WARNING
 from molecule.connectors.sql.write_operation import WriteOperation
 from molecule.data.codec import payload
 from molecule.model.effect import ErrorClass
@@ -30,9 +31,20 @@ UPSERT = (
 )
 KEYS = pytest.mark.parametrize("key", ["", ", effect_key: event"], ids=["generated", "own"])
 ORIGIN = execution_ids.make_id(int(time.time() * 1000), 0)
+_EXECUTIONS = itertools.count(100)
 SHORT = {"limits": Limits(batch_rows=7)}
 DIVISIONS = [("", SHORT), ("", {}), (", output: {into: reply}", {})]
 """The settings for several requests, for one, and for one per document."""
+
+
+def submit(target, write, rows, *, between="", origin="", **options):
+    """Return an execution whose input has the rows. A file's rows would get new effect keys."""
+    split = "{id: rows, type: split, path: rows, max: 9999}"
+    steps = f"steps: [{split}, {between}{{id: write, connection: db, {write}}}]"
+    load = Load(steps, {"db": ("sql", target.settings)}, {"rows": rows}, **options)
+    if origin:
+        load.origin, load.execution = origin, f"e{next(_EXECUTIONS)}"
+    return load
 
 
 def events(rows):
@@ -54,7 +66,9 @@ async def test_a_retry_writes_the_refused_rows_that_are_not_replaced(target, key
     rows = [{"id": rng.choice((id_, id_, f"0{id_}")), "n": n} for id_, n in pairs]
     given = events([[row] for row in rows] if seed == 1 else rows)
     for setting, options in (DIVISIONS[seed], DIVISIONS[seed - 1]):
-        retry = await target.load(UPSERT + key + setting, given, origin=ORIGIN, **options).outcome()
+        retry = await submit(
+            target, UPSERT + key + setting, given, origin=ORIGIN, **options
+        ).outcome()
         await drop_check(target)
     assert dict(await target.run("SELECT id, n FROM t")) == dict(pairs)
     assert not retry.dead_letters
@@ -63,17 +77,17 @@ async def test_a_retry_writes_the_refused_rows_that_are_not_replaced(target, key
 @KEYS
 async def test_a_later_row_with_other_columns_replaces_nothing(target, key):
     given = events([{"id": 1, "n": -1, "s": "a"}, {"id": 1, "s": "a"}])
-    await target.load(UPSERT + key, given, origin=ORIGIN).outcome()
+    await submit(target, UPSERT + key, given, origin=ORIGIN).outcome()
     await drop_check(target)
-    await target.load(UPSERT + key, given, origin=ORIGIN).outcome()
+    await submit(target, UPSERT + key, given, origin=ORIGIN).outcome()
     assert await target.run("SELECT * FROM t") == [(1, -1, "a")]
 
 
 async def test_a_redrive_that_the_planner_allows_overwrites_a_later_row(target):
     write, given = f"{UPSERT}, effect_key: event", events([{"id": 1, "n": -1}, {"id": 1, "n": 2}])
-    (letter,) = (await target.load(write, given, origin=ORIGIN).outcome()).dead_letters
+    (letter,) = (await submit(target, write, given, origin=ORIGIN).outcome()).dead_letters
     await drop_check(target)
-    redrive = target.load(write, [], origin=ORIGIN)
+    redrive = submit(target, write, [], origin=ORIGIN)
     redrive.input, order = payload.encode_documents(letter[:1]), redrive.order
 
     def at_step():
@@ -92,7 +106,7 @@ async def test_a_failover_keeps_the_row_of_a_later_request(target, key, monkeypa
     await target.run("CREATE TABLE t (id integer PRIMARY KEY, n integer, s text NOT NULL)")
     rows = [{"id": 10, "n": -1}, *({"id": n, "n": n, "s": "a"} for n in range(20))]
     fail_after_commit(monkeypatch, OwnerDied(), 3)
-    load = target.load(UPSERT + key, events(rows), **SHORT)
+    load = submit(target, UPSERT + key, events(rows), **SHORT)
     assert (await load.outcome()).state == "COMPLETED"
     assert OMISSION_WARNING in load.warnings
     assert await target.run("SELECT id, n FROM t ORDER BY id") == [(n, n) for n in range(20)]
@@ -133,8 +147,13 @@ async def test_retries_after_failures_in_an_earlier_step_end_like_a_clean_run(ta
     for origin, levels in (("", [2]), (ORIGIN, [0, 1, 2, 2])):
         await create_with_text_key(target, "CHECK (n >= 0)")
         for level in levels:
-            outcome = await target.load(
-                UPSERT + setting, given, between=failing_map(level), origin=origin, **options
+            outcome = await submit(
+                target,
+                UPSERT + setting,
+                given,
+                between=failing_map(level),
+                origin=origin,
+                **options,
             ).outcome()
             assert outcome.state == "COMPLETED", outcome.error
         tables.append(await target.run("SELECT n FROM t ORDER BY id"))
@@ -149,20 +168,23 @@ SEEDS = range(int(os.environ.get("MOLECULE_RETRY_SEEDS", "6")))
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_partial_rows_that_fail_in_several_ways_end_like_a_clean_run(target, seed):
     """In each run, the map fails some rows and the database refuses some others."""
-    rng, model = random.Random(seed), {}
+    rng, model, language = random.Random(seed), {}, 1 + seed % 2
     given = []
     for n in range(30):
         row = {"id": rng.randrange(6)} | rng.choice(({"n": n}, {"s": f"s{n}"}, {"n": n, "s": "s"}))
         model[row["id"]] = model.get(row["id"], {"id": 0, "n": None, "s": "d"}) | row
         faults = [*rng.choices(("map", "database"), k=rng.randrange(4)), "", "", "", ""]
+        if language == 1 and "n" not in row:
+            # A replay counts on each column of a later row, so the correction must not remove one.
+            faults = [fault and "map" for fault in faults]
         given.append({"row": row, "faults": faults})
     for run in range(4):
         setting, options = rng.choice(DIVISIONS)
         row = f'faults[{run}] = "database" ? $merge([row, {{"n": -1}}]) : row'
         row = f'faults[{run}] = "map" ? $number(faults[{run}]) : {row}'
         step = f"{{id: m, type: map, to: {{row: '{row}'}}, on_error: dead_letter}}, "
-        options = options | {"origin": ORIGIN, "language": 1 + seed % 2}
-        outcome = await target.load(UPSERT + setting, given, between=step, **options).outcome()
+        options = options | {"origin": ORIGIN, "language": language}
+        outcome = await submit(target, UPSERT + setting, given, between=step, **options).outcome()
         assert len(outcome.dead_letters) == sum(bool(one["faults"][run]) for one in given)
     assert set(await target.run("SELECT * FROM t")) == {tuple(r.values()) for r in model.values()}
 
@@ -171,9 +193,11 @@ async def test_partial_rows_that_fail_in_several_ways_end_like_a_clean_run(targe
 async def test_a_refused_row_replaces_an_earlier_one_that_only_the_retry_sends(target, key):
     given = with_bugs([{"id": 1, "n": 1}, {"id": 1, "n": -2}], [1, 0])
     for level in (0, 1):
-        await target.load(UPSERT + key, given, between=failing_map(level), origin=ORIGIN).outcome()
+        await submit(
+            target, UPSERT + key, given, between=failing_map(level), origin=ORIGIN
+        ).outcome()
     await drop_check(target)
-    await target.load(UPSERT + key, given, between=failing_map(1), origin=ORIGIN).outcome()
+    await submit(target, UPSERT + key, given, between=failing_map(1), origin=ORIGIN).outcome()
     assert await target.run("SELECT n FROM t") == [(-2,)]
 
 
@@ -183,16 +207,49 @@ async def test_a_replaced_row_is_written_if_its_transaction_also_has_the_last_on
     pairs = [(1, 1), (2, 2), (2, 7), (1, 2), (1, 3)]
     given = with_bugs([{"id": id_, "n": n} for id_, n in pairs], [1, 1, 1, 0, 1])
     for level in (0, 1):
-        retry = await target.load(
-            UPSERT, given, between=failing_map(level), origin=ORIGIN
+        retry = await submit(
+            target, UPSERT, given, between=failing_map(level), origin=ORIGIN
         ).outcome()
     assert not retry.dead_letters
     assert await target.run("SELECT id, n FROM t ORDER BY id") == [(1, 3), (2, 7)]
 
 
+@pytest.mark.parametrize(
+    ("language", "setting", "expected"),
+    [(1, "", 2), (2, "", 2), (2, DIVISIONS[2][0], 2), (1, DIVISIONS[2][0], 1)],
+)
+async def test_a_replay_warns_if_the_last_row_may_fail_after_its_commit(
+    target, language, setting, expected
+):
+    given = with_bugs([{"id": 1, "n": n} for n in (1, 2, -3)], [1, 0, 0])
+    for level in (0, 1):
+        load = submit(
+            target,
+            UPSERT + setting,
+            given,
+            between=failing_map(level),
+            origin=ORIGIN,
+            language=language,
+        )
+        outcome = await load.outcome()
+    assert len(outcome.dead_letters) == 1
+    assert await target.run("SELECT n FROM t") == [(expected,)]
+    assert (REPLAY_WARNING in load.warnings) == (expected == 1)
+
+
+@pytest.mark.parametrize("setting", ["effect_key: event", "when: row.n < 3"])
+async def test_a_replay_does_not_count_on_a_row_that_will_not_be_written(target, setting):
+    last = 3 if setting.startswith("when") else -1
+    given = [{"event": e, "row": {"id": 1, "n": n}} for e, n in (("a", -1), ("b", 2), ("a", last))]
+    for _ in range(2):
+        await submit(target, f"{UPSERT}, {setting}", given, origin=ORIGIN, language=1).outcome()
+        await drop_check(target)
+    assert await target.run("SELECT n FROM t") == [(2,)]
+
+
 async def test_a_refused_event_may_be_corrected_later_in_its_list(target):
     given = [{"event": e, "row": {"id": 1, "n": n}} for e, n in (("a", -1), ("b", 2), ("a", 3))]
-    await target.load(f"{UPSERT}, effect_key: event, output: {{into: reply}}", given).outcome()
+    await submit(target, f"{UPSERT}, effect_key: event, output: {{into: reply}}", given).outcome()
     assert await target.run("SELECT n FROM t") == [(3,)]
 
 
@@ -201,7 +258,7 @@ async def test_only_the_replaced_rows_of_a_documents_list_are_left_out(target, k
     first = [{"id": 1, "n": -1, "s": "a"}, {"id": 2, "n": 2}, {"id": 3, "n": 3}]
     given = events([first, [{"id": 1, "n": 4}, {"id": 2, "N": 5}]])
     for _ in range(2):
-        await target.load(UPSERT + key, given, origin=ORIGIN).outcome()
+        await submit(target, UPSERT + key, given, origin=ORIGIN).outcome()
         await drop_check(target)
     assert set(await target.run("SELECT * FROM t")) == {(1, 4, "a"), (2, 5, "d"), (3, 3, None)}
 
@@ -240,7 +297,7 @@ async def test_a_table_without_transactions_keeps_the_later_row(target):
     await target.run("ALTER TABLE t ENGINE = MyISAM")
     given = with_bugs([{"id": 1, "n": 1, "s": "a"}, {"id": 1, "n": 2}], [1, 0])
     for level in (0, 1):
-        await target.load(UPSERT, given, between=failing_map(level), origin=ORIGIN).outcome()
+        await submit(target, UPSERT, given, between=failing_map(level), origin=ORIGIN).outcome()
     assert await target.run("SELECT * FROM t") == [(1, 2, "a")]
 
 
@@ -249,13 +306,13 @@ async def test_a_table_without_transactions_keeps_the_later_row(target):
 async def test_only_the_database_equates_keys(target, key, ids):
     given = events([{"id": ids[0], "n": -1}, {"id": ids[1], "n": 2}])
     await create_with_text_key(target)
-    await target.load(UPSERT, given).outcome()
+    await submit(target, UPSERT, given).outcome()
     clean = await target.run("SELECT n FROM t ORDER BY n")
     await create_with_text_key(target, "CHECK (n >= 0)")
-    await target.load(UPSERT + key, given, origin=ORIGIN).outcome()
+    await submit(target, UPSERT + key, given, origin=ORIGIN).outcome()
     await create_with_text_key(target)
     await target.run(f"INSERT INTO t VALUES ('{ids[1]}', 2)")
-    retry = await target.load(UPSERT + key, given, origin=ORIGIN).outcome()
+    retry = await submit(target, UPSERT + key, given, origin=ORIGIN).outcome()
     assert await target.run("SELECT n FROM t ORDER BY n") == clean
     assert not retry.dead_letters
 
@@ -272,14 +329,14 @@ async def test_a_row_that_met_an_outage_does_not_replace_a_later_one(target, mon
     given = events([{"id": 1, "n": 1}, {"id": 2, "n": 1}, {"id": 1, "n": 2}])
     with monkeypatch.context() as patch:
         patch.setattr(WriteOperation, "perform", unavailable)
-        assert len((await target.load(write, given, origin=ORIGIN).outcome()).dead_letters) == 2
-    await target.load(write, given, origin=ORIGIN).outcome()
+        assert len((await submit(target, write, given, origin=ORIGIN).outcome()).dead_letters) == 2
+    await submit(target, write, given, origin=ORIGIN).outcome()
     assert await target.run("SELECT id, n FROM t ORDER BY id") == [(1, 2), (2, 1)]
 
 
 async def test_a_first_run_does_not_look_ahead(target, monkeypatch):
     monkeypatch.delattr(later_rows, "find")
-    await target.load(UPSERT, events({"id": n, "n": n} for n in (-1, 1, 2))).outcome()
+    await submit(target, UPSERT, events({"id": n, "n": n} for n in (-1, 1, 2))).outcome()
     assert await target.ids() == [1, 2]
 
 
@@ -330,11 +387,11 @@ async def test_the_log_needs_only_the_documented_grants_and_expires(tmp_path, mo
         given = events([{"id": 1, "n": -1}, {"id": 2, "n": -2}, {"id": 1, "n": 3}])
         monkeypatch.setattr(effect_expiry, "is_cleanup_due", lambda _: False)
         for _ in range(2):
-            await target.load(UPSERT, given, origin=old, language=1).outcome()
+            await submit(target, UPSERT, given, origin=old, language=1).outcome()
             await server.run("ALTER TABLE t DROP CONSTRAINT IF EXISTS positive")
         assert await target.run("SELECT * FROM t ORDER BY id") == [(1, 3), (2, -2)]
         entries = f"SELECT * FROM molecule_effects WHERE effect_key LIKE '{old}/1%'"
         assert len(await target.run(entries)) == 3
         monkeypatch.setattr(effect_expiry, "is_cleanup_due", lambda _: True)
-        await target.load(UPSERT, given, origin=ORIGIN, language=1).outcome()
+        await submit(target, UPSERT, given, origin=ORIGIN, language=1).outcome()
         assert await target.run(entries) == []

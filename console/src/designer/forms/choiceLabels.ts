@@ -41,6 +41,7 @@ const CHOICES: Record<string, Record<string, string>> = {
     continue: "Pass the document on unchanged",
   },
   on_park: { block: "Later ones wait", pass: "Later ones go ahead" },
+  outdated_writes: { skip: "Leave them out", replay: "Send them before the newer ones" },
   overlap: {
     allow: "Run both",
     queue: "Wait for the earlier one",

@@ -133,6 +133,7 @@ const LABELS: Record<string, string> = {
   "options.max_failed": "Failed documents to tolerate",
   "options.on_dead_letter": "Executions with the key of a dead letter",
   "options.outage_wait": "Wait for an unreachable target for",
+  "options.outdated_writes": "Outdated writes in a retry",
   "options.overlap": "If an earlier execution is unfinished",
   "options.placement": "Nodes to run on",
   "options.pool_scope": "Connection limits apply to",

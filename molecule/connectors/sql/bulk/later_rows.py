@@ -5,9 +5,10 @@ Memory grows only with the unwritten documents that precede a written one.
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from typing import Final
 
-from molecule.component.contract import CallContext, LaterRows, RowKeys
+from molecule.component.contract import CallContext, LaterRow, LaterRows, RowKeys
 from molecule.component.look_ahead import ListPart
 from molecule.connectors.sql.bulk import effect_ledger, match_keys, replaced_rows
 from molecule.connectors.sql.bulk.fitting import TableWrite
@@ -15,9 +16,12 @@ from molecule.connectors.sql.bulk.replaced_rows import ReplacedFields, RowWrite
 from molecule.connectors.sql.bulk.request_rows import RequestRows
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import EFFECTS_TABLE
-from molecule.connectors.sql.stored_results import TypedResult
 from molecule.data.rows.row_batches import Rows
 from molecule.model.naming.ids import EffectKey
+
+_ELSEWHERE: Final = -1
+"""The position of a later row, which need not be in the request."""
+_LooseKey = tuple[str, ...]
 
 
 async def find(
@@ -34,24 +38,52 @@ async def find(
             await asyncio.to_thread(candidates.add, *await earlier(), set())
         unwritten_parts.clear()
         await asyncio.to_thread(candidates.add, bodies, keys, written)
-    return await asyncio.to_thread(candidates.by_effect_key)
+    for part in unwritten_parts if candidates.has_conflicts else ():
+        await asyncio.to_thread(candidates.add, *await part(), set(), is_trailing=True)
+    return LaterRows(await asyncio.to_thread(candidates.by_effect_key))
 
 
 async def replaced(
-    write: TableWrite, given: RequestRows, is_new: Sequence[bool], call: CallContext
+    write: TableWrite,
+    given: RequestRows,
+    is_new: Sequence[bool],
+    call: CallContext,
+    *,
+    only_lasting: bool = False,
 ) -> ReplacedFields:
-    """Return the rows of the new documents that conflict with their `call.later_rows`."""
-    if not (later := call.later_rows):
+    """Return the rows of the new documents that conflict with their `call.later_rows`.
+
+    With `only_lasting`, a row counts only if no unwritten row can set its fields again.
+    """
+    later = call.later_rows
+    if not later or (only_lasting and not later.is_complete):
         return {}
-    keys = call.row_keys.all() if call.row_keys else [call.effect_key]
+    keys, following = _effect_keys(call), later.by_effect_key
     owners, match = given.owners(), tuple(write.match_fields)
-    indexes = [at for at, one in enumerate(owners) if is_new[one] and keys[one] in later]
+    indexes = [at for at, one in enumerate(owners) if is_new[one] and keys[one] in following]
     series: dict[int, list[RowWrite]] = defaultdict(list)
     for at, row in zip(indexes, given.typed_rows(indexes), strict=True):
         series[owners[at]].append(RowWrite(at, *row, match, is_new=True))
     for owner, writes in series.items():
-        writes.extend(RowWrite(-1, *row, match, is_new=False) for row in later[keys[owner]])
-    return await replaced_rows.find(write, *series.values())
+        writes.extend(
+            RowWrite(_ELSEWHERE, one.row, one.types, match, is_new=not one.is_written)
+            for one in following[keys[owner]]
+            if one.is_written or (only_lasting and one.effect_key not in later.refused)
+        )
+    result = await replaced_rows.find(write, *series.values(), only_lasting=only_lasting)
+    result.pop(_ELSEWHERE, None)
+    return result
+
+
+def record_refusals(call: CallContext, documents: Iterable[int]) -> None:
+    """Stop counting on these documents of a request to overwrite an earlier row."""
+    if call.later_rows:
+        keys = _effect_keys(call)
+        call.later_rows.refused.update(keys[at] for at in documents)
+
+
+def _effect_keys(call: CallContext) -> Sequence[EffectKey]:
+    return call.row_keys.all() if call.row_keys else [call.effect_key]
 
 
 async def _written(client: Sql, keys: RowKeys, timeout_s: float) -> set[int]:
@@ -65,33 +97,53 @@ async def _written(client: Sql, keys: RowKeys, timeout_s: float) -> set[int]:
 
 
 class _Candidates:
-    """The rows of each loose key that an unwritten row has, with their positions in the list."""
+    """The rows of each loose key that an unwritten row has, with their documents' positions."""
 
     def __init__(self, match: Sequence[str]) -> None:
         self._match, self._count = match, 0
-        self._unwritten: dict[tuple[str, ...], list[tuple[int, EffectKey]]] = {}
-        self._written: dict[tuple[str, ...], dict[str, tuple[int, TypedResult]]] = {}
-        """The last row for each spelling of the key and each set of fields."""
+        self._unwritten: dict[_LooseKey, dict[EffectKey, int]] = {}
+        self._later: dict[_LooseKey, dict[str, tuple[tuple[int, int], LaterRow]]] = {}
+        """The last written and the last unwritten row of each spelling and each set of fields."""
+        self._conflicting: set[_LooseKey] = set()
+        """The keys for which a written row follows an unwritten one."""
 
-    def add(self, bodies: Rows, keys: RowKeys, written: set[int]) -> None:
+    @property
+    def has_conflicts(self) -> bool:
+        return bool(self._conflicting)
+
+    def add(
+        self, bodies: Rows, keys: RowKeys, written: set[int], *, is_trailing: bool = False
+    ) -> None:
+        """Add the next part. `is_trailing` means that no written document follows."""
         if len(written) == len(bodies) and not self._unwritten:
             return
         given, effect_keys, indexes = RequestRows.of(bodies), keys.all(), []
-        loose = match_keys.loose(given.rows, self._match)
-        for at, (key, owner) in enumerate(zip(loose, given.owners(), strict=True)):
-            if owner not in written:
-                self._unwritten.setdefault(key, []).append((self._count + at, effect_keys[owner]))
-            elif key in self._unwritten:
-                indexes.append(at)
+        loose, owners = match_keys.loose(given.rows, self._match), given.owners()
+        for at, (key, owner) in enumerate(zip(loose, owners, strict=True)):
+            if owner in written:
+                if key in self._unwritten:
+                    self._conflicting.add(key)
+                    indexes.append(at)
+            elif key in self._conflicting or not is_trailing:
+                position = self._count + owner
+                # The step skips a document that repeats an earlier one's effect key.
+                earlier = self._unwritten.setdefault(key, {})
+                if (
+                    earlier.setdefault(effect_keys[owner], position) == position
+                    and len(earlier) > 1
+                ):
+                    indexes.append(at)
         for at, (row, types) in zip(indexes, given.typed_rows(indexes), strict=True):
-            variant = repr(([row[name] for name in self._match], list(row)))
-            self._written.setdefault(loose[at], {})[variant] = self._count + at, (row, types)
-        self._count += len(loose)
+            one = LaterRow(row, types, effect_keys[owners[at]], owners[at] in written)
+            variant = repr(([row[name] for name in self._match], list(row), one.is_written))
+            self._later.setdefault(loose[at], {})[variant] = (self._count + owners[at], at), one
+        self._count += len(bodies)
 
-    def by_effect_key(self) -> LaterRows:
-        later: dict[EffectKey, dict[int, TypedResult]] = {}
-        for key, variants in self._written.items():
-            for position, effect_key in self._unwritten[key]:
-                if rows := {at: row for at, row in variants.values() if at > position}:
+    def by_effect_key(self) -> dict[EffectKey, list[LaterRow]]:
+        later: dict[EffectKey, dict[tuple[int, int], LaterRow]] = {}
+        for key, variants in self._later.items():
+            for effect_key, position in self._unwritten[key].items():
+                rows = {at: row for at, row in variants.values() if at[0] > position}
+                if any(row.is_written for row in rows.values()):
                     later.setdefault(effect_key, {}).update(rows)
         return {key: [rows[at] for at in sorted(rows)] for key, rows in later.items()}

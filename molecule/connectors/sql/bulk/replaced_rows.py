@@ -22,6 +22,10 @@ OMISSION_WARNING: Final = (
     "warning: this attempt left out values of a missing row, because a later row with the same key "
     "has replaced them; if the earlier row should win, send it again"
 )
+REPLAY_WARNING: Final = (
+    "warning: this attempt wrote a missing row over a later row with the same key; unless a still "
+    "later one is written too, send the latest row again, and set `outdated_writes: skip`"
+)
 ReplacedFields = dict[int, set[str]]
 """By the index of a row or its document, the case-folded fields that later rows have set."""
 _Match = tuple[str, ...]
@@ -45,10 +49,13 @@ class RowWrite(NamedTuple):
             yield match, repr(tuple(key.values())), key
 
 
-async def find(table: TableWrite, *series: Sequence[RowWrite]) -> ReplacedFields:
+async def find(
+    table: TableWrite, *series: Sequence[RowWrite], only_lasting: bool = False
+) -> ReplacedFields:
     """Return the new rows that conflict with a later, written one of the same series.
 
-    Two spellings of a key conflict only while the table has a row that matches both.
+    Two spellings of a key conflict only while the table has a row that matches both. With
+    `only_lasting`, the fields that a later new row sets again are no conflict.
     """
     writes = list(chain.from_iterable(series))
     matches = {tuple(sorted(map(str.casefold, one.match))) for one in writes if one.match}
@@ -57,9 +64,8 @@ async def find(table: TableWrite, *series: Sequence[RowWrite]) -> ReplacedFields
         keys = await tables.computed(len(writes), partial(_ambiguous_keys, writes, match))
         texts = await match_keys.stored(table, list(keys.values()))
         stored[match] = dict(zip(keys, texts, strict=True))
-    return await tables.computed(
-        len(writes), lambda: dict(chain.from_iterable(_conflicts(one, stored) for one in series))
-    )
+    conflicts = (_conflicts(one, stored, only_lasting=only_lasting) for one in series)
+    return await tables.computed(len(writes), lambda: dict(chain.from_iterable(conflicts)))
 
 
 def _ambiguous_keys(writes: Sequence[RowWrite], match: _Match) -> dict[str, TypedResult]:
@@ -72,10 +78,11 @@ def _ambiguous_keys(writes: Sequence[RowWrite], match: _Match) -> dict[str, Type
 
 
 def _conflicts(
-    writes: Sequence[RowWrite], stored: Mapping[_Match, Mapping[str, str]]
+    writes: Sequence[RowWrite], stored: Mapping[_Match, Mapping[str, str]], *, only_lasting: bool
 ) -> Iterator[tuple[int, set[str]]]:
     later: dict[tuple[_Match, str], dict[str, Any]] = {}
     deleted: set[tuple[_Match, str]] = set()
+    restored: dict[tuple[_Match, str], set[str]] = defaultdict(set)
     for write in reversed(writes):
         row = {name.casefold(): value for name, value in write.row.items()}
         for match, spelling, _ in write.keys(stored):
@@ -91,8 +98,11 @@ def _conflicts(
             elif key in deleted or any(
                 name not in match and row.get(name, value) != value
                 for name, value in later.get(key, {}).items()
+                if name not in restored[key]
             ):
                 yield write.position, set(later.get(key, row)).difference(match)
+            elif only_lasting:
+                restored[key].update(row)
 
 
 def lasting(

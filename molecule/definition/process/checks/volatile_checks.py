@@ -25,6 +25,7 @@ VOLATILE: Final = "volatile"
 _ALLOWED_OPTIONS: Final = (
     "durability",
     "timeout",
+    "outdated_writes",
     "pool_scope",
     "keep_types",
     "missing_fields",

@@ -153,6 +153,7 @@ class CaseReader:
             version="" if view["version"] == version.id else view["version"],
             is_part=family.is_part(view["id"]),
             is_resumed=bool(view.get("resumed_at")),
+            continued=tuple(family.continued_by(view["id"])),
             has_bad_data=view["error_code"] in _BAD_DATA_CODES,
             lacks_rows=view["error_code"] == "incomplete",
             has_changed_source=view["error_code"] == "source_changed",

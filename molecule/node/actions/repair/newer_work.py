@@ -1,18 +1,20 @@
 """Find the writes that a repair could overwrite, and the executions with which it could race."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import AsyncIterator, Iterable, Iterator
 from itertools import islice
 from typing import Final
 
 from molecule.model.runtime.repair_profile import PredictedWrite, RepairProfile
 from molecule.node.actions.repair.neighbours import Neighbour, Neighbours, since
 from molecule.node.actions.repair.sources import RepairSources, letter_of, owner_of
+from molecule.node.operation_handlers import View
 from molecule.repair import ordering
 from molecule.repair.facts import NewerWork, NewerWrite
+from molecule.repair.ordering import Outcome
 
 _COMPARED_MAX: Final = 20
 """How many of the latest executions are compared for one record."""
-_Outcomes = dict[str, list[tuple[PredictedWrite, bool]]]
+_Outcomes = dict[str, list[Outcome]]
 
 
 class NewerWorkFinder:
@@ -52,49 +54,70 @@ class NewerWorkFinder:
             if other.age < own.age and not is_same_file:
                 continue
             is_tie, is_sibling = other.age == own.age, other.origin == own.origin
-            outcomes = await self._outcomes_of(other)
-            is_same_input = is_tie and is_sibling and other.id in self._whole_attempts
-            for each, is_certain in outcomes.get(write.record, ()):
+            outcomes = (await self._outcomes_of(other)).get(write.record, ())
+            is_redriven = other.id not in self._whole_attempts
+            is_in_turn = is_sibling and any(
+                one.is_in_turn and _is_same(one.write, write) for one in outcomes
+            )
+            for each, is_certain, _ in outcomes:
                 if not (is_tie and is_sibling) or each.order[: len(write.order)] > write.order:
                     is_later = (is_sibling or not is_tie) and not is_same_file
-                    is_same_list = is_same_input and each.step == write.step
+                    sibling = each if is_tie and is_sibling else None
                     found.append(
-                        NewerWrite(other.id, each.fields, is_certain and is_later, is_same_list)
+                        NewerWrite(
+                            other.id,
+                            each.fields,
+                            is_certain and is_later,
+                            sibling,
+                            is_redriven,
+                            is_in_turn,
+                        )
                     )
-            if sum(not one.is_same_list for one in found) >= _COMPARED_MAX:
+            if sum(one.sibling is None for one in found) >= _COMPARED_MAX:
                 break
         return tuple(found)
 
     async def _outcomes_of(self, other: Neighbour) -> _Outcomes:
         if other.id not in self._outcomes:
             outcomes: _Outcomes = {}
-            for write, is_certain in await self._performed(other):
-                outcomes.setdefault(write.record, []).append((write, is_certain))
+            for outcome in await self._performed(other):
+                outcomes.setdefault(outcome.write.record, []).append(outcome)
             self._outcomes[other.id] = outcomes
         return self._outcomes[other.id]
 
-    async def _performed(self, other: Neighbour) -> list[tuple[PredictedWrite, bool]]:
-        """Return the predicted writes that may have happened, and whether that is certain."""
+    async def _performed(self, other: Neighbour) -> list[Outcome]:
+        """Return the predicted writes that may have happened."""
         view, writes = await self._sources.view(other.id), other.writes or []
         if view is None:
-            return [(write, False) for write in writes]
+            return [Outcome(write) for write in writes]
         if not view["begins_at"]:
             self._whole_attempts.add(other.id)
         past = await self._sources.past(view)
         profile = await self._sources.former_profile(owner_of(view), view["version"])
         if profile is None or view.get("caught_errors") or not past.is_complete:
-            return [(write, False) for write in writes]
-        failed_at = {
-            row.document: letter_of(row)
-            async for row in self._sources.letters(other.id, only_open=False)
-        }
+            return [Outcome(write) for write in writes]
         # A resumed execution lacks the documents that had become dead letters before.
-        is_known = len(failed_at) == view["dead_letters"]
-        if view.get("resumed_at"):
-            origin = await self._sources.view(other.origin)
-            is_known &= origin is not None and not origin["dead_letters"]
+        failed_at, is_known = {}, True
+        async for one in self._with_resumed(view):
+            if one is None:
+                is_known = False
+                break
+            own = {
+                row.document: letter_of(row)
+                async for row in self._sources.letters(one["id"], only_open=False)
+            }
+            is_known &= len(own) == one["dead_letters"]
+            failed_at.update(own)
         ran_to_end = is_known and await self._sources.ran_to_end(view)
-        return list(ordering.performed(writes, past, profile, failed_at, ran_to_end=ran_to_end))
+        outcomes = ordering.performed(writes, past, profile, failed_at, ran_to_end=ran_to_end)
+        return [one if is_known else one._replace(is_in_turn=False) for one in outcomes]
+
+    async def _with_resumed(self, view: View | None) -> AsyncIterator[View | None]:
+        """Yield an execution and those that it continues, with None for one that was purged."""
+        yield view
+        while view is not None and view.get("resumed_at") and view["id"] != view["origin"]:
+            view = await self._sources.view(view.get("repair_of") or view["origin"])
+            yield view
 
     async def _completed_read(
         self, index: Neighbours, own: Neighbour, profile: RepairProfile
@@ -111,6 +134,10 @@ class NewerWorkFinder:
             if content is not None and content == await self._sources.input(own.origin):
                 return other.id
         return ""
+
+
+def _is_same(one: PredictedWrite, other: PredictedWrite) -> bool:
+    return (one.step, one.document) == (other.step, other.document)
 
 
 def _racing(
