@@ -46,7 +46,7 @@ class Rewrites:
         step = self._steps[sibling.step]
         # If both were written, the target either ignores both repeats or applies them in order.
         is_kept = (step.keeps_order or newer.implies_earlier) and sibling.step == write.step
-        return not (is_kept or (self.replays and step.reapplies_writes))
+        return not (is_kept or (step.reapplies_writes and (self.replays or step.keeps_order)))
 
 
 def _fields(write: PredictedWrite) -> tuple[str | None, ...]:

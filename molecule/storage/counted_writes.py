@@ -15,6 +15,7 @@ from molecule.storage.row_types import HistoryRow
 
 _SUCCESSORS_MAX: Final = 200
 """Bounds the time for which the leader's other deliveries wait."""
+_UNREADABLE: Final = (DamagedData, zlib.error, ValueError, TypeError, LookupError)
 _SUCCESSORS: Final = "SELECT execution FROM history_track WHERE name = ? LIMIT ?"
 
 
@@ -37,5 +38,22 @@ async def read_counted_writes(
             if (view := orjson.loads(row.body))["origin"] == origin:
                 tallies.append(b64decode(view.get(tally.FIELD, "")))
         return tally.counted_writes(tallies)
-    except (DamagedData, zlib.error, ValueError, TypeError, LookupError):
+    except _UNREADABLE:
         return None  # A balance must not keep a retry from starting.
+
+
+async def read_redriven_writes(
+    latest: str, history_one: Callable[[str], Awaitable[HistoryRow | None]]
+) -> Mapping[str, int] | None:
+    """Like `read_counted_writes`, for the attempts at one dead letter up to `latest`."""
+    tallies: list[bytes] = []
+    try:
+        while len(tallies) < _SUCCESSORS_MAX and (row := await history_one(latest)):
+            view = orjson.loads(row.body)
+            if not view["begins_at"]:
+                return tally.counted_writes(tallies)
+            tallies.append(b64decode(view.get(tally.FIELD, "")))
+            latest = view["repair_of"]
+    except _UNREADABLE:
+        return None
+    return None

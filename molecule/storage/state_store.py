@@ -33,7 +33,7 @@ from molecule.storage import (
     timeline_packs,
     unused_space,
 )
-from molecule.storage.counted_writes import read_counted_writes
+from molecule.storage.counted_writes import read_counted_writes, read_redriven_writes
 from molecule.storage.daily_balances import DailyBalances
 from molecule.storage.directory_lock import DirectoryLock
 from molecule.storage.erasure_queries import ErasureQueries
@@ -563,6 +563,10 @@ class StateStore:
         """Return the writes by step that the finished executions with an origin have counted."""
         buffered = self._buffer.history_rows()
         return await read_counted_writes(origin, buffered, self._lookup, self.history_one)
+
+    async def redriven_writes(self, latest: str) -> Mapping[str, int] | None:
+        """Return the writes by step that the attempts at a dead letter have counted."""
+        return await read_redriven_writes(latest, self.history_one)
 
     def _history(self, columns: tuple[Any, ...]) -> HistoryRow:
         row = sql_queries.history_row(columns, self._cipher)

@@ -150,8 +150,7 @@ class WorkingNode:
             assignment = c.AssignExecution(epoch=state.epoch, execution=execution.id, **owner)
             await node.commit_command(assign_execution=assignment)
         rows = await node.store.payloads(assignment_messages.required_payloads(execution))
-        is_retry = assignment_messages.is_retry(execution)
-        counted = await node.store.counted_writes(execution.origin) if is_retry else None
+        counted = await assignment_messages.counted_before(node.store, execution)
         order = assignment_messages.run_message(state, rows, execution, counted)
         await self._send_packages(w.ToWorker(run=order))
         self.started.append(order)

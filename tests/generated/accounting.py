@@ -7,6 +7,7 @@ import orjson
 from molecule.data.codec import payload
 from molecule.definition.process import step_roles
 from molecule.model.records.id_lists import descends
+from molecule.model.records.tally import Role
 from tests.fakes import records
 from tests.generated.reference.steps import WRITES
 
@@ -50,10 +51,13 @@ def _journal_mistakes(case, run):
     members = _members(run)
     unclaimed = {pair for pair in _writes(run) if pair[0] in later}
     rejected = [(one.stood_at, one.document.id) for one in run.letters]
+    undoing = {path for path, flow in flows.items() if flow.facts.role == Role.UNDO}
+    undone = {pair for pair in _writes(run) if pair[0] in undoing}
+    expected = {"delivered": set(_writes(run)) - undone, "undone": undone, "rejected": rejected}
     for position, row in enumerate(case.rows):
         name = f"0.{position}" if case.is_read else str(position)
         (journey,) = (one for one in records.trace(row["id"], run) if one.document == name)
-        for kind, actual in (("delivered", _writes(run)), ("rejected", rejected)):
+        for kind, actual in expected.items():
             events = (
                 event
                 for event in journey.events
@@ -63,8 +67,9 @@ def _journal_mistakes(case, run):
             own = {pair for pair in actual if pair[0] not in later and descends(pair[1], name)}
             # A combined document has the id of only one of its rows.
             own |= {pair for pair in traced if pair[0] in later and pair in actual}
-            if kind == "delivered":
+            if kind != "rejected":
                 unclaimed -= traced
+            if kind == "delivered":
                 own = {pair for pair in own if pair not in members}
                 own |= {pair for pair, ids in members.items() if row["id"] in ids}
             if traced != own:

@@ -42,6 +42,8 @@ def test_the_model_uses_no_product_code():
     ("kind", "first", "count"),
     [
         ("processes", 0, 40),
+        pytest.param("processes", 1351, 1, id="join within a record"),
+        pytest.param("unmodelled", 1186, 1, id="undone write"),
         pytest.param("replays", 0, 4, marks=pytest.mark.slow),
         pytest.param("processes", 40, 200, marks=pytest.mark.slow),
         pytest.param("unmodelled", 0, 70, marks=pytest.mark.slow),
@@ -56,7 +58,7 @@ def test_seeds_agree(kind, first, count):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "seed", [129, 248, 325, 340, 342, 418, 532, 579, 603, 1726, 1820, 3057, 13689, 16024]
+    "seed", [129, 248, 325, 340, 342, 418, 532, 579, 603, 605, 1726, 1820, 2206, 3057, 13689, 16024]
 )
 def test_rare_histories_hold(seed):
     describe = failure_of("histories", seed)

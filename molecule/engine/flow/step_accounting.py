@@ -10,7 +10,7 @@ from molecule.engine.state.run_state import Run
 from molecule.formats.streaming_split import Parts
 from molecule.model.document import Document, count_documents
 from molecule.model.records import field_counts
-from molecule.model.records.journal import Kind
+from molecule.model.records.journal import Kind, Mark
 from molecule.model.records.tally import Role
 
 _COUNTED_BY_REQUEST = (Role.SOURCE, Role.TARGET, Role.UNDO)
@@ -145,6 +145,8 @@ def _record_change(run: Run, sequence: Sequence, flow: StepFlow, outputs: list[D
         names_of = step_contexts.NameResolver(run, sequence).names
         list_changes.record_differences(run, node, inputs, outputs, names_of)
     elif head.kind == Kind.FILTERED or node.capabilities.drops_unmatched:
+        if head.kind == Kind.COMBINED:
+            head.marks |= Mark.KEEPS_IDS.value
         list_changes.record_missing(run, head, inputs, outputs)
     elif sequence.groups:
         list_changes.record_groups(run, head, inputs, sequence.groups[-1])

@@ -79,6 +79,8 @@ class Mark(IntFlag):
     """The keys belong to records that `diff` has found missing."""
     PIECES = 128
     """The documents were split from combined ones. Their keys, if any, are no new records."""
+    KEEPS_IDS = 256
+    """The step's other inputs continue under their own ids, as in a `join`."""
 
 
 @dataclass(slots=True)

@@ -216,7 +216,8 @@ class _Follower:
                 self._ended_at.add(heading.step)
         elif kind is Kind.COMBINED and entry.into is None:
             self._opaque.add(heading.step)
-            self._ended_at.add(heading.step)
+            if not (is_piece and heading.marks & Mark.KEEPS_IDS):
+                self._ended_at.add(heading.step)
         elif entry.into is not None:
             is_own = is_piece and descends(entry.into.parent, carrier.name)
             self._follow_groups(at, indexes, is_own=is_own)

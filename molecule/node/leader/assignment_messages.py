@@ -49,10 +49,21 @@ class PayloadRows(Protocol):
         """Return the writes by step that the finished executions with an origin have counted."""
         ...
 
+    async def redriven_writes(self, latest: str) -> Mapping[str, int] | None:
+        """Return the writes by step that the attempts at a dead letter have counted."""
+        ...
 
-def is_retry(execution: Execution) -> bool:
-    """Return whether an execution takes over the whole input of an earlier one."""
-    return execution.origin not in ("", execution.id) and not execution.begins_at
+
+async def counted_before(rows: PayloadRows, execution: Execution) -> Mapping[str, int] | None:
+    """Return the writes that a repair may find done and must not count again, if they are known."""
+    if execution.origin in ("", execution.id):
+        return None
+    if not execution.begins_at:
+        return await rows.counted_writes(execution.origin)
+    # Only after a failover can a redrive find a written row that no balance has.
+    if execution.attempts > 1 and execution.progress and execution.progress.repair_of:
+        return await rows.redriven_writes(execution.progress.repair_of)
+    return None
 
 
 def required_payloads(execution: Execution) -> list[PayloadName]:

@@ -530,8 +530,10 @@ class LeaderService:
             ]
             upcoming = assignment_messages.upcoming_inputs(state, batch[0][1]) if batch else ()
             payloads, read = await self._rows.payloads(names, upcoming=upcoming), set(names)
-            retries = [one for _, one in batch if assignment_messages.is_retry(one)]
-            counted = {one.id: await self._rows.counted_writes(one.origin) for one in retries}
+            counted = {
+                one.id: await assignment_messages.counted_before(self._rows, one)
+                for _, one in batch
+            }
             for delivery, _ in batch:
                 # The execution may have been unassigned or moved while its rows were read.
                 execution = decisions.deliverable(state, delivery)

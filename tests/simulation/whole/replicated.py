@@ -45,6 +45,8 @@ class Rows:
     async def counted_writes(self, origin: str) -> None:
         """Report the counts as unknown, because the simulation keeps no history."""
 
+    redriven_writes = counted_writes
+
     async def payloads(
         self, names: Sequence[PayloadName], *, upcoming: Iterable[PayloadName] = ()
     ) -> Mapping[PayloadName, PayloadRow]:

@@ -98,3 +98,20 @@ async def test_a_long_plan_names_every_cause(monkeypatch):
             "2 probably to resume at step pay",
             "1 probably to resume at step ledger",
         ]
+
+
+@pytest.mark.parametrize("source", ["batches", "deduplicated batches"])
+@pytest.mark.parametrize("mode", ["skip", "replay"])
+@pytest.mark.parametrize("on_error", ["fail", "dead_letter"])
+async def test_a_retry_leaves_the_last_row_of_a_repeated_key(source, mode, on_error):
+    """In the retry, `dedup` may drop the later row, which then restores nothing."""
+    async with player_of(Plan(source, ("mirror",), on_error, outdated_writes=mode)) as player:
+        player.targets.sql(
+            "CREATE TRIGGER five BEFORE INSERT ON mirror WHEN new.price = 5 "
+            "BEGIN SELECT raise(ABORT, 'refused'); END"
+        )
+        await player.change([(2, 1), (1, 5), (1, 6), (2, 0), (2, 3)])
+        player.targets.sql("DROP TRIGGER five")
+        await player.node.retry(player.node.started[-1].execution)
+        await player.node.settle()
+        assert player.targets.rows("mirror") == [(1, 6), (2, 3)]
