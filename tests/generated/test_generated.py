@@ -44,6 +44,7 @@ def test_the_model_uses_no_product_code():
         ("processes", 0, 40),
         pytest.param("processes", 1351, 1, id="join within a record"),
         pytest.param("unmodelled", 1186, 1, id="undone write"),
+        pytest.param("unmodelled", 156, 1, id="group in a failed block"),
         pytest.param("replays", 0, 4, marks=pytest.mark.slow),
         pytest.param("processes", 40, 200, marks=pytest.mark.slow),
         pytest.param("unmodelled", 0, 70, marks=pytest.mark.slow),

@@ -149,6 +149,11 @@ class _Follower:
         if carrier.is_item and name == carrier.name.rpartition(".")[0]:
             return carrier.via <= passed
         if not descends(name, carrier.name) or not carrier.via <= passed:
+            if (
+                carrier.combined_at
+                and self._journal[carrier.combined_at[0]][1].heading.step not in passed
+            ):
+                return False  # Outside its block, a group's id is that of its first member only.
             inside = f"{heading.step}/"
             is_around = all(step.startswith(inside) for step in carrier.via - passed)
             return (
