@@ -292,6 +292,8 @@ class LaterRows:
     """False if the step may get further rows in another iteration."""
     refused: set[EffectKey] = field(default_factory=set)
     """The documents that the target has refused since the list was read."""
+    overwritten: dict[tuple[str, ...], list[LaterRow]] = field(default_factory=dict)
+    """By key, the values that an outdated row has undone, and the rows that should replace them."""
 
     def __bool__(self) -> bool:
         return bool(self.by_effect_key)

@@ -23,13 +23,14 @@ from molecule.connectors.sql.bulk import (
     interleaving,
     later_rows,
     replaced_rows,
+    replays,
     tables,
     writing,
 )
 from molecule.connectors.sql.bulk.claims import Claims
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.refusal_log import RefusalLog
-from molecule.connectors.sql.bulk.replaced_rows import ReplacedFields
+from molecule.connectors.sql.bulk.replaced_rows import Replaced, ReplacedFields
 from molecule.connectors.sql.bulk.request_rows import RequestRows, bodies_of
 from molecule.connectors.sql.bulk.table_writer import Refusals
 from molecule.connectors.sql.bulk.target_table import TargetTable
@@ -143,9 +144,19 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
             if self._logs_refusals and call.lineage and error.error_class in _REFUSALS:
                 log = RefusalLog(client, self._target, given, call, call.lineage)
                 refused = {0} if alone else set(refused_rows(error))
-                later_rows.record_refusals(call, refused)
                 await _record_refusals(log, refused)
+                for rows in replays.record_refusals(call, given, self._target.key, refused):
+                    await self._restore(client, rows, call)
             raise
+
+    async def _restore(self, client: Sql, rows: Rows, call: CallContext) -> None:
+        try:
+            async with self._target.transaction(client, call, rows) as write:
+                await self._apply(write, rows)
+        except StepError as error:
+            # The step has warned already, and the refused document must report its own error.
+            if error.error_class not in _REFUSALS:
+                raise
 
     async def _write_rows(
         self, client: Sql, given: RequestRows, call: CallContext, *, alone: bool
@@ -198,7 +209,7 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
                 claims = await claim(client, connection, call)
                 may_replace = call.later_rows or self._refusal_log(client, given, call)
                 if may_replace and alone and not await self._can_roll_back(write):
-                    omitted = await self._replaced(client, write, given, claims, call)
+                    omitted, _ = await self._replaced(client, write, given, claims, call)
                 new = await _unwritten(write, given, claims, omitted)
             try:
                 if new.rows and cause is not None:
@@ -212,17 +223,20 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
                     raise refused[min(refused)] from None
                 raise _of_documents(dict(refused), new, claims) from None
             # The check follows the write, so that a row which is still bad reports its own cause.
-            replaced: ReplacedFields = {}
+            replaced = Replaced({})
             if claims and new.rows:
                 replaced = await self._replaced(client, write, given, claims, call)
             results = new.by_document(results or []) if self.returns_results else []
             if self.returns_results and claims is not None:
                 results = await stored_results.complete(client.dialect, connection, claims, results)
             receipt = await self._receipt(write, len(given.rows))
-            if replaced and not omitted:
+            if replaced.omitted and not omitted:
                 await connection.rollback()
-        if replaced and not omitted:
-            return await self._write_or_refuse(client, given, call, replaced, alone=alone)
+        if replaced.omitted and not omitted:
+            return await self._write_or_refuse(client, given, call, replaced.omitted, alone=alone)
+        if claims:
+            done = Replaced(omitted, replaced.replayed)
+            replays.record_commit(call, given, self._target.key, claims.is_new, done)
         is_repeat = not (new.rows if omitted else new.bodies)
         return Written(receipt, counts.changed, counts.updated, write.detail(), is_repeat, results)
 
@@ -234,8 +248,8 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
 
     async def _replaced(
         self, client: Sql, write: TableWrite, given: RequestRows, claims: Claims, call: CallContext
-    ) -> ReplacedFields:
-        """Return the fields to leave out of the new rows, because later, written rows have them."""
+    ) -> Replaced:
+        """Return the new rows that would overwrite the fields of a later, written row."""
         log = self._refusal_log(client, given, call)
         replaced = await log.record_writes(write, claims.is_new) if log else {}
         in_list = await later_rows.replaced(write, given, claims.is_new, call)
@@ -251,11 +265,11 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
             )
             replaced = await tables.computed(len(given.rows), in_request)
         if not (replaced and call.replays_writes):
-            return replaced
+            return Replaced(replaced)
         lasting = await later_rows.replaced(write, given, claims.is_new, call, only_lasting=True)
-        if replaced.keys() - lasting.keys():
+        if replayed := replaced.keys() - lasting.keys():
             write.notes = (*write.notes, replaced_rows.REPLAY_WARNING)
-        return {at: fields for at, fields in replaced.items() if at in lasting}
+        return Replaced({at: replaced[at] for at in replaced.keys() - replayed}, replayed)
 
     async def _try_each(self, write: TableWrite, rows: Rows, cause: StepError) -> None:
         """Write the rows strictly in order, or raise an error with all that are refused."""

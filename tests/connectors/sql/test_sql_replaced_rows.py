@@ -168,15 +168,11 @@ SEEDS = range(int(os.environ.get("MOLECULE_RETRY_SEEDS", "6")))
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_partial_rows_that_fail_in_several_ways_end_like_a_clean_run(target, seed):
     """In each run, the map fails some rows and the database refuses some others."""
-    rng, model, language = random.Random(seed), {}, 1 + seed % 2
+    rng, language = random.Random(seed), 1 + seed % 2
     given = []
     for n in range(30):
         row = {"id": rng.randrange(6)} | rng.choice(({"n": n}, {"s": f"s{n}"}, {"n": n, "s": "s"}))
-        model[row["id"]] = model.get(row["id"], {"id": 0, "n": None, "s": "d"}) | row
         faults = [*rng.choices(("map", "database"), k=rng.randrange(4)), "", "", "", ""]
-        if language == 1 and "n" not in row:
-            # A replay counts on each column of a later row, so the correction must not remove one.
-            faults = [fault and "map" for fault in faults]
         given.append({"row": row, "faults": faults})
     for run in range(4):
         setting, options = rng.choice(DIVISIONS)
@@ -186,7 +182,12 @@ async def test_partial_rows_that_fail_in_several_ways_end_like_a_clean_run(targe
         options = options | {"origin": ORIGIN, "language": language}
         outcome = await submit(target, UPSERT + setting, given, between=step, **options).outcome()
         assert len(outcome.dead_letters) == sum(bool(one["faults"][run]) for one in given)
-    assert set(await target.run("SELECT * FROM t")) == {tuple(r.values()) for r in model.values()}
+        model = {}
+        for row in (one["row"] for one in given if not one["faults"][run]):
+            model[row["id"]] = model.get(row["id"], {"id": 0, "n": None, "s": "d"}) | row
+        assert set(await target.run("SELECT * FROM t")) == {
+            tuple(r.values()) for r in model.values()
+        }
 
 
 @KEYS
@@ -214,13 +215,9 @@ async def test_a_replaced_row_is_written_if_its_transaction_also_has_the_last_on
     assert await target.run("SELECT id, n FROM t ORDER BY id") == [(1, 3), (2, 7)]
 
 
-@pytest.mark.parametrize(
-    ("language", "setting", "expected"),
-    [(1, "", 2), (2, "", 2), (2, DIVISIONS[2][0], 2), (1, DIVISIONS[2][0], 1)],
-)
-async def test_a_replay_warns_if_the_last_row_may_fail_after_its_commit(
-    target, language, setting, expected
-):
+@pytest.mark.parametrize("language", [1, 2])
+@pytest.mark.parametrize("setting", ["", DIVISIONS[2][0]])
+async def test_the_written_row_remains_if_the_last_one_is_refused_again(target, language, setting):
     given = with_bugs([{"id": 1, "n": n} for n in (1, 2, -3)], [1, 0, 0])
     for level in (0, 1):
         load = submit(
@@ -233,8 +230,8 @@ async def test_a_replay_warns_if_the_last_row_may_fail_after_its_commit(
         )
         outcome = await load.outcome()
     assert len(outcome.dead_letters) == 1
-    assert await target.run("SELECT n FROM t") == [(expected,)]
-    assert (REPLAY_WARNING in load.warnings) == (expected == 1)
+    assert await target.run("SELECT n FROM t") == [(2,)]
+    assert (REPLAY_WARNING in load.warnings) == bool(language == 1 and setting)
 
 
 @pytest.mark.parametrize("setting", ["effect_key: event", "when: row.n < 3"])

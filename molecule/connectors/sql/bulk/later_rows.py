@@ -5,7 +5,7 @@ Memory grows only with the unwritten documents that precede a written one.
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import Final
 
 from molecule.component.contract import CallContext, LaterRow, LaterRows, RowKeys
@@ -58,7 +58,7 @@ async def replaced(
     later = call.later_rows
     if not later or (only_lasting and not later.is_complete):
         return {}
-    keys, following = _effect_keys(call), later.by_effect_key
+    keys, following = effect_keys_of(call), later.by_effect_key
     owners, match = given.owners(), tuple(write.match_fields)
     indexes = [at for at, one in enumerate(owners) if is_new[one] and keys[one] in following]
     series: dict[int, list[RowWrite]] = defaultdict(list)
@@ -75,14 +75,8 @@ async def replaced(
     return result
 
 
-def record_refusals(call: CallContext, documents: Iterable[int]) -> None:
-    """Stop counting on these documents of a request to overwrite an earlier row."""
-    if call.later_rows:
-        keys = _effect_keys(call)
-        call.later_rows.refused.update(keys[at] for at in documents)
-
-
-def _effect_keys(call: CallContext) -> Sequence[EffectKey]:
+def effect_keys_of(call: CallContext) -> Sequence[EffectKey]:
+    """Return the effect key of each document of a request."""
     return call.row_keys.all() if call.row_keys else [call.effect_key]
 
 

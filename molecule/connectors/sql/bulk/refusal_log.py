@@ -22,6 +22,7 @@ from molecule.component.contract import CallContext, Lineage
 from molecule.connectors.sql.bulk import effect_ledger, match_keys, tables
 from molecule.connectors.sql.bulk.effect_ledger import DIGEST_LENGTH, digest
 from molecule.connectors.sql.bulk.fitting import TableWrite
+from molecule.connectors.sql.bulk.later_rows import effect_keys_of
 from molecule.connectors.sql.bulk.replaced_rows import ReplacedFields
 from molecule.connectors.sql.bulk.request_rows import RequestRows
 from molecule.connectors.sql.bulk.target_table import TargetTable
@@ -131,7 +132,7 @@ class RefusalLog:
     async def record_refusals(self, documents: Collection[int]) -> None:
         """Rank the refused documents, and those with their keys that the request has before."""
         keys = await tables.computed(len(self._given.rows), self._keys)
-        owners, effect_keys = self._given.owners(), self._effect_keys()
+        owners, effect_keys = self._given.owners(), effect_keys_of(self._call)
         last = {key: at for at, key in enumerate(keys) if owners[at] in documents}
         async with self._client.write_transaction(self._call) as connection:
             await effect_ledger.create_if_missing(self._client, connection)
@@ -154,7 +155,7 @@ class RefusalLog:
         if not (histories := await self._read(connection, few)):
             return {}
         keys = few or await tables.computed(len(rows), self._keys)
-        owners, effect_keys = self._given.owners(), self._effect_keys()
+        owners, effect_keys = self._given.owners(), effect_keys_of(self._call)
         ranks = {}
         for at, key in enumerate(keys):
             if key in histories and is_new[owners[at]]:
@@ -219,9 +220,6 @@ class RefusalLog:
             }
             for (row, _), stored_key in zip(rows, await match_keys.stored(write, keys), strict=True)
         ]
-
-    def _effect_keys(self) -> Sequence[str]:
-        return self._call.row_keys.all() if self._call.row_keys else [self._call.effect_key]
 
     def _name(self, effect_key: str) -> str:
         # The repair planner or an operator decides whether a redrive may overwrite newer data.

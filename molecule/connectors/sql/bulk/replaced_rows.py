@@ -31,6 +31,13 @@ ReplacedFields = dict[int, set[str]]
 _Match = tuple[str, ...]
 
 
+class Replaced(NamedTuple):
+    """The outdated rows of a request: those to leave out, and those to write anyway."""
+
+    omitted: ReplacedFields
+    replayed: Collection[int] = ()
+
+
 class RowWrite(NamedTuple):
     """One row of a document's write. An insert has no `match`."""
 
