@@ -16,6 +16,8 @@ class WrittenRecord(NamedTuple):
     """The fields that it sets. Empty means the whole record. Use None for an unknown part, and for
     a conditional write, whose refusal may be what keeps later steps from running.
     """
+    values: tuple[object, ...] = ()
+    """The value of each field, if known. Two writes of an equal value do not conflict."""
 
 
 @dataclass(frozen=True, slots=True)

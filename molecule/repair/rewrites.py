@@ -33,6 +33,10 @@ class Rewrites:
         shared = set(_fields(sibling))
         if write.fields and sibling.fields:
             shared &= set(write.fields).difference(self._steps[write.step].key)
+            own = set(zip(write.fields, write.values, strict=False))
+            shared -= {
+                name for name, _ in own & set(zip(sibling.fields, sibling.values, strict=False))
+            }
         if not shared:
             return False
         last = min(self._last.get((sibling.step, write.record, one), ()) for one in shared)

@@ -18,20 +18,13 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, LaterRows, Receipt, Reply, Request, StepContext
 from molecule.component.look_ahead import ListPart
 from molecule.connectors.sql import stored_results
-from molecule.connectors.sql.bulk import (
-    effect_ledger,
-    interleaving,
-    later_rows,
-    replaced_rows,
-    replays,
-    tables,
-    writing,
-)
+from molecule.connectors.sql.bulk import effect_ledger, interleaving, tables, writing
 from molecule.connectors.sql.bulk.claims import Claims
 from molecule.connectors.sql.bulk.fitting import TableWrite
-from molecule.connectors.sql.bulk.refusal_log import RefusalLog
-from molecule.connectors.sql.bulk.replaced_rows import Replaced, ReplacedFields
 from molecule.connectors.sql.bulk.request_rows import RequestRows, bodies_of
+from molecule.connectors.sql.bulk.retries import later_rows, replaced_rows, replays
+from molecule.connectors.sql.bulk.retries.refusal_log import RefusalLog
+from molecule.connectors.sql.bulk.retries.replaced_rows import Replaced, ReplacedFields
 from molecule.connectors.sql.bulk.table_writer import Refusals
 from molecule.connectors.sql.bulk.target_table import TargetTable
 from molecule.connectors.sql.bulk.writing import Written
@@ -139,24 +132,29 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
         if not alone and len(given.rows) > _LISTED_ROWS_MAX * len(bodies):
             raise refuse_batches("each document is a long list of rows already")
         try:
-            return await self._write_rows(client, given, call, alone=alone)
+            written = await self._write_rows(client, given, call, alone=alone)
         except StepError as error:
             if self._logs_refusals and call.lineage and error.error_class in _REFUSALS:
                 log = RefusalLog(client, self._target, given, call, call.lineage)
                 refused = {0} if alone else set(refused_rows(error))
                 await _record_refusals(log, refused)
-                for rows in replays.record_refusals(call, given, self._target.key, refused):
-                    await self._restore(client, rows, call)
+                replays.record_refusals(call, refused)
+                await self._restore(client, given, call, is_committed=False)
             raise
+        await self._restore(client, given, call, is_committed=True)
+        return written
 
-    async def _restore(self, client: Sql, rows: Rows, call: CallContext) -> None:
-        try:
-            async with self._target.transaction(client, call, rows) as write:
-                await self._apply(write, rows)
-        except StepError as error:
-            # The step has warned already, and the refused document must report its own error.
-            if error.error_class not in _REFUSALS:
-                raise
+    async def _restore(
+        self, client: Sql, given: RequestRows, call: CallContext, *, is_committed: bool
+    ) -> None:
+        for rows in replays.take_lost(call, given, self._target.key, is_committed=is_committed):
+            try:
+                async with self._target.transaction(client, call, rows) as write:
+                    await self._apply(write, rows)
+            except StepError as error:
+                # The step has warned already, and the request must report its own result.
+                if not is_committed and error.error_class not in _REFUSALS:
+                    raise
 
     async def _write_rows(
         self, client: Sql, given: RequestRows, call: CallContext, *, alone: bool

@@ -128,6 +128,8 @@ class PredictedWrite(NamedTuple):
     """As in `WrittenRecord`."""
     order: tuple[int, ...]
     """The document's position in the input."""
+    values: tuple[str, ...] = ()
+    """A digest of each field's value, if the step skips written documents and a retry replays."""
 
 
 def start_problem(step: str, entry: str | None) -> str:

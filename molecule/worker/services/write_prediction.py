@@ -64,6 +64,7 @@ class _Prediction:
         self._interpreter = Interpreter(process, facts, limits)
         self._order, self._now_ms = order, order.submitted_at_ms
         self._is_isolated = process.definition.options.isolation != "shared"
+        self._replays = process.definition.options.replays_writes
         self._every = list(step_roles.nested(process.definition.steps))
         self._writes: dict[tuple[str, str], list[PredictedWrite]] = {}
 
@@ -81,7 +82,10 @@ class _Prediction:
             waiting += (one for one in new if not isinstance(one, instructions.StartTimer))
             item = waiting.popleft() if waiting else None
             if self._is_end(item):
-                return [one for writes in self._writes.values() for one in writes]
+                every = [one for writes in self._writes.values() for one in writes]
+                # Values are compared only among the documents of one input.
+                is_list = len(documents) > 1 or any(any(one.order) for one in every)
+                return every if is_list else [one._replace(values=()) for one in every]
             event = await self._carry_out(item)
             await asyncio.sleep(0)
         raise _Unpredictable
@@ -155,6 +159,12 @@ class _Prediction:
         numbers = (part.partition("~")[0] for part in document.split("."))
         order = tuple(int(number) for number in numbers if number.isdecimal())
         for record in step.writes.records(request) if step.writes.records else ():
-            name = repr((step.connection, step.writes.targets, record.key)).encode()
-            digest = hashlib.sha256(name).hexdigest()[:24]
-            yield PredictedWrite(step.path, document, digest, record.fields, order)
+            name = _digest((step.connection, step.writes.targets, record.key))
+            values = record.values if self._replays and step.capabilities.looks_ahead else ()
+            yield PredictedWrite(
+                step.path, document, name, record.fields, order, tuple(map(_digest, values))
+            )
+
+
+def _digest(value: object) -> str:
+    return hashlib.sha256(repr(value).encode()).hexdigest()[:24]

@@ -8,8 +8,8 @@ import time
 import pytest
 
 from molecule.connectors.sql import effect_expiry
-from molecule.connectors.sql.bulk import later_rows
-from molecule.connectors.sql.bulk.replaced_rows import OMISSION_WARNING, REPLAY_WARNING
+from molecule.connectors.sql.bulk.retries import later_rows
+from molecule.connectors.sql.bulk.retries.replaced_rows import OMISSION_WARNING, REPLAY_WARNING
 from molecule.connectors.sql.write_operation import WriteOperation
 from molecule.data.codec import payload
 from molecule.model.effect import ErrorClass

@@ -100,13 +100,13 @@ class Node:
             writes[key].append({"id": key, "a": a, "b": b})
         return writes
 
-    def retry_dead_letters(self, name, write, rows, size):
+    def retry_dead_letters(self, name, write, rows, size, still_bad=0):
         """Let a faulty map set rows aside, correct it, and retry."""
         self.database.executescript("DELETE FROM t; DELETE FROM audit")
         self.deploy(name, WRITES[write], BROKEN)
         first = self.submit(name, rows, size)
         self.deploy(name, WRITES[write], "row")
-        assert not self.api.get(self.run(f"{first}/retry", {}))["dead_letters"]
+        assert self.api.get(self.run(f"{first}/retry", {}))["dead_letters"] == still_bad
         return self.writes_by_key()
 
     def repair_twice(self, name, write, rows, ways):
@@ -175,4 +175,28 @@ def test_a_list_with_a_repeated_key_goes_on_after_a_failure(nodes, write, fault,
     name = f"{write}-{fault}{first}-{second}"
     old, new = (node.repair_twice(name, step, rows, (first, second)) for node in nodes)
     assert new[1][-1]["b"] == 7
+    assert new == old
+
+
+def change(fault="", key=1, **fields):
+    return {"row": {"id": key, **fields}, "fault": fault}
+
+
+SHORT_CASES = {
+    "equal": [change("map", a=1, b=1), change(a=1, b=1)],
+    "equal-part": [change("map", a=1, b=1), change(a=1)],
+    "bad-last": [change("map", a=1), change(a=2), change("map", a=3), change(a=-1)],
+    "bad-between": [change("map", a=1), change(a=2), change(a=-1, b=4), change("map", a=3)],
+}
+
+
+@pytest.mark.parametrize("case", SHORT_CASES)
+@pytest.mark.parametrize(
+    ("write", "gap"), [*((one, 0) for one in WRITES if one != "put"), ("ledger", 25_000)]
+)
+def test_equal_values_and_rows_that_stay_bad_change_no_write(nodes, write, gap, case):
+    rows = list(SHORT_CASES[case])
+    rows[2:2] = [change(key=-1 - n, a=0) for n in range(gap)]
+    arguments = f"{write}-{case}-{gap}", write, rows, "short", case.startswith("bad")
+    old, new = (node.retry_dead_letters(*arguments) for node in nodes)
     assert new == old

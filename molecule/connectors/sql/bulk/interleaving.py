@@ -11,8 +11,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
 from molecule.component.contract import CallContext, Receipt, Reply, RowKeys
-from molecule.connectors.sql.bulk import effect_ledger, replaced_rows, tables, writing
+from molecule.connectors.sql.bulk import effect_ledger, tables, writing
 from molecule.connectors.sql.bulk.fitting import TableWrite
+from molecule.connectors.sql.bulk.retries import replaced_rows
 from molecule.connectors.sql.bulk.table_writer import StepRows
 from molecule.connectors.sql.bulk.target_table import TargetTable
 from molecule.connectors.sql.bulk.write_counts import WriteCounts

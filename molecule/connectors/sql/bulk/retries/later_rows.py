@@ -10,10 +10,11 @@ from typing import Final
 
 from molecule.component.contract import CallContext, LaterRow, LaterRows, RowKeys
 from molecule.component.look_ahead import ListPart
-from molecule.connectors.sql.bulk import effect_ledger, match_keys, replaced_rows
+from molecule.connectors.sql.bulk import effect_ledger, match_keys
 from molecule.connectors.sql.bulk.fitting import TableWrite
-from molecule.connectors.sql.bulk.replaced_rows import ReplacedFields, RowWrite
 from molecule.connectors.sql.bulk.request_rows import RequestRows
+from molecule.connectors.sql.bulk.retries import replaced_rows
+from molecule.connectors.sql.bulk.retries.replaced_rows import ReplacedFields, RowWrite
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import EFFECTS_TABLE
 from molecule.data.rows.row_batches import Rows

@@ -8,9 +8,9 @@ from collections.abc import Collection, Iterable, Sequence
 
 from molecule.component.contract import CallContext, LaterRow
 from molecule.connectors.sql.bulk import match_keys
-from molecule.connectors.sql.bulk.later_rows import effect_keys_of
-from molecule.connectors.sql.bulk.replaced_rows import Replaced
 from molecule.connectors.sql.bulk.request_rows import RequestRows
+from molecule.connectors.sql.bulk.retries.later_rows import effect_keys_of
+from molecule.connectors.sql.bulk.retries.replaced_rows import Replaced
 from molecule.data.rows.row_batches import Rows
 
 
@@ -34,7 +34,12 @@ def record_commit(
         if not (is_new[owners[at]] and (at in replaced.replayed or key in later.overwritten)):
             continue
         written = set(map(str.casefold, row)).difference(replaced.omitted.get(at, ()))
-        kept = _narrowed(later.overwritten.pop(key, ()), match, written, is_among=False)
+        others = (
+            one
+            for one in later.overwritten.pop(key, ())
+            if one.effect_key != effect_keys[owners[at]]
+        )
+        kept = _narrowed(others, match, written, is_among=False)
         if at in replaced.replayed:
             following = later.by_effect_key.get(effect_keys[owners[at]], ())
             their_keys = match_keys.loose(_rows(following), match) if following else []
@@ -44,18 +49,32 @@ def record_commit(
             later.overwritten[key] = kept
 
 
-def record_refusals(
-    call: CallContext, given: RequestRows, match: Sequence[str], documents: Collection[int]
+def record_refusals(call: CallContext, documents: Collection[int]) -> None:
+    """Stop counting on these documents of a request to overwrite an earlier row."""
+    if call.later_rows:
+        effect_keys = effect_keys_of(call)
+        call.later_rows.refused.update(effect_keys[at] for at in documents)
+
+
+def take_lost(
+    call: CallContext, given: RequestRows, match: Sequence[str], *, is_committed: bool
 ) -> list[Rows]:
-    """Stop counting on these documents, and return the rows to restore for each of their keys."""
-    if not (later := call.later_rows):
+    """Return, for each key of a request, the overwritten values that no row will replace now."""
+    later = call.later_rows
+    if not (later and later.overwritten and later.refused):
         return []
-    effect_keys, result = effect_keys_of(call), []
-    later.refused.update(effect_keys[at] for at in documents)
-    for key in match_keys.loose(given.rows, match) if later.overwritten else ():
-        if any(one.effect_key in later.refused for one in later.overwritten.get(key, ())):
-            written = [one for one in later.overwritten.pop(key) if one.is_written]
-            result.append(_rows(written))
+    keys, effect_keys, result = match_keys.loose(given.rows, match), effect_keys_of(call), []
+    # The other documents of a refused request are sent again, and may still set the fields.
+    owners = zip(keys, given.owners(), strict=True)
+    waiting = {key for key, at in owners if not (is_committed or effect_keys[at] in later.refused)}
+    for key in sorted((later.overwritten.keys() & keys) - waiting):
+        rows = [one for one in later.overwritten[key] if one.effect_key not in later.refused]
+        if len(rows) == len(later.overwritten[key]):
+            continue
+        expected = {name.casefold() for one in rows if not one.is_written for name in one.row}
+        later.overwritten[key] = _narrowed(later.overwritten[key], match, expected, is_among=True)
+        if lost := _narrowed(rows, match, expected, is_among=False):
+            result.append(_rows(lost))
     return result
 
 

@@ -22,9 +22,9 @@ from molecule.component.contract import CallContext, Lineage
 from molecule.connectors.sql.bulk import effect_ledger, match_keys, tables
 from molecule.connectors.sql.bulk.effect_ledger import DIGEST_LENGTH, digest
 from molecule.connectors.sql.bulk.fitting import TableWrite
-from molecule.connectors.sql.bulk.later_rows import effect_keys_of
-from molecule.connectors.sql.bulk.replaced_rows import ReplacedFields
 from molecule.connectors.sql.bulk.request_rows import RequestRows
+from molecule.connectors.sql.bulk.retries.later_rows import effect_keys_of
+from molecule.connectors.sql.bulk.retries.replaced_rows import ReplacedFields
 from molecule.connectors.sql.bulk.target_table import TargetTable
 from molecule.connectors.sql.connector import Sql
 
