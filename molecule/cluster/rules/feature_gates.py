@@ -31,6 +31,9 @@ ORDERED_WRITES: Final = 10
 REPLICATED_ROWS: Final = 10
 """The rules version from which the steps of a replication see changes as rows."""
 
+RECORD_GUARANTEES: Final = 11
+"""The rules version from which the cluster records and enforces facts about single records."""
+
 FINALIZING_COMMANDS: Final = frozenset({"finalize_upgrade", "activate_rules"})
 """The commands that may enter the log before their rules version is active, to activate it."""
 

@@ -70,7 +70,7 @@ from molecule.model.runtime.execution_states import ExecutionState, WaitReason
 from molecule.model.runtime.retention_classes import DOCUMENT_CLASSES, RetentionClass
 from molecule.model.settings.connection_gate_policy import GatePolicy
 
-RULES_VERSION: Final = 10
+RULES_VERSION: Final = 11
 """The newest rules version that this software supports.
 
 When a rule changes, the code for its old behaviour is kept. A state follows the rules version
