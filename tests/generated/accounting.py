@@ -5,7 +5,7 @@ from collections import Counter
 import orjson
 
 from molecule.data.codec import payload
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.model.records.id_lists import descends
 from molecule.model.records.tally import Role
 from tests.fakes import records

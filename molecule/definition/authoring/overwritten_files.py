@@ -10,7 +10,7 @@ import re
 from typing import Final
 
 from molecule.component.file_path_conflicts import SAME_PATH, WritesFiles
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
 from molecule.expression.expression import Expression

@@ -13,11 +13,11 @@ from molecule.component.registry import Registry
 from molecule.component.spec import Spec, former_names
 from molecule.component.triggering import PER_MESSAGE
 from molecule.config import Limits
+from molecule.definition.analysis import progress_plan, record_flow, rereads, row_reports
 from molecule.definition.process import (
     compensation,
     fast_failover,
     message_batches,
-    record_flow,
     subprocess_calls,
     variables,
 )
@@ -34,7 +34,6 @@ from molecule.definition.process.language_versions import (
     declared_version,
     keeps_types_by_value,
 )
-from molecule.definition.process.loads import progress_plan, rereads, row_reports
 from molecule.definition.process.model import (
     Options,
     ProcessDefinition,

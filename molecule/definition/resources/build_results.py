@@ -13,7 +13,7 @@ from molecule.component.registry import Component
 from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.component.triggering import TRIGGER_PROPERTY, DefaultOrder, Stamp
 from molecule.config import Limits
-from molecule.definition.process.loads.rereads import repeated_removals
+from molecule.definition.analysis.rereads import repeated_removals
 from molecule.definition.process.model import Options, ProcessDefinition, StepNode
 from molecule.definition.resources.listener_slashes import listener_of
 from molecule.definition.syntax.safe_yaml import YamlNode

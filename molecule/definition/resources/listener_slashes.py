@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Final
 
 from molecule.component.listener_protocols import ListenerSettings
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.model.naming import http_path
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from molecule.data.types.shapes import UNKNOWN
+from molecule.definition.analysis.record_flow import FILE_CONNECTORS
 from molecule.definition.process.field_checks import FieldCheck, FieldRead, FieldSource, SourceKind
 from molecule.definition.process.model import (
     OnError,
@@ -18,7 +19,6 @@ from molecule.definition.process.model import (
     TriggerNode,
     WhenEmpty,
 )
-from molecule.definition.process.record_flow import FILE_CONNECTORS
 from molecule.definition.process.state_usage import expressions_in
 from molecule.definition.shapes import flow, step_results
 from molecule.expression.compiled.syntax import DOCUMENT

@@ -5,7 +5,7 @@ from dataclasses import replace
 from itertools import takewhile
 
 from molecule.data.rows.row_batches import Rows
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import StepFlow, StepNode
 from molecule.engine.accounting import business_keys, entries
 from molecule.engine.accounting.business_keys import Key

@@ -5,8 +5,7 @@ from itertools import pairwise
 from typing import Final
 
 from molecule.data.batches.contract import BatchOperation, JointOperation
-from molecule.definition.process import step_roles
-from molecule.definition.process.loads import rereads
+from molecule.definition.analysis import rereads, step_roles
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.engine.control import start_at_step
 from molecule.engine.recovery import version_checks

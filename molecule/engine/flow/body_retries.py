@@ -8,8 +8,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from molecule.data.lists.document_lists import DocumentList
-from molecule.definition.process import step_roles
-from molecule.definition.process.loads import rereads
+from molecule.definition.analysis import rereads, step_roles
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import error_catching, step_contexts
 from molecule.engine.flow.step_contexts import EMPTY

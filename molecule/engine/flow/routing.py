@@ -6,7 +6,7 @@ These functions change no frame, so a worker's thread uses them for the rows of 
 from collections.abc import Iterable
 
 from molecule.component.contract import Emit, EndExecution
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OnError, OutputMode, ProcessDefinition, StepNode
 from molecule.engine.flow import block_results, step_outcomes
 from molecule.engine.protocol.events import SELECTED, FailedRow, Outcome, StepOutcome

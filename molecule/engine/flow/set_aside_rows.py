@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from molecule.component.triggering import BAD_RECORDS, TRIGGER_PROPERTY
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.state.frames import BODY
 from molecule.engine.state.run_state import Run

@@ -10,7 +10,7 @@ from typing import Any, Final
 from molecule.component.contract import StepContext
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.lists.document_lists import DocumentList, lineage
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import StepNode
 from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
 from molecule.engine.flow import list_keys, variable_access

@@ -12,7 +12,7 @@ from typing import Final
 
 from molecule.data.lists import packed_lists
 from molecule.data.lists.document_lists import DocumentList, lineage
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.flow import dead_letter_parents, set_aside_rows, step_contexts
 from molecule.engine.protocol import failures

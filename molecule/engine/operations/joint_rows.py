@@ -13,7 +13,7 @@ from molecule.component.contract import Reply
 from molecule.data.lists import merging
 from molecule.data.lists.list_writer import store_rows
 from molecule.data.rows.row_batches import Rows
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.flow import (

@@ -5,8 +5,8 @@ from typing import Any
 
 from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.contract import Receipt, Reply
+from molecule.definition.analysis.record_flow import FILE_CONNECTORS
 from molecule.definition.process.model import StepFlow
-from molecule.definition.process.record_flow import FILE_CONNECTORS
 from molecule.engine.accounting import entries
 from molecule.engine.flow import selection, step_accounting
 from molecule.engine.recovery import repeated_changes

@@ -13,7 +13,7 @@ from typing import Any, Final
 from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.contract import Reply
 from molecule.data.lists.document_lists import DocumentList
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import step_outcomes
 from molecule.engine.flow.step_contexts import EMPTY

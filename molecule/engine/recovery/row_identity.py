@@ -3,7 +3,7 @@
 import hashlib
 
 from molecule.data.lists.document_lists import DocumentList
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.engine.flow import step_accounting, step_contexts
 from molecule.engine.protocol.events import BatchesRan
 from molecule.engine.protocol.failures import Failure

@@ -4,7 +4,7 @@ import hashlib
 from collections.abc import Collection
 from itertools import islice
 
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import ProcessDefinition, StepNode
 
 

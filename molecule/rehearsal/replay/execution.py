@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 from molecule.component.contract import JointRows, Receipt, Reply, Request
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.codec import payload
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import Event, RequestFailed, RequestPerformed, StepOutcome

@@ -10,7 +10,8 @@ from molecule.component.spec import Field, FieldKind
 from molecule.config import Limits
 from molecule.data.batches.contract import BatchOperation
 from molecule.definition import package
-from molecule.definition.process import state_usage, step_roles
+from molecule.definition.analysis import step_roles
+from molecule.definition.process import state_usage
 from molecule.definition.process.model import StepNode
 from molecule.definition.shapes.declared import record_schema_of
 from molecule.expression.expression import Expression, Expressions

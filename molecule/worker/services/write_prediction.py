@@ -16,7 +16,7 @@ from molecule.component.contract import Reply, Request
 from molecule.config import Limits
 from molecule.data.codec import payload
 from molecule.data.rows.long_results import SUMMARY_MEDIA_TYPE
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.control import repair_profiles

@@ -10,7 +10,7 @@ from molecule.component.contract import FailedRecord, JointPart, Receipt, Reply
 from molecule.data.lists.list_builder import Spilled
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_equality import ExactKey
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.flow import selection
 from molecule.engine.protocol import failures, rejected_records

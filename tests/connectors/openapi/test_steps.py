@@ -6,10 +6,10 @@ from dataclasses import replace
 import pytest
 
 from molecule.config import Limits
+from molecule.definition.analysis import step_roles
 from molecule.definition.imported import packaging
 from molecule.definition.imported.importing import Selection
 from molecule.definition.package import contents
-from molecule.definition.process import step_roles
 from molecule.model.effect import Effect
 from molecule.model.errors import StepError
 from molecule.rehearsal import mock_targets, suite

@@ -8,7 +8,8 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
 
 from molecule.component.field_changes import field_changes_of
-from molecule.definition.process import state_usage, step_roles
+from molecule.definition.analysis import step_roles
+from molecule.definition.process import state_usage
 from molecule.definition.process.model import (
     MaxFailed,
     OnError,

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 from molecule.component.field_changes import field_changes_of
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OnError, OutputMode, StepNode
 from molecule.definition.process.replication.expression_facts import is_same_for_table, is_volatile
 

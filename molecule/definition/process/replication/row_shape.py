@@ -14,7 +14,7 @@ from typing import Final
 import orjson
 
 from molecule.component.field_changes import field_changes_of
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import RowShape, StepNode, TriggerNode
 from molecule.definition.process.replication import expression_facts, obstacles, upserts
 from molecule.definition.process.replication.expression_facts import is_same_for_table

@@ -10,7 +10,7 @@ import structlog
 
 from molecule.connectors.sql.replication import comparison
 from molecule.connectors.support.warehouses.write import Write
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.model import error_text
 from molecule.model.document import Document

@@ -7,7 +7,7 @@ from functools import cached_property
 from molecule.component.config import Config
 from molecule.connectors.support.warehouses.target import match_column
 from molecule.data.codec.payload import encode_value
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import RowShape, StepNode
 from molecule.definition.process.state_usage import expressions_in
 from molecule.definition.resources.build_results import RunnableProcess

@@ -14,7 +14,7 @@ from itertools import takewhile
 from typing import Final
 
 from molecule.component.writes import Writes
-from molecule.definition.process import step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import (
     OutputMode,
     ProcessDefinition,

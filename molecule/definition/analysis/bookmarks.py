@@ -8,7 +8,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 from typing import Final
 
-from molecule.definition.process import state_usage, step_roles
+from molecule.definition.analysis import step_roles
+from molecule.definition.process import state_usage
 from molecule.definition.process.model import Bookmarks, OutputMode, StepNode
 from molecule.expression.expression import Expression
 from molecule.model.effect import Effect

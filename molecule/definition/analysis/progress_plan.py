@@ -5,8 +5,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
-from molecule.definition.process import step_roles
-from molecule.definition.process.loads import bookmarks, rereads
+from molecule.definition.analysis import bookmarks, rereads, step_roles
 from molecule.definition.process.model import (
     BaselinePlan,
     ChangeReceiver,

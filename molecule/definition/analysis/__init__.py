@@ -1,0 +1,1 @@
+"""Analyse a parsed process from the declarations of its trigger and steps."""

@@ -1,1 +1,0 @@
-"""Plan how a load records its progress, reads its source again and reports bad rows."""
