@@ -17,7 +17,7 @@ from molecule.cluster.handlers.administration import change_history
 from molecule.cluster.lifecycle import dedup_window
 from molecule.cluster.rules import cluster_clock, feature_gates
 from molecule.cluster.rules.data import key_claims, key_sets
-from molecule.cluster.snapshot import state_decoder, state_encoder
+from molecule.cluster.snapshot import keyed_rows, state_decoder, state_encoder
 from molecule.cluster.state import hashing
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.cluster.state.command_outcome import Outcome, Rejected
@@ -81,6 +81,9 @@ class StateMachine:
         state.index = index
         self.term = term
         self.rolling_hash = hashing.next_rolling_hash(self.rolling_hash, entry, outcomes)
+        for space, key in state.keyed.changed:
+            self._dirty.mark("keyed", keyed_rows.row_key(space, key))
+        state.keyed.changed.clear()
         self._dirty.mark("header", "")
         return EntryResult(index, outcomes, changes)
 

@@ -22,7 +22,7 @@ def advance(state: ClusterState, entry: wire.Entry, changes: Changes) -> None:
     """Advance cluster time to the timestamp of an entry; it never goes back."""
     before_ms = state.time_ms
     state.time_ms = max(before_ms, clamp_instant(entry.at_ms))
-    changes.at_ms = state.time_ms
+    changes.at_ms = state.keyed.now_ms = state.time_ms
     set_ms = replicated_limits.clamp_duration(entry.set_forward_ms)
     if set_ms > state.set_forward_ms:
         step_ms = min(set_ms - state.set_forward_ms, state.time_ms - before_ms)

@@ -26,6 +26,7 @@ from molecule.cluster.snapshot import (
     execution_rows,
     failover_rows,
     key_table_rows,
+    keyed_rows,
     override_rows,
     queue_rows,
     repair_rows,
@@ -94,7 +95,7 @@ def load_state(rows: Iterable[Row], *, index: int) -> ClusterState:
 
 def _load_header(state: ClusterState, _key: str, value: bytes) -> None:
     row = state_pb2.HeaderRow.FromString(value)
-    state.time_ms = row.time_ms
+    state.time_ms = state.keyed.now_ms = row.time_ms
     state.rules_version = row.rules_version
     state.epoch = Epoch(row.epoch)
     state.leader = NodeId(row.leader)
@@ -350,6 +351,7 @@ READERS: Final[Mapping[str, Callable[[ClusterState, str, bytes], None]]] = {
     "connections": _load_connection,
     "forgotten": _load_forgotten_keys,
     "key_tables": key_table_rows.restore,
+    "keyed": keyed_rows.restore,
     "claims": key_table_rows.restore_claim,
     "items": queue_rows.restore,
     "collections": queue_rows.restore_collection,

@@ -21,6 +21,7 @@ from molecule.cluster.state.execution import (
     PayloadSummary,
 )
 from molecule.cluster.state.key_index import KeyIndex
+from molecule.cluster.state.keyed_store import KeyedStore
 from molecule.cluster.state.records.access import SITES_ONLY_KIND, AccessRecords
 from molecule.cluster.state.records.alert import Alerts
 from molecule.cluster.state.records.collection import Collection
@@ -456,6 +457,8 @@ class ClusterState:
     audit: AuditChain = field(default_factory=AuditChain)
     credentials_version: int = 0
     """Counter of credential changes. The next credential that is set gets the next number."""
+
+    keyed: KeyedStore = field(default_factory=KeyedStore)
 
     keys_forgotten: dict[DeploymentName, int] = field(default_factory=dict)
     """Timestamped idempotency keys created up to this time may have been forgotten and are rejected
