@@ -1,4 +1,7 @@
-"""A single node that really runs its executions, in this process and one at a time."""
+"""A single node that really runs its executions, in this process.
+
+They run one at a time, unless the test calls `interleave`.
+"""
 
 import asyncio
 import contextlib
@@ -10,12 +13,15 @@ from molecule.data.codec import payload
 from molecule.design import tasks
 from molecule.node.documents.package_cache import PackageCache, StoredPackages
 from molecule.node.leader import assignment_messages
+from molecule.node.workers.connection_gates import ConnectionGates
 from molecule.node.workers.request_handler import WorkerRequestHandler, WorkerStateReader
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import ExecutionRunner, Services
+from molecule.worker.monitoring.metrics import WorkerMetrics
 from molecule.worker.node_client.cluster_clock import ClusterClock
+from molecule.worker.runtime.memory_cache import Caches
 from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.services import node_requests
 from molecule.worker.services.trigger_runner import TriggerRunner
@@ -23,14 +29,16 @@ from molecule.worker.steps.step_executor import StepExecutor
 from tests.adapters.node.actions.executions.test_bulk_runner import work
 from tests.adapters.node.deployment_site import REGISTRY, Site
 from tests.adapters.node.gateway_fixture import ADMIN, GatewayFixture
-from tests.adapters.node.one_node import one_node
+from tests.adapters.node.one_node import make_dispatcher, one_node
 from tests.fakes.executions import documents
+from tests.fakes.interleaving import Interleaving
 from tests.fakes.node_side import HeldLease, OwnerDied
 
 _AGENT = SimpleNamespace(
     assignment_ended=lambda *_: None,
     core=SimpleNamespace(holds=lambda *_: True, cluster_disk_level=(0, "")),
 )
+_HANDLERS = {"word": "commit_commands", "gate_ask": "acquire_gate", "gate_told": "report_gate_call"}
 
 
 class _FewPolls(TriggerRunner):
@@ -62,8 +70,11 @@ class WorkingNode:
             limits=node.limits,
             groups=reader.group,
             rows=reader.row,
-            **dict.fromkeys(("versions", "gates", "dispatch")),
+            versions=reader.active_version,
+            gates=ConnectionGates(node.replica, node.forwarder, node.limits),
+            dispatch=make_dispatcher(node).start,
         )
+        self._metrics, self.interleaving = WorkerMetrics(), None
         self.before_commit = None
         """Awaited with each command of a worker. It may raise `OwnerDied`."""
         self.after_execution = None
@@ -74,6 +85,14 @@ class WorkingNode:
         """The orders of all attempts."""
         self.checkpointed = set()
         """The executions that have committed a checkpoint."""
+
+    def interleave(self, seed):
+        """Run attempts concurrently from now on, and return their `Interleaving`."""
+        self.interleaving = Interleaving(self, seed)
+        return self.interleaving
+
+    def unfinished(self):
+        return [(one.state, one.reason) for one in self.node.state.executions.values()]
 
     async def apply(self, files):
         await Site(self.node).apply_files(files)
@@ -113,7 +132,13 @@ class WorkingNode:
         raise AssertionError(f"the bulk {action} does not end")
 
     async def settle(self):
-        """Run all executions. The newest goes first, unless a concurrency key orders them."""
+        """Run all executions. The newest goes first, unless a concurrency key orders them.
+
+        After `interleave`, the seed chooses the order, and executions that cannot move remain.
+        """
+        if self.interleaving:
+            await self.interleaving.settle()
+            return
         state = self.node.state
         while ready := [
             one for one in state.executions.values() if one.ready_serial or one.state == "ASSIGNED"
@@ -125,13 +150,15 @@ class WorkingNode:
         kind = message.WhichOneof("kind")
         if kind == "word" and self.before_commit:
             await self.before_commit(message.word.commands)
-        handle = getattr(self._handler, "commit_commands" if kind == "word" else kind)
+        handle = getattr(self._handler, _HANDLERS.get(kind, kind))
         answer = await handle(getattr(message, kind))
         answer.done = True
         self.checkpointed.update(one.record_checkpoint.execution for one in message.word.commands)
         return answer
 
     async def close(self):
+        if self.interleaving:
+            await self.interleaving.close()
         self._executor.close()
         for opened in self._opened.values():
             await opened.clients.close()
@@ -143,7 +170,8 @@ class WorkingNode:
         assert not result.refused_code, result.refused_message
         return result.execution
 
-    async def _run(self, execution):
+    async def run_attempt(self, execution, attempt=None):
+        """Run one attempt to its end, and return its order."""
         node, state = self.node, self.node.state
         if execution.state == "PENDING":
             owner = {"node": "n1", "incarnation": state.nodes["n1"].incarnation}
@@ -154,25 +182,37 @@ class WorkingNode:
         order = assignment_messages.run_message(state, rows, execution, counted)
         await self._send_packages(w.ToWorker(run=order))
         self.started.append(order)
+        services, hook = self._services(order, attempt), attempt and attempt.wait_for_turn
+        runner = ExecutionRunner(order, services, _acknowledged, before_request=hook)
+        if attempt:
+            attempt.runner = runner
         try:
-            await ExecutionRunner(order, self._services(order), _acknowledged).run()
+            await runner.run()
         except OwnerDied:
             lost = c.EndAttempt(execution=execution.id, token=order.token, state="PENDING")
             await node.commit_command(end_attempt=lost)
         else:
             assert execution.state != "ASSIGNED", "the attempt has not ended"
+        return order
+
+    async def _run(self, execution):
+        node, state = self.node, self.node.state
+        order = await self.run_attempt(execution)
         if execution.state == "IN_DOUBT" and self.was_performed:
-            await self._resolve(execution.id)
+            await self.resolve(execution.id)
         if execution.state == "WAITING":
             node.at_ms = max(node.at_ms, execution.wait_until_ms)
             wait = {"execution": execution.id, "wait_number": execution.progress.wait_number}
             await node.commit_command(
                 release_execution=c.ReleaseExecution(epoch=state.epoch, **wait)
             )
-        if self.after_execution and execution.id not in state.executions:
+        await self.report_if_finished(order)
+
+    async def report_if_finished(self, order):
+        if self.after_execution and order.execution not in self.node.state.executions:
             await self.after_execution(order)
 
-    async def _resolve(self, name):
+    async def resolve(self, name):
         doubts = (await self.read("execution", name))["doubts"]
         self.node.at_ms = max(self.node.at_ms, *(one["answer_not_before_ms"] for one in doubts))
         answers = [
@@ -181,13 +221,14 @@ class WorkingNode:
         ]
         await self.act("resolve", name, answers=answers, reason="checked")
 
-    def _services(self, order=None):
+    def _services(self, order=None, calls=None):
         if order:
             self._opened[order.version] = self._processes.open(order.version, order.environment)
         clock = ClusterClock(lambda: 0)
         clock.update(self.node.at_ms)
         parts = (HeldLease(), clock, self._processes, self._executor, self.node.limits)
-        return Services(self, *parts, settle_ms=10)
+        caches = Caches(self.node.limits)
+        return Services(calls or self, *parts, settle_ms=10, caches=caches, metrics=self._metrics)
 
     async def _ask_worker(self, request):
         await self._send_packages(w.ToWorker(request=request))
