@@ -147,6 +147,7 @@ class Interleaving:
                 await self._working.report_if_finished(attempt.task.result())
             elif attempt.is_fenced:
                 await self._attempts.pop(name).stop()
+                await self._working.report_stopped(name, attempt.runner.token)
 
     async def _fire_timers(self):
         node, state, moment = self._node, self._node.state, planner.Moment(0, self._node.at_ms)
@@ -161,6 +162,6 @@ class Interleaving:
         state = self._node.state
         waiting = (one for one in state.executions.values() if one.state == "WAITING")
         times = [self._due_ms(one) for one in waiting if one.wait_until_ms]
-        times += [one.until_ms for one in state.stragglers.values()]
+        times += [one.until_ms for one in state.stragglers.values() if one.until_ms]
         self._node.at_ms = max(self._node.at_ms, min(times, default=0))
         return bool(times)

@@ -9,8 +9,11 @@ from functools import partial
 from itertools import count
 from types import SimpleNamespace
 
+from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.codec import payload
 from molecule.design import tasks
+from molecule.model.document import Document
+from molecule.model.errors import Overlap
 from molecule.node.documents.package_cache import PackageCache, StoredPackages
 from molecule.node.leader import assignment_messages
 from molecule.node.workers.connection_gates import ConnectionGates
@@ -101,6 +104,13 @@ class WorkingNode:
         content = payload.encode_documents(documents(*values))
         return await self._submit(d.SubmitRequest(process=process), content)
 
+    async def post(self, value):
+        """Submit a request as the gateway does for the listener `POST /job`."""
+        facts = {"name": "job", "method": "POST", "path": {}, "query": {}, "headers": {}}
+        document = Document("0", value, properties={TRIGGER_PROPERTY: facts})
+        request = d.SubmitRequest(environment="dev", process="job", listener="POST /job")
+        return await self._submit(request, payload.encode_documents([document]))
+
     async def poll(self):
         """Let the trigger take what its source has, and stop it."""
         with contextlib.suppress(OwnerDied):
@@ -121,15 +131,21 @@ class WorkingNode:
 
     async def bulk(self, action, selection=None, **options):
         """Run a bulk action and the executions that it starts. Return its items."""
-        fields = {"action": action, "filter": selection or {"process": "job"}, "options": options}
-        name = (await self.act("begin_bulk", "", **fields))["id"]
+        name = await self.begin_bulk(action, selection, **options)
         for _ in range(1_000):
-            self._bulks._not_before_s.clear()
-            await self._bulks.tick()
+            await self.tick_bulks()
             await self.settle()
             if self.node.state.controls.bulks[name].is_finished:
                 return (await self.read("bulk_items", name))["items"]
-        raise AssertionError(f"the bulk {action} does not end")
+        raise AssertionError(f"stuck: the bulk {action} does not end")
+
+    async def begin_bulk(self, action, selection=None, **options):
+        fields = {"action": action, "filter": selection or {"process": "job"}, "options": options}
+        return (await self.act("begin_bulk", "", **fields))["id"]
+
+    async def tick_bulks(self):
+        self._bulks._not_before_s.clear()
+        await self._bulks.tick()
 
     async def settle(self):
         """Run all executions. The newest goes first, unless a concurrency key orders them.
@@ -167,6 +183,8 @@ class WorkingNode:
         request.credentials.CopyFrom(ADMIN)
         request.submissions.add(idempotency_key=f"key {next(self._keys)}", input=content)
         (result,) = (await self.gateway.service.submit(request, 60.0)).results
+        if result.refused_code == Overlap.code:
+            raise Overlap(result.refused_message)
         assert not result.refused_code, result.refused_message
         return result.execution
 
@@ -189,8 +207,7 @@ class WorkingNode:
         try:
             await runner.run()
         except OwnerDied:
-            lost = c.EndAttempt(execution=execution.id, token=order.token, state="PENDING")
-            await node.commit_command(end_attempt=lost)
+            await self.report_stopped(execution.id, order.token)
         else:
             assert execution.state != "ASSIGNED", "the attempt has not ended"
         return order
@@ -207,6 +224,10 @@ class WorkingNode:
                 release_execution=c.ReleaseExecution(epoch=state.epoch, **wait)
             )
         await self.report_if_finished(order)
+
+    async def report_stopped(self, execution, token):
+        lost = c.EndAttempt(execution=execution, token=token, state="PENDING")
+        await self.node.commit_command(end_attempt=lost)
 
     async def report_if_finished(self, order):
         if self.after_execution and order.execution not in self.node.state.executions:

@@ -1,23 +1,41 @@
 """Check one seed of any kind of generated test."""
 
 import asyncio
+from collections.abc import Callable
+from dataclasses import dataclass
 
 from tests.generated import cases, comparison, replays, shrinking, unmodelled
 from tests.generated.operator import histories, plans
+from tests.generated.operator.records import drawing, player
 
-KINDS = ("processes", "unmodelled", "histories", "replays")
+KINDS = ("processes", "unmodelled", "histories", "records", "replays")
+
+
+@dataclass(frozen=True)
+class Failure:
+    """A seed's failure. Calling it shrinks and describes it."""
+
+    describe: Callable[[], str]
+    problem: str = ""
+
+    def __call__(self):
+        return self.describe()
 
 
 def failure_of(kind, seed, without=()):
-    """Return None if the seed passes, or else a function that shrinks and describes its failure."""
+    """Return None if the seed passes, or else its `Failure`."""
     if kind == "histories":
         plan = plans.generate(seed)
         problem = asyncio.run(histories.check(plan))
-        return problem and (lambda: asyncio.run(histories.report(plan, problem)))
+        return problem and Failure(lambda: asyncio.run(histories.report(plan, problem)), problem)
+    if kind == "records":
+        job = drawing.generate(seed, without)
+        problem = asyncio.run(player.check(job))
+        return problem and Failure(lambda: asyncio.run(player.report(job, problem)), problem)
     if kind == "replays":
         mismatch = asyncio.run(replays.check(seed, without))
-        return mismatch and (lambda: mismatch)
+        return mismatch and Failure(lambda: mismatch)
     generate = cases.generate if kind == "processes" else unmodelled.generate_unmodelled
     case = generate(seed, without)
     difference = comparison.check(case)
-    return difference and (lambda: shrinking.report(case, difference))
+    return difference and Failure(lambda: shrinking.report(case, difference))

@@ -3,7 +3,6 @@
 import contextlib
 from collections import Counter
 from dataclasses import replace
-from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -13,18 +12,16 @@ from molecule.model.operations.erasure import ERASE
 from tests.adapters.node.erasure.conftest import ErasureFixture
 from tests.fakes.node_side import OwnerDied
 from tests.fakes.working_node import working_node
-from tests.generated.operator import record_checks
+from tests.generated.operator import questions, record_checks
 from tests.generated.operator.answers import Person
 from tests.generated.operator.archive_checks import ArchiveChecks
+from tests.generated.operator.commands import Commands
 from tests.generated.operator.plans import COMMANDS
 from tests.generated.operator.sources import Source, person
 from tests.generated.operator.targets import expected, open_targets
 
-QUESTIONS = Counter()
-"""The number of histories in which the planner had to ask a person, by the kind of source."""
 
-
-class Player:
+class Player(Commands):
     """Plays the events of a plan. Its methods raise `AssertionError` at a wrong result."""
 
     def __init__(self, plan, node, targets):
@@ -94,18 +91,6 @@ class Player:
 
         self.node.before_commit = count_down
 
-    async def crash(self, commits):
-        """Kill the worker just before the commits with these numbers."""
-        numbers = count()
-
-        async def die(_):
-            if (number := next(numbers)) == max(commits):
-                self.node.before_commit = None
-            if number in commits:
-                raise OwnerDied
-
-        self.node.before_commit = die
-
     async def change(self, prices):
         await self.source.change([one for one in prices if one[0] not in self._erased])
 
@@ -134,40 +119,13 @@ class Player:
             await record_checks.check_erased(self.node, self.targets.folder, id_)
         return report
 
-    async def _pick(self, resource, number, **query):
-        items = (await self.node.read(resource, **query))["items"]
-        if not items:
-            raise NotFound("nothing has failed")
-        return items[::-1][number % len(items)]["id"]
-
-    async def retry(self, number):
-        await self.node.retry(await self._pick("executions", number))
-
-    async def resume(self, number):
-        name = await self._pick("executions", number, state="FAILED")
-        await self.node.act("resume_execution", name)
-
-    async def redrive(self, number):
-        await self.node.act("redrive", await self._pick("deadletters", number))
-
-    async def retry_all(self, _):
-        await self.node.bulk("retry")
-
-    async def redrive_all(self, _):
-        await self.node.bulk("redrive")
-
-    async def repair(self, number):
-        await self.node.bulk("repair", {"execution": await self._pick("executions", number)})
-
-    async def repair_all(self, _=0):
-        return await self.node.bulk("repair")
-
     async def finish(self, _=0):
         """Fix the causes, repair, and follow the product's advice."""
         await self._check_traces(is_repaired=False)
         self.targets.refuse()
         self.node.before_commit = None
-        QUESTIONS[self.plan.source] += await self._person.repair_everything()
+        has_asked = await self._person.repair_everything()
+        questions.count(has_asked=has_asked, has_keys=self.plan.has_keys)
         if self.plan.archive:
             await self.source.deliver()
             await self._archive.check_complete()

@@ -147,6 +147,12 @@ class Plan:
     def is_load(self):
         return any(step["id"] == "read" for step in _SOURCES[self.source])
 
+    @property
+    def has_keys(self):
+        """Whether every write names the record that it overwrites."""
+        appends = {"pay", "ledger", "lines", "stock"}.intersection(self.writes)
+        return not appends and self.archive != "keyed insert"
+
     def path(self, write):
         """Return the path of the step that writes to a target."""
         return f"in-{write}/{write}" if self.block else write
@@ -174,7 +180,7 @@ class Plan:
         return head | {"trigger": trigger, "options": options, "steps": steps}
 
 
-class _Draw(random.Random):
+class Draw(random.Random):
     def some(self, options, *counts):
         return tuple(self.sample(options, self.choice(counts)))
 
@@ -183,7 +189,7 @@ class _Draw(random.Random):
 
 
 def generate(seed):
-    draw = _Draw(seed)
+    draw = Draw(seed)
     plan = _archive_plan(draw) if seed % 5 == 4 else _plan(draw)
     events = []
     for _ in range(draw.randint(2, 4)):

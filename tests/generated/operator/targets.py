@@ -46,6 +46,17 @@ def expected(target, changes):
     }.get(target, rows)
 
 
+def repository(processes, connections):
+    """Return the files for `job` and further processes. A connection is a kind and settings."""
+    settings = {name: one for name, (_, one) in connections.items()}
+    triggers = {} if processes[0]["trigger"]["type"] == "manual" else {"triggers": {"job": "on"}}
+    files = {f"processes/{one['process']}": one for one in processes}
+    files["environments/dev"] = {"environment": "dev", "connections": settings} | triggers
+    for name, (kind, _) in connections.items():
+        files[f"connections/{name}"] = {"connection": name, "connector": kind}
+    return {f"{name}.yaml": json.dumps(content) for name, content in files.items()}
+
+
 class Targets:
     def __init__(self, folder, database, plan):
         self.folder, self.sql, self.payments, self.port = folder, database.execute, [], 0
@@ -63,15 +74,7 @@ class Targets:
             "files": ("file", {"root": str(self.folder)}),
             "bank": ("http", {"base_url": f"http://127.0.0.1:{self.port}"}),
         }
-        settings = {name: one for name, (_, one) in connections.items()}
-        triggers = {} if process["trigger"]["type"] == "manual" else {"triggers": {"job": "on"}}
-        files = {
-            "processes/job": process,
-            "environments/dev": {"environment": "dev", "connections": settings} | triggers,
-        }
-        for name, (kind, _) in connections.items():
-            files[f"connections/{name}"] = {"connection": name, "connector": kind}
-        return {f"{name}.yaml": json.dumps(content) for name, content in files.items()}
+        return repository([process], connections)
 
     async def wait_for_rollback(self):
         """Wait for the lock of an interrupted write, whose rollback needs the event loop."""

@@ -1,0 +1,1 @@
+"""Histories in which one record passes through many executions, which overlap."""

@@ -1,0 +1,96 @@
+"""A job and its history, and the process files that express the job."""
+
+from dataclasses import dataclass, field, fields
+
+from tests.generated.operator.records import catalog
+from tests.generated.operator.records.catalog import FEEDS, WRITES
+
+
+@dataclass(frozen=True)
+class Job:
+    feed: str
+    writes: tuple
+    poll: str = ""
+    """How the process reads its own source. If empty, the feed brings the rows."""
+    changes: str = "updates"
+    """`updates`, `deletes` as well, `partial` updates, or only `new` records."""
+    has_dedup: bool = False
+    has_mapping: bool = False
+    language: int = 2
+    on_error: str = "fail"
+    block: str = ""
+    neutral: tuple = ()
+    """The steps that should not matter, each with the number of the write that it precedes."""
+    options: dict = field(default_factory=dict)
+    batch_rows: int = 1000
+    seed: int = 0
+    """Chooses the interleaving."""
+    events: tuple = ()
+
+    def __repr__(self):
+        values = ((one, getattr(self, one.name)) for one in fields(self))
+        shown = (f"{one.name}={value!r}" for one, value in values if value and value != one.default)
+        return f"Job({', '.join(shown)})"
+
+    @property
+    def trigger(self):
+        return FEEDS[self.feed].trigger
+
+    @property
+    def has_keys(self):
+        """Whether every write has a key, of its own or from `dedup` or `diff`."""
+        inherits = self.has_dedup or self.poll in ("dedup", "diff")
+        return inherits or not {"pay", "ledger", "customers"}.intersection(self.writes)
+
+    @property
+    def has_effects(self):
+        return any(WRITES[name].counted_by for name in self.writes)
+
+    @property
+    def relies_on_mark(self):
+        """Whether only the mark in the source keeps the next run from paying again."""
+        return self.poll == "unpaid" and not self.has_keys
+
+    def processes(self, revision=0, *, is_mistaken=False):
+        steps = [*catalog.POLLS.get(self.poll, ()), *[catalog.DEDUP] * self.has_dedup]
+        if self.has_mapping:
+            mapping = {name: name for name in catalog.FIELDS}
+            mapping["price"] += " + 1000" * is_mistaken
+            steps.append({"id": "mapping", "type": "map", "to": mapping})
+        steps += self._neutral_steps(0)
+        body = self._body()
+        steps += [{"id": "block"} | catalog.BLOCKS[self.block](body)] if self.block else body
+        job = {"process": "job", "trigger": self.trigger, "options": self.options, "steps": steps}
+        if self.poll == "bookmark":
+            job["variables"] = {"last": {"initial": -1, "persist": True}}
+        processes = [job | {"description": f"revision {revision}"}]
+        if self.block.startswith(("call", "dispatch")):
+            trigger = {"type": "called" if self.block == "call" else "manual"}
+            processes.append({"process": "child", "trigger": trigger, "steps": body})
+        if self.feed == "queue":
+            put = {"id": "put", "type": "queue.put", "queue": "changes", "key": "$string(id)"}
+            processes.append({"process": "producer", "steps": [put]})
+        return [{"molecule": self.language} | one for one in processes]
+
+    def _body(self):
+        steps = []
+        for number, name in enumerate(self.writes):
+            write = WRITES[name]
+            own = write.steps
+            if self.changes == "deletes" and write.delete:
+                own = [write.delete | {"when": "gone = 1"}, own[0] | {"when": "gone = 0"}]
+            steps += [*map(self._with_handling, own), *self._neutral_steps(number + 1)]
+        return steps + [catalog.MARK] * (self.poll == "unpaid")
+
+    def _with_handling(self, step):
+        if step["type"] == "decision":
+            paths = {path: list(map(self._with_handling, step[path])) for path in ("then", "else")}
+            return step | paths
+        if "connection" not in step:
+            return step
+        handling = {} if self.on_error == "fail" else {"on_error": self.on_error}
+        return step | {"timeout": "60s"} | handling
+
+    def _neutral_steps(self, position):
+        names = [name for name, at in self.neutral if at == position]
+        return [catalog.NEUTRAL_STEPS[name] | {"id": f"extra-{name}"} for name in names]

@@ -1,0 +1,35 @@
+"""Decide what a target must hold, from the source's changes alone and without product code."""
+
+from collections import Counter
+
+_VALUES = ("price", "stock")
+
+
+def newest_states(changes):
+    states = {}
+    for change in changes:
+        if change["gone"]:
+            states.pop(change["id"], None)
+        else:
+            states[change["id"]] = states.get(change["id"], {}) | change
+    return states
+
+
+def check_no_repeats(target, rows, key):
+    counts = Counter(row[key] for row in rows)
+    repeated = {value: count for value, count in counts.items() if count > 1}
+    assert not repeated, f"repeated: {target} has these values of {key} so often: {repeated}"
+
+
+def check_effects(target, rows, changes, key):
+    arrived, wanted = ({row[key] for row in side} for side in (rows, changes))
+    assert arrived == wanted, f"lost: {target} has {key} {sorted(arrived)} of {sorted(wanted)}"
+
+
+def check_states(target, rows, changes):
+    held, right = (
+        {row["id"]: tuple(map(row.get, _VALUES)) for row in side}
+        for side in (rows, newest_states(changes).values())
+    )
+    kind = "lost" if right.keys() - held.keys() else "outdated"
+    assert held == right, f"{kind}: {target} has {held} instead of {right}"

@@ -1,0 +1,235 @@
+"""Play the history of a job, and check by business key what its targets hold."""
+
+import contextlib
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from unittest import mock
+
+from molecule.config import Limits
+from molecule.model.errors import Conflict, MoleculeError, NotFound, Overlap, WrongState
+from molecule.worker.attempts import attempt_start
+from tests.fakes.working_node import working_node
+from tests.generated.operator import questions
+from tests.generated.operator.commands import Commands
+from tests.generated.operator.plans import COMMANDS
+from tests.generated.operator.records import model
+from tests.generated.operator.records.catalog import WRITES
+from tests.generated.operator.records.drawing import is_well_defined
+from tests.generated.operator.records.feeds import Source
+from tests.generated.operator.records.jobs import Job
+from tests.generated.operator.records.systems import open_systems
+
+_DAY_MS = 86_400_000
+_EVERYTHING = {"environment": "dev"}
+
+
+class Player(Commands):
+    """Plays events. Executions move only in `run` and `wait`, so the other events overlap them."""
+
+    def __init__(self, job, node, systems):
+        self.job, self.node, self.systems = job, node, systems
+        self.source, self._turns = Source(job, node, systems), node.interleave(job.seed)
+        self.change, self.resend = self.source.change, self.source.resend
+        self._revision, self._is_mistaken = 0, False
+        self.questions = []
+        self._by_hand = set()
+        """The records that a person has taken over, because the planner asked."""
+        node.was_performed = systems.performed_keys.__contains__
+
+    async def play(self, event, argument):
+        self.node.node.at_ms += 10
+        refusals = (Conflict, WrongState, NotFound, Overlap) if event in COMMANDS else ()
+        with contextlib.suppress(*refusals):
+            await getattr(self, event)(argument)
+        await self._check_no_repeats()
+
+    async def run(self, turns):
+        for _ in range(turns):
+            await self.node.tick_bulks()
+            await self._turns.advance(1)
+
+    async def wait(self, _=0):
+        for _ in range(100):
+            await self.node.settle()
+            index = self.node.node.state.index
+            await self.node.tick_bulks()
+            is_idle = index == self.node.node.state.index
+            if self.job.feed == "queue":  # An item waits in the queue for its predecessor.
+                await self.source.poll()
+                is_idle &= self.source.was_skipped
+            if is_idle:
+                return
+        raise AssertionError("stuck: new executions keep starting")
+
+    async def days(self, days):
+        await self.wait()
+        self.node.node.at_ms += days * _DAY_MS
+
+    async def poll(self, _):
+        await self.source.poll()
+
+    async def put_back(self, _):
+        await self.source.put_back()
+
+    async def pause(self, _):
+        await self.node.act("pause", "job")
+
+    async def unpause(self, _=0):
+        await self.node.act("resume", "job")
+
+    async def refuse(self, argument):
+        await self.systems.refuse(*argument)
+
+    async def refuse_price(self, argument):
+        await self.systems.refuse(argument[0], price=argument[1])
+
+    async def outage(self, requests):
+        self.systems.outage = requests
+
+    async def cancel(self, number):
+        # Only a person can find out what became of a payment in flight.
+        executions = self.node.node.state.executions.values()
+        if names := [one.id for one in executions if not one.intents]:
+            await self.node.act("cancel", names[number % len(names)])
+
+    async def redeploy(self, _=0):
+        self._revision += 1
+        processes = self.job.processes(self._revision, is_mistaken=self._is_mistaken)
+        await self.node.apply(self.systems.files(processes))
+
+    async def mistake(self, _):
+        """Deploy a wrong mapping, which the operator corrects at the end."""
+        self._is_mistaken = True
+        await self.redeploy()
+
+    async def bulk(self, action, selection=None):
+        await self.node.begin_bulk(action, selection or _EVERYTHING)
+
+    async def finish(self, _):
+        """Fix the causes and repair. The targets must then hold the result of a clean run."""
+        await self.systems.refuse()
+        self.systems.outage, self.node.before_commit = 0, None
+        await self.unpause()
+        await self.wait()
+        if self._is_mistaken:
+            await self._correct_mapping()
+        await self._repair_everything()
+        # Any other poll gets no further run, because that would hide an outdated row.
+        if self.job.poll and (self.source.was_skipped or self.job.block.startswith("try")):
+            await self.source.poll()
+            await self._repair_everything()
+        await self._check_targets()
+        assert not self.node.unfinished(), f"stuck: {self.node.unfinished()}"
+        assert not (await self.node.read("failures"))["items"], "open: failures are still listed"
+        letters = (await self.node.read("deadletters", state="open"))["items"]
+        assert not letters, "open: dead letters remain"
+        for question in self.questions if self.job.has_keys else ():
+            assert self._records_in(question), f"unnamed: no record is named in: {question}"
+
+    async def _correct_mapping(self):
+        self._is_mistaken = False
+        await self.redeploy()
+        await self._repair_everything()
+        if self.job.poll:
+            await self.source.poll()
+        elif self.source.changes:
+            await self.node.bulk("retry", {"process": "job", "state": "COMPLETED"}, repeat=True)
+
+    async def _repair_everything(self):
+        for _ in range(30):
+            await self.wait()
+            try:
+                items = await self.node.bulk("repair", _EVERYTHING | {"state": "FAILED,CANCELLED"})
+            except NotFound:
+                return
+            refused = [item for item in items if item["outcome"] != "done"]
+            if refused and not any(item.get("execution") for item in items):
+                await self._take_over(refused[0]["item"], refused[0]["detail"])
+        raise AssertionError(f"stuck: repairs do not end: {items}")
+
+    async def _take_over(self, name, question):
+        """Dismiss a failure. Its records may then be missing or outdated, but never repeated."""
+        self.questions.append(question)
+        if "." in name:
+            shown = await self.node.read("deadletter", name)
+            await self.node.act("discard", name, reason="done by hand")
+        else:
+            shown = await self.node.read("documents", name)
+            await self.node.bulk("repair", {"execution": name}, dismiss=True)
+        self._by_hand |= self._records_in(str(shown["documents"])) or self.source.ids
+
+    def _records_in(self, text):
+        return {id_ for id_ in self.source.ids if str(id_) in text}
+
+    async def _check_no_repeats(self):
+        for name in self.job.writes:
+            rows = await self.systems.rows(name, self.node, self.source.ids)
+            model.check_no_repeats(name, rows, WRITES[name].counted_by or "id")
+
+    async def _check_targets(self):
+        await self._check_no_repeats()
+        changes = [row for row in self.source.changes if row["id"] not in self._by_hand]
+        for name in self.job.writes + ("source",) * (self.job.poll == "unpaid"):
+            rows = await self.systems.rows(name, self.node, self.source.ids)
+            rows = [row for row in rows if row["id"] not in self._by_hand]
+            if name == "source":
+                model.check_effects("paid", [row for row in rows if row["paid"]], changes, "id")
+            elif key := WRITES[name].counted_by:
+                model.check_effects(name, rows, changes, key)
+            else:
+                model.check_states(name, rows, changes)
+
+
+@cache
+def _limits(batch_rows):
+    # Waits leave the worker, so that they take no real time. A trigger is never throttled,
+    # because executions stand still while it runs.
+    return Limits(batch_rows=batch_rows, wait_in_worker_ms_max=1, trigger_batches_max=100)
+
+
+@contextlib.asynccontextmanager
+async def player_of(job):
+    with TemporaryDirectory() as folder:
+        async with (
+            open_systems(Path(folder), job) as systems,
+            working_node(Path(folder), _limits(job.batch_rows)) as node,
+        ):
+            with mock.patch.object(attempt_start, "start_clock", return_value=node.node.now_ms):
+                yield Player(job, node, systems)
+
+
+async def check(job):
+    """Return the first wrong result of a job's history, or None. Its first word is its kind."""
+    async with player_of(job) as player:
+        try:
+            for event in (("redeploy", 0), *job.events, ("finish", 0)):
+                await player.play(*event)
+        except AssertionError as error:
+            return str(error)
+        except MoleculeError as error:
+            return f"refused: {event[0]}: {error}"
+        finally:
+            questions.count(has_asked=bool(player.questions), has_keys=job.has_keys)
+    return None
+
+
+async def report(job, problem):
+    """Remove the events and settings that a failure does not need, and describe the rest."""
+
+    async def simplify(**fields):
+        nonlocal job, problem
+        simpler = replace(job, **fields)
+        if simpler != job and is_well_defined(simpler) and simpler.has_keys >= job.has_keys:
+            remaining = await check(simpler) or ""
+            if remaining.partition(":")[0] == problem.partition(":")[0]:
+                job, problem = simpler, remaining
+
+    for at in reversed(range(len(job.events))):
+        await simplify(events=job.events[:at] + job.events[at + 1 :])
+    for name in job.writes:
+        await simplify(writes=(name,))
+    for name, default in vars(Job(job.feed, job.writes, job.poll, seed=job.seed)).items():
+        await simplify(**{name: default})
+    return f"{problem}\n  {job}\n"

@@ -1,0 +1,126 @@
+"""The database, folder and HTTP application that a job writes to."""
+
+import asyncio
+import contextlib
+import json
+import re
+import sqlite3
+from collections import defaultdict
+
+from molecule.wire.v1 import worker_pb2 as w
+from tests.generated.operator.records.catalog import BROKERS
+from tests.generated.operator.targets import repository
+
+_ROW = "price INTEGER, stock INTEGER"
+_CHANGE = f"{_ROW}, version INTEGER, gone INTEGER"
+_TABLES = {
+    "source": f"id INTEGER PRIMARY KEY, {_CHANGE}, paid INTEGER DEFAULT 0",
+    "outbox": f"id INTEGER, {_CHANGE}, number INTEGER PRIMARY KEY AUTOINCREMENT",
+    "children": f"id INTEGER, {_ROW}",
+    "ledger": "id INTEGER, price INTEGER, version INTEGER",
+} | dict.fromkeys(("mirror", "exact", "custom"), f"id INTEGER PRIMARY KEY, {_ROW}")
+_REFUSE = """
+CREATE TRIGGER refuse_{0}_{1} BEFORE {1} ON {0} WHEN EXISTS (
+  SELECT 1 FROM refused WHERE target = '{0}' AND (record = new.id % 10 OR price = new.price))
+BEGIN SELECT RAISE(ABORT, 'the row is refused'); END
+"""
+
+
+class Systems:
+    def __init__(self, folder, database, job):
+        self.folder, self._database, self._job, self.port = folder, database, job, 0
+        self._resources, self._refused = defaultdict(list), []
+        self.performed_keys = set()
+        self.outage = 0
+        """The number of requests that the application still answers with 503."""
+        tables = [name for name in job.writes if name in _TABLES]
+        script = ["PRAGMA synchronous = OFF", "PRAGMA journal_mode = WAL", "BEGIN"]
+        script += [f"CREATE TABLE {one} ({_TABLES[one]})" for one in ("source", "outbox", *tables)]
+        script += ["CREATE TABLE refused (target, record, price)"]
+        script += [_REFUSE.format(one, verb) for one in tables for verb in ("INSERT", "UPDATE")]
+        database.executescript(";".join([*script, _REFUSE.format("source", "UPDATE"), "COMMIT"]))
+        database.row_factory = sqlite3.Row
+
+    def files(self, processes):
+        """Return a repository with these processes."""
+        connections = {
+            "db": ("sql", {"url": f"sqlite:///{self.folder}/shop.db"}),
+            "files": ("file", {"root": str(self.folder)}),
+            "app": ("http", {"base_url": f"http://127.0.0.1:{self.port}"}),
+        }
+        if (feed := self._job.feed) in BROKERS:
+            connections["bus"] = (feed, BROKERS[feed][1])
+        return repository(processes, connections)
+
+    async def write(self, statement, rows=((),)):
+        """Write in a thread, because an attempt that holds the lock needs the event loop."""
+
+        def transact():
+            with self._database:
+                self._database.executemany(statement, rows)
+
+        await asyncio.to_thread(transact)
+
+    async def refuse(self, target="", records=(), price=None):
+        """Have only this target refuse rows: those of these records, or with this price."""
+        self._refused = [(target, one, None) for one in records]
+        self._refused += [(target, None, price)] if price else []
+        await self.write("DELETE FROM refused")
+        await self.write("INSERT INTO refused VALUES (?, ?, ?)", self._refused)
+
+    async def rows(self, target, node, ids):
+        if target in _TABLES:
+            return list(map(dict, self._database.execute(f"SELECT * FROM {target}")))
+        if target == "file":
+            return [json.loads(path.read_text()) for path in self.folder.glob("out/*.json")]
+        if target == "table":
+            gets = (w.RowGet(environment="dev", table="rows", key=str(id_)) for id_ in ids)
+            answers = [await node.call(w.FromWorker(row_get=get)) for get in gets]
+            return [json.loads(one.content)["value"] for one in answers if one.content]
+        return self._resources[target]
+
+    async def serve(self, reader, writer):
+        closed = contextlib.suppress(asyncio.IncompleteReadError, ConnectionError)
+        with contextlib.closing(writer), closed:
+            while True:
+                head = (await reader.readuntil(b"\r\n\r\n")).decode()
+                length = re.search(r"(?i)content-length: (\d+)", head)
+                body = await reader.readexactly(int(length[1]) if length else 0)
+                method, path, _ = head.split(" ", 2)
+                status, count = self._respond(method, path, json.loads(body or "{}"))
+                if status == 200 and (key := re.search(r"(?i)idempotency-key: (\S+)", head)):
+                    self.performed_keys.add(key[1])
+                content = b"" if method == "HEAD" else b'{"count": %d}' % count
+                writer.write(
+                    b"HTTP/1.1 %d X\r\nContent-Type: application/json\r\n" % status
+                    + b"Content-Length: %d\r\n\r\n%s" % (len(content), content)
+                )
+
+    def _respond(self, method, path, row):
+        """Return the status, and the number of rows that the record had."""
+        if self.outage:
+            self.outage -= 1
+            return 503, 0
+        target, _, name = path[1:].partition("/")
+        id_, rows = int(name or row.get("id", 0)), self._resources[target]
+        existing = [one for one in rows if one["id"] == id_]
+        if method in ("GET", "HEAD"):
+            return 200, len(existing)
+        if {(target, id_ % 10, None), (target, None, row.get("price"))} & set(self._refused):
+            return 422, 0
+        if existing and method != "POST":
+            rows.remove(existing[0])
+            row = existing[0] | row if method == "PATCH" else row
+        if method != "DELETE":
+            rows.append(row)
+        return 200, len(existing)
+
+
+@contextlib.asynccontextmanager
+async def open_systems(folder, job):
+    database = sqlite3.connect(folder / "shop.db", 60, check_same_thread=False)
+    with contextlib.closing(database):
+        systems = Systems(folder, database, job)
+        async with await asyncio.start_server(systems.serve, "127.0.0.1", 0) as server:
+            systems.port = server.sockets[0].getsockname()[1]
+            yield systems
