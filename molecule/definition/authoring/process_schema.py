@@ -99,6 +99,14 @@ _COMMON: Final[dict[str, Schema]] = {
         *(each.value for each in Effect),
         doc=("The step's effect class, which determines whether it is safe to repeat."),
     ),
+    "once_per": {
+        "type": "object",
+        "additionalProperties": _EXPRESSION,
+        "minProperties": 1,
+        "maxProperties": 1,
+        "description": "A name, such as `payment`, with the record's key. Each key is sent once.",
+    },
+    "once_for": {**_DURATION, "description": "How long `once_per` keeps a key. Default: 400d."},
     "effect_key": {
         **_EXPRESSION,
         "description": (

@@ -15,6 +15,8 @@ from molecule.model.effect import Effect, ErrorClass, WriteKind
 
 OPERATION_FIELDS: Final = (
     "effect",
+    "once_per",
+    "once_for",
     "effect_key",
     "target_honours_key",
     "verify",

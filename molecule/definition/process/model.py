@@ -107,6 +107,15 @@ class Verify:
 
 
 @dataclass(frozen=True, slots=True)
+class OncePer:
+    """The key for which a step sends one request. `name` is shared within an environment."""
+
+    name: str
+    key: Expression
+    keep_ms: int
+
+
+@dataclass(frozen=True, slots=True)
 class StepNode:
     """One step. `path` joins the IDs from the top (`late/store`); `component` is its instance."""
 
@@ -143,6 +152,7 @@ class StepNode:
     has_default_effect: bool = field(default=False, kw_only=True)
     effect_key: Expression | None = None
     verify: Verify | None = None
+    once_per: OncePer | None = field(default=None, kw_only=True)
     intents_per_commit: int | None = field(default=None, kw_only=True)
     writes: Writes = field(default=UNDECLARED, kw_only=True)
     """The operation's declaration, after applying `write_kind`."""
@@ -171,6 +181,11 @@ class StepNode:
     def connection(self) -> str | None:
         """The primary connection, whose gate applies to this step."""
         return self.connections[0] if self.connections else None
+
+    @property
+    def once_key(self) -> Expression | None:
+        """The expression of `once_per`."""
+        return self.once_per.key if self.once_per else None
 
     @property
     def reads_batches(self) -> bool:

@@ -18,7 +18,7 @@ from molecule.component.contract import HasDefaultOutput
 from molecule.component.registry import Component, Registry
 from molecule.component.spec import Spec, former_names
 from molecule.component.writes import UNDECLARED, declared_by
-from molecule.definition.process import compensation, guard_steps
+from molecule.definition.process import compensation, guard_steps, once_per
 from molecule.definition.process.common_step_fields import (
     COMMON_FIELDS,
     OPERATION_FIELDS,
@@ -291,6 +291,11 @@ class StepParser:
             effect=effect,
             effect_key=self._expression(node, where, "effect_key"),
             verify=verify,
+            once_per=once_per.read(
+                fields,
+                effect,
+                takes_list=bool(spec.inside) or capabilities_of(instance).joins_rows,
+            ),
             intents_per_commit=fields.intents_per_commit(),
             writes=fields.writes(declared_by(instance) if is_operation else UNDECLARED),
             output=_output(fields, instance, is_operation=is_operation, inside=scope),

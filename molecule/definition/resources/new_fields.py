@@ -34,6 +34,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("environments", "*connections.*.authorization_url"): 8,
     ("*", "failover_servers"): 9,
     ("environments", "*connections.*.failover_servers"): 9,
+    ("*", "once_per"): 11,
     ("*", "intents_per_commit"): 10,
     ("*", "write_kind"): 10,
     ("sql.execute", "detect_refresh"): 10,

@@ -102,6 +102,8 @@ class _Walker:
             before = before._replace(parent=UNKNOWN)
         settings = self._settings(step, before)
         settings.shape(step.when, ("when",), before.value)
+        if step.once_per is not None:
+            settings.shape(step.once_key, ("once_per", step.once_per.name), before.value)
         settings.shape(step.effect_key, ("effect_key",), before.value)
         result = step_results.result(step, settings, self.tables)
         self.sequence(step.undo, before)

@@ -208,7 +208,12 @@ def _settings(step: StepNode) -> list[object]:
         names = ("each",)
     own = (name for name in names if config.has(name) and not step.spec.fields[name].of_answer)
     # Only the first condition of a `route` sees every document.
-    return [step.effect_key, *map(config.anything, own), *list(config.named.values())[:1]]
+    return [
+        step.effect_key,
+        step.once_key,
+        *map(config.anything, own),
+        *list(config.named.values())[:1],
+    ]
 
 
 def _reads(settings: object) -> Iterator[tuple[FieldPath, Need]]:
