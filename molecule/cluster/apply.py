@@ -8,7 +8,7 @@ exception, except one that this software cannot safely apply (`StopNode`).
 
 from collections.abc import Iterable, Iterator
 from itertools import islice
-from typing import Self
+from typing import Final, Self
 
 from google.protobuf.message import DecodeError
 
@@ -30,6 +30,8 @@ from molecule.cluster.state.entry_changes import (
     Row,
 )
 from molecule.wire.v1 import commands_pb2 as wire
+
+_EXPIRED_PER_ENTRY: Final = 64
 
 
 class StateMachine:
@@ -60,11 +62,12 @@ class StateMachine:
         """Apply one committed entry. Each entry must be applied once, in log order.
 
         This raises only `StopNode`, or an error that means this process cannot be trusted
-        (MemoryError, RecursionError, a violated invariant). The node must then stop and apply the
-        entry again after a restart.
+        (MemoryError, RecursionError, `StoreUnreadable`, a violated invariant). The node must then
+        stop and apply the entry again after a restart.
         """
         decoded = self._decode(entry)
         state = self.state
+        writes_before = state.keyed.writes
         changes = Changes(index=index, at_ms=state.time_ms, dirty=self._dirty)
         if decoded is None:
             changes.alarms.append(Alarm("entry_malformed", {"index": index, "size": len(entry)}))
@@ -81,9 +84,11 @@ class StateMachine:
         state.index = index
         self.term = term
         self.rolling_hash = hashing.next_rolling_hash(self.rolling_hash, entry, outcomes)
-        for space, key in state.keyed.changed:
-            self._dirty.mark("keyed", keyed_rows.row_key(space, key))
-        state.keyed.changed.clear()
+        if state.rules_version >= feature_gates.RECORD_GUARANTEES:
+            keyed_rows.choose_salt(state, self._dirty)
+            # Removal must keep up with new keys, even if one command stores thousands.
+            state.keyed.remove_expired(_EXPIRED_PER_ENTRY + state.keyed.writes - writes_before)
+        keyed_rows.mark_changed(state, self._dirty)
         self._dirty.mark("header", "")
         return EntryResult(index, outcomes, changes)
 

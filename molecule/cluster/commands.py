@@ -73,6 +73,7 @@ from molecule.cluster.rules.reporting import audit_log, notification_outbox
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.cluster.state.command_outcome import Outcome, Rejected, StopNode
 from molecule.cluster.state.entry_changes import Alarm, Changes
+from molecule.cluster.state.keyed_store import StoreUnreadable
 from molecule.cluster.state.records.operator_controls import ChangeRecord
 from molecule.wire.v1 import commands_pb2 as wire
 
@@ -120,16 +121,19 @@ def history_entry(state: ClusterState, command: wire.Command) -> ChangeRecord | 
 
 def apply_command(state: ClusterState, command: wire.Command, changes: Changes) -> Outcome:
     """Apply any command, turning an exception into a rejection if nothing was changed yet."""
-    marks_before = changes.dirty.count
+    marks_before = changes.dirty.count + state.keyed.writes
     events_before = len(changes.timeline)
     try:
         return dispatch(state, command, changes)
+    except StoreUnreadable:
+        raise  # The other replicas apply the command, so a rejection would make this one diverge.
     except (MemoryError, RecursionError) as error:
         raise StopNode(
             "this process ran out of memory or stack while applying a command"
         ) from error
     except Exception as error:  # error boundary: a command must always yield an outcome
-        if changes.dirty.count != marks_before or len(changes.timeline) != events_before:
+        marks = changes.dirty.count + state.keyed.writes
+        if marks != marks_before or len(changes.timeline) != events_before:
             raise StopNode(f"a command failed after it was partially applied: {error!r}") from error
         facts = {"kind": str(command.WhichOneof("kind")), "error": repr(error)}
         changes.alarms.append(Alarm("apply_failed", facts, cause=error))

@@ -93,6 +93,7 @@ class LogReplay:
             if candidate and (candidate.cluster, candidate.generation) == log
         ]
         store = await StateStore.open(state_file, limits=limits, cipher=self._cipher)
+        self._machine.state.keyed.disk = store.keyed
         try:
             while not result.reached_target and (piece := _next_piece(pieces, result)) is not None:
                 try:
@@ -173,7 +174,7 @@ class LogReplay:
 
     async def _flush(self, store: StateStore) -> None:
         store.stage(storage_rows.snapshot_batch(self._machine.take_dirty()))
-        await store.flush()
+        self._machine.state.keyed.release((await store.flush()).index)
 
 
 def _next_piece(pieces: Sequence[SegmentName], result: ReplayResult) -> SegmentName | None:

@@ -26,6 +26,7 @@ from molecule.raft.persistence.recovery import open_journal
 from molecule.raft.runtime.data_directory import CURRENT, GENERATIONS
 from molecule.raft.runtime.identity_file import Identity
 from molecule.storage import schema
+from molecule.storage.keyed.reader import KeyedReader
 from molecule.storage.row_encryption import snapshot_rows
 from molecule.wire.v1.commands_pb2 import Payload
 
@@ -154,7 +155,15 @@ def _read_once(folder: Path, cipher: StorageCipher) -> StoredReplica:
         where=str(generation_folder / "journal"),
         cipher=cipher,
     )
-    machine = _load_machine(generation_folder / _STATE, cipher)
+    state_file = generation_folder / _STATE
+    with closing(KeyedReader(state_file, cipher, _connect_read_only)) as keyed:
+        machine = _load_machine(state_file, cipher, keyed)
+        return _replay(generation_folder, identity, journal, machine)
+
+
+def _replay(
+    generation_folder: Path, identity: Identity, journal: Journal, machine: StateMachine
+) -> StoredReplica:
     if journal.head.index > max(machine.index, INITIAL_HEAD.index):
         raise DamagedData(
             f"{generation_folder} lacks the state up to entry {journal.head.index}, "
@@ -176,20 +185,25 @@ def _read_once(folder: Path, cipher: StorageCipher) -> StoredReplica:
     return StoredReplica(identity, journal, machine, tuple(history), payloads, events)
 
 
-def _load_machine(state_file: Path, cipher: StorageCipher) -> StateMachine:
+def _load_machine(state_file: Path, cipher: StorageCipher, keyed: KeyedReader) -> StateMachine:
     if not state_file.is_file():
         return StateMachine()
-    with schema.storage_errors(state_file), closing(_connect_read_only(state_file)) as connection:
+    with schema.storage_errors(state_file):
+        connection = keyed.open()
+        # The transaction outlasts the replay, which must not see a running node's later flushes.
         connection.execute("BEGIN")
         meta: Mapping[str, Any] = dict(connection.execute("SELECT name, value FROM meta"))
         if not meta["index"]:
             return StateMachine()
-        return StateMachine.restore(
+        machine = StateMachine.restore(
             _rows(state_file, connection, cipher),
             index=meta["index"],
             term=meta["term"],
             rolling_hash=meta["hash"],
         )
+    if machine.state.keyed.total:  # The file of an earlier release lacks the table.
+        machine.state.keyed.disk = keyed
+    return machine
 
 
 def _connect_read_only(state_file: Path) -> sqlite3.Connection:

@@ -6,13 +6,15 @@ Invariant: writing the same batches twice gives the same result, because a flush
 lost is repeated.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
 from typing import Any, Final, NamedTuple
 
+from molecule.model.runtime import keyed_entries
 from molecule.model.runtime.journal_rows import DEAD_LETTER_OWNER
 from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage import audit_sql, daily_balances, erasure_statements, timeline_packs
+from molecule.storage.keyed import table as keyed_table
 from molecule.storage.records import tables as record_tables
 from molecule.storage.row_checksums import (
     body_checksum,
@@ -50,6 +52,7 @@ DROP_EXECUTION: Final = {
 _MARK: Final = "UPDATE meta SET value = ? WHERE name = ?"
 _TABLE_OF: Final = {
     _PUT_ROW: "snapshot",
+    keyed_table.PUT: "keyed",
     _PUT_TIMELINE: "timeline",
     _PUT_HISTORY: "history",
     _PUT_TRACK: "history_track",
@@ -72,6 +75,7 @@ def merge_batches(
 ) -> list[Statement]:
     """Return the SQL statements that write each row's latest value and then the log position."""
     rows = {row[:2]: row[2] for batch in batches for row in batch.rows}
+    keyed = {name[1]: rows.pop(name) for name in list(rows) if name[0] == keyed_entries.TABLE}
     payloads = {row[:2]: row for batch in batches for row in batch.payloads}
     history = {row[0]: row for batch in batches for row in batch.history}
     erased = [(execution,) for batch in batches for execution in batch.erased]
@@ -110,6 +114,7 @@ def merge_batches(
             [_with_checksum(row) for batch in batches for row in batch.dead_letters],
         ),
         Statement(_DROP_DEAD_LETTER, [key for batch in batches for key in batch.letters_gone]),
+        *_keyed_statements(keyed),
         *_journal_statements(batches),
         *(Statement(*one) for one in daily_balances.statements(batches, stored_index)),
         *(Statement(sql, erased) for sql in DROP_EXECUTION.values()),
@@ -140,6 +145,17 @@ def merge_batches(
         updates = erasure_statements.statements(row, cipher)
         statements += (Statement(sql, [values]) for sql, values in updates)
     return [grouped for each in statements if each.values for grouped in _grouped(each)]
+
+
+def _keyed_statements(rows: Mapping[bytes, bytes | None]) -> Iterator[Statement]:
+    # In key order, consecutive rows descend through the same pages of the index.
+    ordered = [(bytes.fromhex(key.decode()), rows[key]) for key in sorted(rows)]
+    yield Statement(
+        keyed_table.PUT,
+        [keyed_table.columns(key, keyed_entries.Entry.decode(row)) for key, row in ordered if row],
+    )
+    for size, groups in _split([key for key, row in ordered if row is None]):
+        yield Statement(keyed_table.DROP.format(", ".join("?" * size)), list(map(tuple, groups)))
 
 
 def _journal_statements(batches: Sequence[Batch]) -> Iterator[Statement]:

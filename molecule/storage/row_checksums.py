@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import Any, Final
 from zlib import crc32
 
-CHECKSUMMED_TABLES: Final = frozenset({"snapshot", "payloads", "timeline", "dead_letters"})
+CHECKSUMMED_TABLES: Final = frozenset({"snapshot", "payloads", "timeline", "dead_letters", "keyed"})
 """The tables whose last column is the checksum of the other columns.
 
 `history` is not listed, because its checksum also covers the related rows in `history_track`.

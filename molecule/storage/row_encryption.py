@@ -24,6 +24,7 @@ _ENCRYPTED: Final = {
     "timeline": ("body", "sum"),
     "history": ("body", "sum"),
     "journal_parts": ("content", "sum"),
+    "keyed": ("value", "sum"),
     "handovers": (),
     "daily_balances": (),
     "history_track": ("value",),

@@ -11,7 +11,7 @@ from molecule.storage.row_encryption import Rows, decrypt_rows, encrypt_rows
 _SUMMARIES: Final = "history_summaries"
 TABLES: Final = {**schema.TABLES, _SUMMARIES: ("lines",)}
 _BATCH_ROWS: Final = 512
-_BATCH_LARGE_ROWS: Final = {_SUMMARIES: 16, "journal_parts": 48}
+_BATCH_LARGE_ROWS: Final = {_SUMMARIES: 16, "journal_parts": 48, "keyed": 128}
 
 
 class TableRewrite:

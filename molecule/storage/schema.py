@@ -16,6 +16,7 @@ from typing import Any, Final
 from molecule.model.errors import DamagedData, DiskFailed, MoleculeError, StorageFull
 from molecule.storage import daily_balances, row_checksums
 from molecule.storage.history import search_index
+from molecule.storage.keyed import table as keyed_table
 from molecule.storage.records import key_index
 from molecule.storage.records import tables as record_tables
 
@@ -61,16 +62,18 @@ TABLES: Final[dict[str, tuple[str, ...]]] = {
     ),
     **record_tables.TABLES,
     daily_balances.TABLE: daily_balances.COLUMNS,
+    "keyed": keyed_table.COLUMNS,
 }
 """Every table that a snapshot contains, with its columns in the order that rows are written."""
 
-ADDED_TABLES: Final = frozenset({*record_tables.TABLES, daily_balances.TABLE})
+ADDED_TABLES: Final = frozenset({*record_tables.TABLES, daily_balances.TABLE, "keyed"})
 """The tables that release 0.4.0 lacks. A snapshot does not mention them while they are empty."""
 _ADDED_SCHEMA: Final = (
     *search_index.SCHEMA,
     *record_tables.SCHEMA,
     *key_index.SCHEMA,
     daily_balances.SCHEMA,
+    *keyed_table.SCHEMA,
 )
 
 TABLES_WITH_ADDED_CHECKSUM: Final = ("timeline", "history", "dead_letters")

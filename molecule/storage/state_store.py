@@ -3,8 +3,8 @@
 `stage` buffers the changes of committed entries. `flush` writes them in one transaction, together
 with the log index that they correspond to.
 
-Invariant: the file always holds the state at exactly one log index, and the store never blocks the
-event loop.
+Invariant: the file always holds the state at exactly one log index, and only the index lookups of
+`keyed` run on the event loop.
 """
 
 import asyncio
@@ -40,6 +40,7 @@ from molecule.storage.erasure_queries import ErasureQueries
 from molecule.storage.history import search_index
 from molecule.storage.history.history_reports import HistoryReports
 from molecule.storage.history.history_search import Order
+from molecule.storage.keyed.reader import KeyedReader
 from molecule.storage.read_pool import ReadPool
 from molecule.storage.records import key_index
 from molecule.storage.records.queries import RecordQueries
@@ -105,6 +106,7 @@ class StateStore:
             verified_row=self._history,
             cipher=cipher,
         )
+        self.keyed = KeyedReader(path, cipher)
         self.erasure = ErasureQueries(pool.scan, cipher)
         self.records = RecordQueries(path, pool, self._buffer, cipher)
         self.balances = DailyBalances(pool.lookup, self._buffer.batches)
@@ -157,6 +159,7 @@ class StateStore:
             )
             await store._summarize_history()
             await store._index_all_keys()
+            await asyncio.to_thread(store.keyed.open)
         except BaseException:
             for connection in opened:
                 await connection.close()
@@ -168,6 +171,7 @@ class StateStore:
         """Close the store. Unflushed changes are recovered from the log, as after a crash."""
         async with self._flushing:
             await self._pool.close()
+            self.keyed.close()
             for connection in (self._writer, *self._readers):
                 await connection.close()
             await asyncio.to_thread(self._unused_space.close)

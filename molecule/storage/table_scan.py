@@ -55,10 +55,17 @@ class TableScan:
             f"group_concat(substr(typeof({name}), 1, 1), ''), group_concat(hex({name}))"
             for name in selected
         )
-        return (
-            f"SELECT {packed} FROM (SELECT {', '.join(selected)} FROM {self.table} "  # noqa: S608
-            f"{after if self._last_key else ''} ORDER BY {key} LIMIT {self._batch_rows})"
-        ), self._last_key
+        source = f"FROM {self.table} {after if self._last_key else ''} ORDER BY {key} LIMIT"
+        limit, parameters = str(self._batch_rows), list(self._last_key)
+        if self.table == "keyed":
+            # Large values can follow millions of tiny ones, which need large batches.
+            limit = (
+                f"(SELECT CASE WHEN total(size) > {4 * _BATCH_BYTES} "  # noqa: S608
+                f"THEN min({_JOURNAL_ROWS_MAX}, {limit}) ELSE {limit} END "
+                f"FROM (SELECT length(value) AS size {source} {limit}))"
+            )
+            parameters *= 2
+        return f"SELECT {packed} FROM (SELECT {', '.join(selected)} {source} {limit})", parameters  # noqa: S608
 
     def advance(self, packed: Sequence[str | None]) -> list[tuple[Any, ...]]:
         """Return the rows in the result of `query`, and move the position past them."""

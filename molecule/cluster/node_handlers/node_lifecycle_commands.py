@@ -63,6 +63,7 @@ def claim_leadership(
     state.epoch = Epoch(state.epoch + 1)
     state.leader = NodeId(command.node)
     state.bounds = limits
+    state.keyed.keys_max = limits.stored_keys_max
     # Earlier leaders may have just granted longer leases of their own.
     state.former_leases = former
     granted_ms = limits.lease_ms + limits.lease_margin_ms

@@ -38,6 +38,7 @@ FINALIZING_COMMANDS: Final = frozenset({"finalize_upgrade", "activate_rules"})
 """The commands that may enter the log before their rules version is active, to activate it."""
 
 FIELDS: Final[dict[str, int]] = {
+    "Bounds.stored_keys_max": 11,
     "Listener.rate_each": 6,
     "Listener.rate_limit": 6,
     "Listener.rate_per_ms": 6,

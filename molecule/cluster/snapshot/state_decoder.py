@@ -100,6 +100,7 @@ def _load_header(state: ClusterState, _key: str, value: bytes) -> None:
     state.epoch = Epoch(row.epoch)
     state.leader = NodeId(row.leader)
     state.bounds = replicated_limits.from_wire(row.bounds)
+    state.keyed.keys_max = state.bounds.stored_keys_max
     state.claim_former = NodeId(row.claim_former)
     state.claim_at_ms = row.claim_at_ms
     state.claim_leaderless_ms = row.claim_leaderless_ms
@@ -351,7 +352,7 @@ READERS: Final[Mapping[str, Callable[[ClusterState, str, bytes], None]]] = {
     "connections": _load_connection,
     "forgotten": _load_forgotten_keys,
     "key_tables": key_table_rows.restore,
-    "keyed": keyed_rows.restore,
+    **keyed_rows.READERS,
     "claims": key_table_rows.restore_claim,
     "items": queue_rows.restore,
     "collections": queue_rows.restore_collection,

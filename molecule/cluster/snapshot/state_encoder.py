@@ -29,15 +29,14 @@ from molecule.cluster.snapshot import (
     repair_rows,
     straggler_rows,
 )
-from molecule.cluster.state import row_codec
+from molecule.cluster.state import replicated_limits, row_codec
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Row
 from molecule.cluster.state.records import restore
-from molecule.cluster.state.replicated_limits import NAMES
 from molecule.model.naming.ids import Digest, ExecutionId, GroupId, NodeId, ProcessName, VersionId
 from molecule.model.naming.locations import stored_location
 from molecule.model.runtime.execution_states import TERMINAL
-from molecule.wire.v1 import commands_pb2, state_pb2
+from molecule.wire.v1 import state_pb2
 
 _ENDED_STATES: Final = sorted(TERMINAL)
 
@@ -70,7 +69,6 @@ def all_rows(state: ClusterState) -> Iterator[Row]:
         ("connections", ["/".join(name) for name in state.connections]),
         ("forgotten", ["/".join(name) for name in state.keys_forgotten]),
         ("key_tables", key_table_rows.keys(state)),
-        ("keyed", keyed_rows.keys(state)),
         ("claims", list(state.claims)),
         ("key_sets", key_table_rows.key_set_keys(state)),
         ("items", queue_rows.keys(state)),
@@ -87,6 +85,7 @@ def all_rows(state: ClusterState) -> Iterator[Row]:
     ):
         for key in keys:
             yield table, key, _ENCODERS[table](state, key)
+    yield from keyed_rows.all_rows(state)
     for table, key in override_rows.keys(state):
         yield table, key, _ENCODERS[table](state, key)
 
@@ -97,7 +96,7 @@ def _encode_header(state: ClusterState, _key: str = "") -> bytes:
         rules_version=state.rules_version,
         epoch=state.epoch,
         leader=state.leader,
-        bounds=commands_pb2.Bounds(**{name: getattr(state.bounds, name) for name in NAMES}),
+        bounds=replicated_limits.to_row(state.bounds),
         claim_former=state.claim_former,
         claim_at_ms=state.claim_at_ms,
         claim_leaderless_ms=state.claim_leaderless_ms,
@@ -401,7 +400,7 @@ _ENCODERS: Final[Mapping[str, Callable[[ClusterState, str], bytes | None]]] = {
     "connections": _encode_connection,
     "forgotten": _encode_forgotten_keys,
     "key_tables": key_table_rows.encode,
-    "keyed": keyed_rows.encode,
+    **keyed_rows.ENCODERS,
     "claims": key_table_rows.encode_claim,
     "repairs": repair_rows.encode,
     "items": queue_rows.encode,

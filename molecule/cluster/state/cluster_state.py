@@ -458,7 +458,7 @@ class ClusterState:
     credentials_version: int = 0
     """Counter of credential changes. The next credential that is set gets the next number."""
 
-    keyed: KeyedStore = field(default_factory=KeyedStore)
+    keyed: KeyedStore = field(default_factory=KeyedStore, compare=False)
 
     keys_forgotten: dict[DeploymentName, int] = field(default_factory=dict)
     """Timestamped idempotency keys created up to this time may have been forgotten and are rejected

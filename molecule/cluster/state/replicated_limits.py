@@ -45,6 +45,7 @@ class Bounds:
     table_row_bytes_max: int = _limits.table_row_bytes_max
     tables_bytes_max: int = _limits.tables_bytes_max
     claims_max: int = _limits.claims_max
+    stored_keys_max: int = _limits.stored_keys_max
     dispatch_depth_max: int = _limits.dispatch_depth_max
     queue_items_max: int = _limits.queue_items_max
     queue_item_bytes_max: int = _limits.queue_item_bytes_max
@@ -68,6 +69,14 @@ def to_wire(limits: Limits, timing: Timing) -> wire.Bounds:
     # A renamed limit is serialized under its former name, which is its protobuf field name.
     values = limits.model_dump() | timing.model_dump()
     return wire.Bounds(**{name: values[name] for name in NAMES})
+
+
+def to_row(bounds: Bounds) -> wire.Bounds:
+    """Encode the limits for a snapshot."""
+    row = wire.Bounds(**{name: getattr(bounds, name) for name in NAMES})
+    if bounds.stored_keys_max == _limits.stored_keys_max:
+        row.ClearField("stored_keys_max")  # Replicas of earlier releases must write the same row.
+    return row
 
 
 def clamp_duration(value_ms: int) -> int:

@@ -264,6 +264,8 @@ class Limits(Settings):
     """Total size of an environment's key tables."""
     claims_max: int = 100_000
     """Keys that all `dedup` steps of the cluster remember, apart from those of long lists."""
+    stored_keys_max: int = 100_000_000
+    """Keys in the keyed store on each voter's disk. At this limit, new keys are refused."""
     queue_items_max: int = 50_000
     """Items in one queue, site outbox or site inbox."""
     queue_item_bytes_max: int = 64 * 1024

@@ -117,11 +117,13 @@ class Replica:
 
     def apply(self, index: int, term: int, data: bytes) -> tuple[int, tuple[Outcome, ...]]:
         """Apply one committed entry. Empty `data` is the no-op entry of a new leader."""
+        writes_before = self.state.keyed.writes
         result = self._machine.apply_entry(index, term, data)
         changes = result.changes
         staged = storage_rows.entry_batch(changes, rules_version=self.state.rules_version)
         self._store.stage(staged)
         self._unflushed += staged.row_count + len(changes.touched)
+        self._unflushed += self.state.keyed.writes - writes_before
         if self._unflushed >= self._limits.flush_rows_max:
             self._flush_now.set()
         self._applied.set()
@@ -253,6 +255,7 @@ class Replica:
             self._store.stage(storage_rows.snapshot_batch(self._machine.take_dirty()))
             mark = await self._flush_with_retry()
             if mark is not None:
+                self.state.keyed.release(mark.index)
                 self._flushed_index = mark.index
                 self._flushed.set()
                 self.on_snapshot(mark.index, time.monotonic() - started_s)

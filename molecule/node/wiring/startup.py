@@ -157,9 +157,10 @@ async def _load(config: NodeConfig, folder: DataDirectory) -> OpenedData:
 async def restore_state_machine(store: StateStore) -> StateMachine:
     """Restore the state machine from the store's snapshot."""
     mark = store.mark
-    if mark == EMPTY_MARK:
-        return StateMachine()
-    return await asyncio.to_thread(_restore, store, mark)
+    is_new = mark == EMPTY_MARK
+    machine = StateMachine() if is_new else await asyncio.to_thread(_restore, store, mark)
+    machine.state.keyed.disk = store.keyed
+    return machine
 
 
 def _restore(store: StateStore, mark: Mark) -> StateMachine:

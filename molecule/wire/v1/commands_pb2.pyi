@@ -713,6 +713,7 @@ class Bounds(_message.Message):
     TABLE_ROW_BYTES_MAX_FIELD_NUMBER: _builtins.int
     TABLES_BYTES_MAX_FIELD_NUMBER: _builtins.int
     CLAIMS_MAX_FIELD_NUMBER: _builtins.int
+    STORED_KEYS_MAX_FIELD_NUMBER: _builtins.int
     DISPATCH_DEPTH_MAX_FIELD_NUMBER: _builtins.int
     QUEUE_ITEMS_MAX_FIELD_NUMBER: _builtins.int
     QUEUE_ITEM_BYTES_MAX_FIELD_NUMBER: _builtins.int
@@ -736,6 +737,7 @@ class Bounds(_message.Message):
     table_row_bytes_max: _builtins.int
     tables_bytes_max: _builtins.int
     claims_max: _builtins.int
+    stored_keys_max: _builtins.int
     dispatch_depth_max: _builtins.int
     queue_items_max: _builtins.int
     queue_item_bytes_max: _builtins.int
@@ -762,6 +764,7 @@ class Bounds(_message.Message):
         table_row_bytes_max: _builtins.int = ...,
         tables_bytes_max: _builtins.int = ...,
         claims_max: _builtins.int = ...,
+        stored_keys_max: _builtins.int = ...,
         dispatch_depth_max: _builtins.int = ...,
         queue_items_max: _builtins.int = ...,
         queue_item_bytes_max: _builtins.int = ...,
@@ -772,7 +775,7 @@ class Bounds(_message.Message):
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["claims_max", b"claims_max", "collection_bytes_max", b"collection_bytes_max", "credential_bytes_max", b"credential_bytes_max", "credentials_bytes_max", b"credentials_bytes_max", "dead_letters_per_execution_max", b"dead_letters_per_execution_max", "dedup_keys_max", b"dedup_keys_max", "dedup_window_ms", b"dedup_window_ms", "dispatch_depth_max", b"dispatch_depth_max", "intents_open_per_execution_max", b"intents_open_per_execution_max", "late_words_told_max", b"late_words_told_max", "lease_margin_ms", b"lease_margin_ms", "lease_ms", b"lease_ms", "pending_executions_max", b"pending_executions_max", "pending_per_process_max", b"pending_per_process_max", "queue_item_bytes_max", b"queue_item_bytes_max", "queue_items_max", b"queue_items_max", "queues_bytes_max", b"queues_bytes_max", "signals_per_execution_max", b"signals_per_execution_max", "table_row_bytes_max", b"table_row_bytes_max", "table_rows_max", b"table_rows_max", "tables_bytes_max", b"tables_bytes_max", "timeline_rows_per_execution_max", b"timeline_rows_per_execution_max", "timeline_text_length_max", b"timeline_text_length_max"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["claims_max", b"claims_max", "collection_bytes_max", b"collection_bytes_max", "credential_bytes_max", b"credential_bytes_max", "credentials_bytes_max", b"credentials_bytes_max", "dead_letters_per_execution_max", b"dead_letters_per_execution_max", "dedup_keys_max", b"dedup_keys_max", "dedup_window_ms", b"dedup_window_ms", "dispatch_depth_max", b"dispatch_depth_max", "intents_open_per_execution_max", b"intents_open_per_execution_max", "late_words_told_max", b"late_words_told_max", "lease_margin_ms", b"lease_margin_ms", "lease_ms", b"lease_ms", "pending_executions_max", b"pending_executions_max", "pending_per_process_max", b"pending_per_process_max", "queue_item_bytes_max", b"queue_item_bytes_max", "queue_items_max", b"queue_items_max", "queues_bytes_max", b"queues_bytes_max", "signals_per_execution_max", b"signals_per_execution_max", "stored_keys_max", b"stored_keys_max", "table_row_bytes_max", b"table_row_bytes_max", "table_rows_max", b"table_rows_max", "tables_bytes_max", b"tables_bytes_max", "timeline_rows_per_execution_max", b"timeline_rows_per_execution_max", "timeline_text_length_max", b"timeline_text_length_max"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -69,6 +69,7 @@ class OneNode:
 
     def __post_init__(self) -> None:
         self.replica = Replica(StateMachine(), self.store, self.limits)
+        self.replica.state.keyed.disk = self.store.keyed
         self.proposer = Proposer(
             commit=self._commit,
             clock=self,

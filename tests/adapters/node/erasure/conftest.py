@@ -62,7 +62,9 @@ class ErasureFixture(RetentionFixture):
         rows = [
             (table, key.decode(), value) for table, key, value in self.node.store.snapshot_rows()
         ]
-        return StateMachine.restore(rows, index=self.node.state.index, term=1, rolling_hash=b"")
+        machine = StateMachine.restore(rows, index=self.node.state.index, term=1, rolling_hash=b"")
+        machine.state.keyed.disk = self.node.store.keyed
+        return machine
 
 
 @pytest.fixture

@@ -40,7 +40,7 @@ _REBUILT: Final = {"held", "waiting", "waiting_by_process"}
 """Indexes of `Node` and `Connection`."""
 _NOT_IN_THE_HEADER: Final = {
     *("index", "turn"),  # the store records the index, and turns restart
-    *("alerts", "controls", "access", "audit"),  # they have tables
+    *("alerts", "controls", "access", "audit", "keyed"),  # they have tables
     *("waits", "deadlines", "holds", "expiries", "straggler_ends", "parked", "ended"),
     "standby_waits",
     "trigger_index",
