@@ -40,6 +40,10 @@ class ErrorClass(StrEnum):
     """Raised by a `raise` step. The error's `code` is matched instead of the class."""
 
 
+RENEWAL_PROPERTY: Final = "$key_renewal"
+"""The property in which an input document carries the suffix of its renewed effect keys."""
+REWRITE_MARK: Final = "~0~"
+"""Starts a suffix that renews the keys of all overwrites, and not only of those after a read."""
 KEYS_RESERVED: Final = "rows may be partly delivered, so their keys stay reserved for a repair"
 CHANGES_RECORDED: Final = "later executions leave out the changes that this step has sent"
 """The timeline entries of a failed execution that the repair planner reads. Do not change them."""

@@ -7,7 +7,7 @@ from molecule.model.effect import Effect
 from molecule.model.runtime import repair_profile
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.repair_profile import RepairProfile, StepProfile
-from molecule.repair import ordering
+from molecule.repair import lookups, ordering, shared_source
 from molecule.repair.facts import Case, DeadLetter, Objection, Plan, RepairRequest, Risk, Way
 
 UNREADABLE: Final = Objection(
@@ -32,7 +32,7 @@ def resume(case: Case, request: RepairRequest) -> Plan:
     # An operator who asks for the resume may have deployed a version that accepts the gap.
     if case.lacks_rows and failed and failed.needs_list and not request.ways:
         refusal = refusal or "its saved list lacks the rows that failed"
-    if case.is_closed:
+    if case.is_closed and not case.others.finished_read:
         refusal = refusal or "its failure was dismissed"
     objections = [Objection(Risk.IMPOSSIBLE, refusal)] if refusal else []
     # Other documents may be at any step of the block that failed.
@@ -42,7 +42,9 @@ def resume(case: Case, request: RepairRequest) -> Plan:
 
 def redrive(case: Case, letter: DeadLetter, request: RepairRequest) -> Plan:
     """Return the redrive of a dead letter, with all objections to it."""
-    start = letter.stood_at if request.start is None else request.start
+    start = request.start
+    if start is None:
+        start = lookups.redrive_start(case.profile, letter.stood_at)
     owed = _steps_from(case.profile, start)
     objections = []
     if problem := start_problem(case.profile, letter, request):
@@ -64,7 +66,11 @@ def start_problem(profile: RepairProfile, letter: DeadLetter, request: RepairReq
         return "the step at which the document stopped is unknown: specify the step to start from"
     start = letter.stood_at if request.start is None else request.start
     step = profile.steps.get(start)
-    return repair_profile.start_problem(start, step.entry if step else None) if start else ""
+    # The stored document fits the block's other paths only if its own path has not changed it.
+    block = profile.steps.get(step.entry) if step else None
+    fits = bool(step and block and step.rewinds_to <= block.index)
+    entry = step.entry if step else None
+    return repair_profile.start_problem(start, entry, fits_entry=fits) if start else ""
 
 
 def _plan(  # noqa: PLR0917
@@ -78,7 +84,8 @@ def _plan(  # noqa: PLR0917
     owed = [one for one in owed if one.path not in request.skipped]
     order = ordering.check(case, request, owed, way)
     objections += ordering.later_reruns(case, owed)
-    objections += ordering.later_loads(case, request)
+    objections += shared_source.check(case, request, owed, way)
+    objections += lookups.check(case, start, owed) if request.start is None else ()
     left_out = {entry.partition(" ")[0] for entry in case.skipped}
     if moved := tuple(sorted(left_out - case.profile.steps.keys())):
         reason = "these steps were renamed or moved, so they would no longer be left out"

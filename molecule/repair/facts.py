@@ -6,6 +6,7 @@ from enum import Enum, StrEnum, auto
 from typing import NamedTuple
 
 from molecule.model.runtime.repair_profile import PredictedWrite, RepairProfile
+from molecule.repair.other_runs import OtherRuns
 from molecule.repair.past_effects import PastEffects
 
 
@@ -75,6 +76,8 @@ class DeadLetter:
     may_be_done: bool = False
     """Whether the failed step may have had an effect."""
     is_bad_data: bool = False
+    needs_review: bool = False
+    """Whether it reports a conflict that no later run resolves."""
     is_unreadable: bool = False
     is_unsubmitted: bool = False
     """Whether a trigger set the document aside, so that no step has run for it."""
@@ -112,8 +115,6 @@ class NewerWork:
     """An unfinished repair with which this one could race."""
     running_newer: str = ""
     """An unfinished execution with newer data that may concern the same records."""
-    completed_read: str = ""
-    """A completed execution that read the same source later."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -129,6 +130,8 @@ class Case:
     """The version that ran, or None if it is no longer stored."""
     version: str = ""
     """The id of the version that ran, if the repair would use another."""
+    has_other_version: bool = False
+    """Whether any attempt ran on another version than the repair would."""
     letter: DeadLetter | None = None
     begins_at: str = ""
     is_part: bool = False
@@ -165,6 +168,7 @@ class Case:
     """The writes that the execution has left out."""
     past: PastEffects = field(default_factory=PastEffects)
     newer: NewerWork = field(default_factory=NewerWork)
+    others: OtherRuns = field(default_factory=OtherRuns)
     whole: "Case | None" = None
     """For a dead letter or a part: the latest attempt at the whole input, if it was asked for."""
 
@@ -193,6 +197,10 @@ class Plan:
     covers_parts: bool = False
     """Whether a rerun takes over the dead letters and failed redrives of earlier attempts."""
     reads_again: bool = False
+    rewritten: tuple[str, ...] = ()
+    """The overwrites that send all records again, because the process may have been corrected."""
+    uncorrected: tuple[str, ...] = ()
+    """The writes whose delivered records keep the values of an earlier version."""
     skipped: tuple[str, ...] = ()
     resent: tuple[str, ...] = ()
     """The writes that have already run, and that run again."""

@@ -85,32 +85,6 @@ def _uncompared(case: Case, steps: Iterable[StepProfile]) -> tuple[str, ...]:
     )
 
 
-def later_loads(case: Case, request: RepairRequest) -> Iterator[Objection]:
-    """Object to adding rows that a later load of the same source may already have added."""
-    profile, newer = case.profile, case.newer
-    if not (profile.reloads and case.is_load) or (profile.saves_progress and case.has_completed):
-        return
-    if profile.has_bookmark:
-        # The failed load has not saved its bookmark, so a later one has started at the same row.
-        if later := newer.related or newer.running_newer or newer.completed_read:
-            reason = f"execution {later} has read the source since, from the same bookmark, for"
-            advice = "repair that execution if it has failed, and use `molecule repair --dismiss`"
-            yield Objection(Risk.REPEAT, reason, profile.reloads, advice)
-        return
-    # An operator who asks for the stored rows, or for a named source, knows that they are missing.
-    is_rereading = Way.RERUN in request.ways
-    if request.ways and not (is_rereading and profile.has_fixed_source and not case.begins_at):
-        return
-    later = newer.related or newer.running_newer if profile.has_fixed_source else ""
-    if later := later or newer.completed_read:
-        reason = f"execution {later} has read the source since, and may have sent the same rows to"
-        advice = (
-            "if it has, use `molecule repair --dismiss`; if it had other rows, use `execution "
-            "resume` or `deadletter redrive`"
-        )
-        yield Objection(Risk.REPEAT, reason, profile.reloads, advice)
-
-
 def later_reruns(case: Case, owed: Iterable[StepProfile]) -> Iterator[Objection]:
     """Object to sending a document that a rerun of its whole input may also have got."""
     single = tuple(one.path for one in owed if one.effect is Effect.ONCE or one.appends_list)

@@ -4,11 +4,12 @@ Invariant: a plan starts an execution only if each objection to it is a risk tha
 accepted. A way without any risk is preferred to one with an accepted risk.
 """
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import replace
 from typing import Final
 
-from molecule.repair import continuations, reruns
+from molecule.model.runtime.execution_states import ExecutionState
+from molecule.repair import continuations, lookups, reruns, shared_source
 from molecule.repair.facts import Case, Objection, Plan, RepairRequest, Risk, Way
 
 _CONSENT: Final = {
@@ -27,12 +28,12 @@ def plan(case: Case, request: RepairRequest) -> Plan:
     """Return what the case still owes, and the safe way to deliver it."""
     if case.taken_over_by is not None:
         return Plan(way=Way.NOTHING, execution=case.taken_over_by)
+    if later := shared_source.successor(case, request):
+        return Plan(way=Way.NOTHING, execution=later)
     if not request.ways:
         if case.ran_to_end and case.letter is None:
             return Plan(way=Way.NOTHING)
-        if case.profile.is_mirror and case.newer.completed_read and reruns.covers_parts(case):
-            return Plan(way=Way.NOTHING, execution=case.newer.completed_read)
-        if case.has_changed_source and case.letter is None:
+        if case.has_changed_source and not (case.letter or shared_source.should_read_again(case)):
             if not request.may_repeat:
                 return Plan(way=Way.ASK, objections=(_CHANGED_SOURCE,))
             request = replace(request, ways=(Way.RERUN,), has_new_keys=True)
@@ -84,14 +85,20 @@ def summary(chosen: Plan) -> str:
             Way.WAIT: "to repair when a running execution has finished",
         }.get(chosen.way, "to close, because nothing is owed any more")
     ]
-    if left_out := dict.fromkeys(entry.partition(" ")[0] for entry in chosen.skipped):
-        parts.append(f"left out as done or outdated: {', '.join(left_out)}")
-    if chosen.resent:
-        how = "as new work" if chosen.has_new_keys else "without a second effect"
-        parts.append(f"sent again {how}: {', '.join(chosen.resent)}")
+    left_out = dict.fromkeys(entry.partition(" ")[0] for entry in chosen.skipped)
+    described = {*left_out, *chosen.rewritten, *chosen.uncorrected}
+    resent = [path for path in chosen.resent if path not in described]
+    how = "as new work" if chosen.has_new_keys else "without a second effect"
+    clauses = (
+        (left_out, "will leave out the records that are done or outdated"),
+        (chosen.rewritten, "will write the values of the new version"),
+        (chosen.uncorrected, "will not correct the records that an earlier version has sent"),
+        (resent, f"will send the same records again, {how}"),
+    )
+    parts += (f"{_steps(paths)} {clause}" for paths, clause in clauses if paths)
     at_risk = (one.steps for one in chosen.objections if one.risk is Risk.OVERWRITE)
     if steps := dict.fromkeys(path for each in at_risk for path in each):
-        parts.append(f"may overwrite other data: {', '.join(steps)}")
+        parts.append(f"{_steps(steps)} may overwrite other data")
     elif chosen.uncompared:
         parts.append(warning(chosen))
     return "; ".join(parts)
@@ -103,10 +110,15 @@ def warning(chosen: Plan) -> str:
     return f"if its input has a later row with the same key, step {paths} overwrites that row"
 
 
+def _steps(paths: Collection[str]) -> str:
+    return f"{'step' if len(paths) == 1 else 'steps'} {', '.join(paths)}"
+
+
 def _candidates(case: Case, request: RepairRequest) -> Iterator[Plan]:
     ways = request.ways or ((Way.REDRIVE,) if case.letter else (Way.RESUME, Way.RERUN))
     of_whole = []
-    if case.whole is not None and reruns.covers_parts(case.whole):
+    reads_again = shared_source.should_read_again(case)
+    if case.whole is not None and (reads_again or reruns.covers_parts(case.whole)):
         of_whole = [_rerun(case.whole, request)]
     if not request.ways and _prefers_rerun(case):
         ways = ways[::-1]
@@ -125,16 +137,28 @@ def _candidates(case: Case, request: RepairRequest) -> Iterator[Plan]:
 
 def _rerun(case: Case, request: RepairRequest) -> Plan:
     """Plan a rerun. One that repeats effects gets new keys, so that no target skips a part."""
+    if not (request.ways or case.is_part) and shared_source.should_read_again(case):
+        return reruns.new_run(case, request)
     result = reruns.rerun(case, request)
-    if request.may_repeat and any(one.risk is Risk.REPEAT for one in result.objections):
+    # A completed execution owes nothing, so the operator can only mean to send it again.
+    is_resent = bool(request.ways) and case.state == ExecutionState.COMPLETED
+    repeats = is_resent or any(one.risk is Risk.REPEAT for one in result.objections)
+    if request.may_repeat and repeats:
         return reruns.rerun(case, replace(request, has_new_keys=True))
     return result
 
 
 def _prefers_rerun(case: Case) -> bool:
     """Return whether the fix is probably before the failed step, in the source or the process."""
+    if shared_source.should_read_again(case):
+        return True
     if case.letter is not None:
-        return case.is_part or (case.letter.is_bad_data and case.profile.is_mirror)
+        # The stored document has the values that the earlier version has mapped.
+        held = case.profile.steps.get(case.letter.stood_at)
+        is_remapped = bool(case.version and held and held.rewinds_to) and not case.is_load
+        return case.is_part or is_remapped
+    if lookups.stale(case.profile, case.position.step):
+        return True
     return bool(case.version) or case.is_resumed or (case.has_bad_data and case.is_load)
 
 

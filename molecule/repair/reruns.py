@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from molecule.model.effect import Effect
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.repair_profile import StepProfile
-from molecule.repair import ordering
+from molecule.repair import lookups, ordering, shared_source
 from molecule.repair.facts import Case, Objection, Plan, RepairRequest, Risk, Way
 from molecule.repair.past_effects import PastEffects
 
@@ -26,15 +26,20 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
     else:
         skipped += case.skipped
         objections += _with_same_keys(case, steps)
-    objections += ordering.later_loads(case, request)
+    objections += shared_source.check(case, request, steps, Way.RERUN)
     objections += ordering.later_reruns(case, steps)
     objections += _passed_reservations(case, request)
     is_current = case.profile.reads_current and not case.begins_at
+    objections += () if is_current else lookups.check(case, case.begins_at, steps)
     order = ordering.check(case, request, [] if is_current else steps, Way.RERUN)
     # A running repair may write its stored rows after this one has written the current ones.
     may_race = is_current and any(one.depends_on_order for one in steps)
-    if (case.profile.is_mirror or may_race) and case.newer.running:
+    if may_race and case.newer.running:
         objections.append(ordering.busy(case.newer.running))
+    is_corrected = case.has_other_version and not request.has_new_keys
+    written = [
+        one for one in steps if one.kind and is_corrected and case.past.may_have_run(one.path)
+    ]
     return Plan(
         way=Way.RERUN,
         execution=case.execution,
@@ -42,6 +47,12 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
         has_new_keys=request.has_new_keys,
         covers_parts=case.is_part or covers_parts(case),
         reads_again=case.is_load and not case.begins_at,
+        rewritten=tuple(one.path for one in written if one.is_rewritable),
+        uncorrected=tuple(
+            one.path
+            for one in written
+            if not (one.is_rewritable or one.is_refreshed or one.reapplies_writes)
+        ),
         skipped=tuple(dict.fromkeys([*skipped, *order.skipped])),
         resent=tuple(
             one.path
@@ -50,6 +61,21 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
         ),
         uncompared=order.uncompared,
         objections=(*objections, *order.objections),
+    )
+
+
+def new_run(case: Case, request: RepairRequest) -> Plan:
+    """Return a rerun that is no different from the next ordinary run of the process."""
+    steps = [one for one in case.profile.steps.values() if one.path not in request.skipped]
+    return Plan(
+        way=Way.RERUN,
+        execution=case.execution,
+        # The earlier keys name positions in a list that may now hold other rows.
+        has_new_keys=True,
+        covers_parts=True,
+        reads_again=True,
+        skipped=request.skipped,
+        objections=(*_obstacles(case), *shared_source.check(case, request, steps, Way.RERUN)),
     )
 
 

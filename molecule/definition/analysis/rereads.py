@@ -84,7 +84,30 @@ def plan(steps: Sequence[StepNode]) -> RereadPlan:
             )
         )
     }
-    return RereadPlan(sources, renewed, tuple(sorted(keyed)), frozenset(harmless), unpaired, reads)
+    return RereadPlan(
+        sources,
+        renewed,
+        tuple(sorted(keyed)),
+        frozenset(harmless),
+        unpaired,
+        reads,
+        _rewritable(every),
+    )
+
+
+def _rewritable(every: list[StepNode]) -> frozenset[str]:
+    """Return the overwrites whose repetition undoes no later write that a rerun would skip."""
+    result: set[str] = set()
+    kept: list[StepNode] = []
+    for step in filter(step_roles.delivers, reversed(every)):
+        later = (one.writes for one in kept if one.connection == step.connection)
+        is_apart = all(one.targets and not _share_target(one, step.writes) for one in later)
+        is_keyed = step.effect is Effect.IDEMPOTENT and step.effect_key is None
+        if is_keyed and is_apart and _overwrites(step):
+            result.add(step.path)
+        elif step.writes.kind is not WriteKind.SEND:
+            kept.append(step)
+    return frozenset(result)
 
 
 def _loop_between(every: list[StepNode], source: StepNode, write: StepNode) -> StepNode | None:

@@ -418,6 +418,8 @@ class RereadPlan:
     """The writes that keep their keys, each with the earlier steps that may remove its rows."""
     reads: Mapping[str, bool] = field(default_factory=dict)
     """The reads before any write, and whether each is always a list."""
+    rewritable: frozenset[str] = frozenset()
+    """The overwrites that get new effect keys if a corrected version runs their input again."""
 
 
 @dataclass(frozen=True, slots=True)

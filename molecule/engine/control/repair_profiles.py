@@ -5,7 +5,7 @@ from itertools import pairwise
 from typing import Final
 
 from molecule.data.batches.contract import BatchOperation, JointOperation
-from molecule.definition.analysis import rereads, step_roles
+from molecule.definition.analysis import decided_writes, own_source, rereads, step_roles
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.engine.control import start_at_step
 from molecule.engine.recovery import version_checks
@@ -16,7 +16,6 @@ from molecule.model.effect import Effect, WriteKind
 from molecule.model.runtime.repair_profile import RepairProfile, StepProfile
 
 _ADDING: Final = (WriteKind.APPEND, WriteKind.SEND)
-_MIRRORING: Final = (WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.REPLACE)
 
 
 def profile_of(definition: ProcessDefinition) -> RepairProfile:
@@ -40,23 +39,12 @@ class _Analysis:
         self._is_ordered = definition.options.concurrency_by is not None
         self._sources = [one for one in every if step_roles.reads(one)]
         self._bookmarks = definition.progress.bookmarks
+        self._decisions = decided_writes.find(definition.steps)
         self._needing_list = {one.path for one in every if self._needs_list(one)}
 
     def profile(self) -> RepairProfile:
         definition = self._definition
         steps = {one.path: self._step(one, at) for at, one in enumerate(definition.all_steps())}
-        writes = [steps[path] for path in self._writes]
-        source = self._current_source()
-        only_overwrites = all(
-            one.is_refreshed
-            or (one.kind in _MIRRORING and one.depends_on_order and not one.consumes_source)
-            for one in writes
-        )
-        first = next((one for one in self._every if one.path in definition.rereads.reads), None)
-        reads_once = any(version_checks.is_released_on_failure(one) for one in self._every) or any(
-            map(self._consumes_source, self._writes.values())
-        )
-        following = step_roles.after(self._top, first.path) if first and not reads_once else ()
         return RepairProfile(
             passes_reserved_rows=bool(definition.progress.early_writes)
             and (
@@ -67,17 +55,10 @@ class _Analysis:
                 )
             ),
             has_bookmark=bool(self._bookmarks),
-            has_fixed_source=first is not None and _is_fixed(first),
-            reloads=tuple(
-                one.path
-                for one in (steps[each.path] for each in following)
-                if one.kind in _ADDING
-                and not (one.is_refreshed or one.has_own_key or one.removed_by)
-            ),
+            source=own_source.find(definition),
             steps=steps,
             reads=definition.rereads.reads,
-            reads_current=source is not None,
-            is_mirror=source is not None and _is_fixed(source) and only_overwrites,
+            reads_current=self._current_source() is not None,
             is_ordered=self._is_ordered,
             is_serial=self._is_ordered and definition.options.concurrency_limit <= 1,
             has_one_record=not (definition.trigger.batches_messages or definition.rereads.reads),
@@ -85,10 +66,6 @@ class _Analysis:
             orders_writes=definition.batching.orders_writes,
             replays_writes=definition.options.replays_writes
             and not definition.batching.orders_writes,
-            is_scheduled=definition.trigger.capabilities.is_schedule
-            and not any(
-                one.may_read(name) for one in self._every for name in ("trigger", "parent")
-            ),
             undoes=any(one.undo for one in self._every),
             needs_file=tuple(
                 one.path
@@ -104,6 +81,8 @@ class _Analysis:
         later = [*step_roles.nested([node]), *step_roles.after(self._top, path)]
         earlier = list(step_roles.before(self._top, path))
         is_write = path in self._writes
+        decided_by, updates = self._decisions.get(path, ("", ()))
+        stores_bookmark = any(path in one.puts for one in self._bookmarks.values())
         return StepProfile(
             path=path,
             index=index,
@@ -123,8 +102,8 @@ class _Analysis:
             is_refreshed=path in plan.refreshed,
             removed_by=plan.unpaired.get(path, ()),
             # A bookmark in a key table moves at once, even if its execution then fails.
-            consumes_source=(is_write and self._consumes_source(node))
-            or any(path in one.puts for one in self._bookmarks.values()),
+            consumes_source=(is_write and self._consumes_source(node)) or stores_bookmark,
+            stores_bookmark=stores_bookmark,
             saves_progress=version_checks.is_released_on_failure(node) or path in self._bookmarks,
             can_skip=is_write
             and node.output.mode is OutputMode.KEEP
@@ -136,6 +115,10 @@ class _Analysis:
             shares_intents=isinstance(node.component, BatchOperation | JointOperation),
             skips_sent_changes=path in self._definition.progress.receivers,
             is_loop=node.spec.per == "block:rounds",
+            is_rewritable=path in plan.rewritable,
+            decided_by=decided_by,
+            updates=updates,
+            rewinds_to=self._rewinds_to(earlier),
             entry=start_at_step.entry_of(places) if places else path.rpartition("/")[0],
             needs_list=tuple(self._needing_list_among(later, around)),
             compares_list=tuple(
@@ -145,6 +128,15 @@ class _Analysis:
             undoable=tuple(one.path for one in earlier if one.undo),
             undoable_in_try=tuple(_undoable_in_try(places, earlier)),
         )
+
+    def _rewinds_to(self, earlier: list[StepNode]) -> int:
+        changing = {
+            one.path
+            for one in earlier
+            if decided_writes.reshapes(one) or one.effect is not Effect.PURE
+        }
+        numbered = enumerate(self._definition.all_steps(), 1)
+        return max((number for number, one in numbered if one.path in changing), default=0)
 
     def _depends_on_order(self, write: StepNode) -> bool:
         kind = write.writes.kind

@@ -10,10 +10,10 @@ from molecule.engine.state.frames import Sequence
 from molecule.engine.state.run_state import Run
 from molecule.expression.names import NOT_KEPT
 from molecule.model.document import Document, Stored
+from molecule.model.effect import RENEWAL_PROPERTY
 from molecule.model.naming.ids import DocumentId
 
 _PROPERTY: Final = "$parent"
-_RENEWAL: Final = "$key_renewal"
 _BYTES_PER_ATTEMPT_MAX: Final = 32 * 1024 * 1024
 """Bounds the copies, because each of a thousand dead letters may have the same large parent."""
 
@@ -21,7 +21,7 @@ _BYTES_PER_ATTEMPT_MAX: Final = 32 * 1024 * 1024
 def attach(run: Run, sequence: Sequence, document: Document, copies: int = 1) -> Document:
     """Return the document with its parent as a property, if the process reads `$parent`."""
     if run.key_renewal:
-        document = document.with_properties({_RENEWAL: run.key_renewal})
+        document = document.with_properties({RENEWAL_PROPERTY: run.key_renewal})
     if not run.process.definition.reads_parent or run.parent_bytes > _BYTES_PER_ATTEMPT_MAX:
         return document
     parent = step_contexts.names(run, sequence, document).parent
@@ -40,9 +40,9 @@ def restore(run: Run, documents: Iterable[Document]) -> tuple[Document, ...]:
     for stored in documents:
         has_variables = DEAD_LETTER_PROPERTY in stored.properties
         document = redriven_variables.detach(run, stored) if has_variables else stored
-        if _RENEWAL in document.properties:
-            run.key_renewal = str(document.properties[_RENEWAL])
-            document = document.with_properties({}, without=(_RENEWAL,))
+        if RENEWAL_PROPERTY in document.properties:
+            run.key_renewal = str(document.properties[RENEWAL_PROPERTY])
+            document = document.with_properties({}, without=(RENEWAL_PROPERTY,))
         if _PROPERTY in document.properties:
             parent = Document(DocumentId(document.id.rpartition(".")[0]), None)
             run.parents.add(parent.with_typed(document.properties[_PROPERTY]))

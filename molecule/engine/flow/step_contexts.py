@@ -31,6 +31,7 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.run_state import Run
 from molecule.expression.names import NOT_KEPT, NULL, Names, error_in
 from molecule.model.document import Document
+from molecule.model.effect import REWRITE_MARK
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId, EffectKey
 
@@ -213,9 +214,12 @@ def key_suffix(run: Run, sequence: Sequence) -> str:
     suffix = ""
     if sequence.parent is not None or run.parent_context.rounds:
         suffix = "".join(f"~{number}" for number in iterations_at(run, sequence))
-    causes = run.process.definition.rereads.renewed.get(sequence.steps[sequence.index].path)
-    if not causes or run.key_renewal is None:
+    if run.key_renewal is None:
         return suffix
+    plan, path = run.process.definition.rereads, sequence.steps[sequence.index].path
+    if not (causes := plan.renewed.get(path)):
+        is_rewritten = path in plan.rewritable and run.key_renewal.startswith(REWRITE_MARK)
+        return suffix + run.key_renewal if is_rewritten else suffix
     attempts, block = [], sequence.parent
     while block is not None:
         if isinstance(block, Try) and any(step_roles.is_inside(one, block.node) for one in causes):

@@ -36,7 +36,7 @@ from molecule.engine.state.parents import Parents
 from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import ParentContext, Run
 from molecule.model.document import Document
-from molecule.model.effect import ErrorClass
+from molecule.model.effect import REWRITE_MARK, ErrorClass
 from molecule.model.encoding import quoted_secrets
 from molecule.model.naming import completion_signals as dispatched
 from molecule.model.naming.ids import DocumentId
@@ -70,6 +70,8 @@ def iteration_sequence(run: Run, block: Foreach, item: DocumentList, name: str) 
         "letters": run.dead_letter_count,
         "not_kept": run.is_redrive,
     }
+    if run.key_renewal and run.key_renewal.startswith(REWRITE_MARK):
+        head["key_renewal"] = run.key_renewal
     if run.ledger.keyed:
         head["keyed"] = dict(run.ledger.keyed)
     if run.variables is not None:
@@ -90,6 +92,7 @@ def unpack_input(run: Run, documents: SequenceOf[Document]) -> tuple[Document, .
     run.parent_context = ParentContext(
         tuple(head["rounds"]), error, dead_letters, is_redrive=head["not_kept"]
     )
+    run.key_renewal = head.get("key_renewal")
     stored_quotes.add(run, head)
     run.ledger.keyed = {name: list(steps) for name, steps in head.get("keyed", {}).items()}
     if run.variables is not None:

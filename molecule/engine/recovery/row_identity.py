@@ -11,6 +11,7 @@ from molecule.engine.protocol.instructions import MatchRows, StepNote
 from molecule.engine.recovery import resume_points
 from molecule.engine.state.frames import Foreach, Running, Sequence
 from molecule.engine.state.run_state import Run
+from molecule.model.effect import REWRITE_MARK
 from molecule.model.naming.ids import EffectKey
 
 
@@ -25,7 +26,8 @@ def renew_keys(run: Run) -> None:
     is_restart = run.may_repeat and definition.options.failover == "restart"
     if _is_retry(run) or is_restart:
         name = f"{facts.execution} {run.now_ms if is_restart else ''}"
-        run.key_renewal = f"~{int.from_bytes(hashlib.sha256(name.encode()).digest()[:6])}"
+        mark = REWRITE_MARK if run.key_renewal.startswith(REWRITE_MARK) else "~"
+        run.key_renewal = f"{mark}{int.from_bytes(hashlib.sha256(name.encode()).digest()[:6])}"
 
 
 def start_matching(run: Run, sequence: Sequence, input_depth: int) -> bool:

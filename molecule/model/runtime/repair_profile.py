@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from molecule.model.effect import Effect, WriteKind
+from molecule.model.runtime.source_profile import SourceProfile
 
 RAN_TO_END: Final = "it ran to its end, and its failed documents are dead letters: redrive those"
 """The reason why an execution has no resume point. It is stored, so it must not change."""
@@ -45,6 +46,7 @@ class StepProfile:
     removed_by: tuple[str, ...] = ()
     """The steps that may remove, in a rerun, the rows that this one then skips as written."""
     consumes_source: bool = False
+    stores_bookmark: bool = False
     saves_progress: bool = False
     can_skip: bool = False
     """Whether the later steps need nothing from it."""
@@ -55,6 +57,14 @@ class StepProfile:
     skips_sent_changes: bool = False
     """Whether it leaves out the changes from `diff` that a failed execution has sent."""
     is_loop: bool = False
+    is_rewritable: bool = False
+    """Whether a rerun on another version writes its records again."""
+    decided_by: str = ""
+    """The lookup whose result decides whether the step creates a record."""
+    updates: tuple[str, ...] = ()
+    """The writes that this lookup selects for a record that it has found."""
+    rewinds_to: int = 0
+    """The index of the earliest step since which nothing has changed or sent its document."""
     entry: str = ""
     """The enclosing block at which an execution must start instead, if any."""
     needs_list: tuple[str, ...] = ()
@@ -79,14 +89,9 @@ class RepairProfile:
     """The reads before any write, and whether each is always a list."""
     reads_current: bool = False
     """Whether a rerun writes the source's present data, however old its input is."""
-    is_mirror: bool = False
-    """Whether it also reads the same source each time, and only overwrites its targets."""
+    source: SourceProfile | None = None
     passes_reserved_rows: bool = False
     """Whether a cursor or other progress can move past the rows that `dedup` has reserved."""
-    has_fixed_source: bool = False
-    """Whether every execution reads the same file, query or address."""
-    reloads: tuple[str, ...] = ()
-    """The writes that add a row again each time that an execution reads it."""
     has_bookmark: bool = False
     """Whether a stored value selects the rows to read, so that even one row is a list."""
     is_ordered: bool = False
@@ -100,8 +105,6 @@ class RepairProfile:
     """Whether a batch must leave the same data as its messages one at a time."""
     replays_writes: bool = False
     """Whether a retry sends an outdated write if it also sends the record's latest values."""
-    is_scheduled: bool = False
-    """Whether a schedule starts the process, and no step reads the time that it fired for."""
     undoes: bool = False
     needs_file: tuple[str, ...] = ()
     """The steps that would take a record that the trigger set aside for its whole file."""
@@ -132,10 +135,11 @@ class PredictedWrite(NamedTuple):
     """A digest of each field's value, if the step skips written documents and a retry replays."""
 
 
-def start_problem(step: str, entry: str | None) -> str:
+def start_problem(step: str, entry: str | None, *, fits_entry: bool = False) -> str:
     """Return why no execution can start at a step. `entry` is None if there is no such step."""
     if entry is None:
         return f"this version has no step {step}: specify the step to start at"
     if entry:
-        return f"{step} is inside {entry}, which can only be started as a whole: start at {entry}"
+        way = f"start at {entry}" if fits_entry else "run the input again with `molecule repair`"
+        return f"{step} is inside {entry}, which can only be started as a whole: {way}"
     return ""

@@ -91,6 +91,10 @@ ERRORS: Final[Mapping[str, tuple[type[MoleculeError], str]]] = {
         Overlap,
         "{process} skips overlapping executions, and {execution} has not finished",
     ),
+    "turn_blocked": (
+        Conflict,
+        "the runs of {process} take turns, and {execution} is {state}: see `molecule why` for it",
+    ),
     "stale_token": (StaleToken, "the trigger was moved to another node"),
     "expired": (InvalidInput, "expires is in the past, so the execution would never start"),
     "decided": (Decided, "{approval} was already decided: {choice}, by {by}, {at}"),

@@ -89,6 +89,7 @@ class GatewayService:
                 group.create_task(run())
             if self._bulk_runner is not None:
                 group.create_task(self._bulk_runner.run())
+                group.create_task(self._bulk_runner.covered.run())
             if self.notifier is not None:
                 group.create_task(self.notifier.run())
 

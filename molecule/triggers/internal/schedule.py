@@ -116,6 +116,7 @@ class Schedule(CoreCapabilities):
         self._zone = _zone(config.text("zone"))
         self._times, self.description = _times(config, self._zone)
         self._missed = config.text("missed")
+        self.runs_every_time = self._missed == "all"
         self._late_ms = config.duration_ms("late_after")
         self._calendar = config.optional_text("calendar")
         self._input = config.anything("input")

@@ -20,6 +20,7 @@ def test_an_unreadable_row_is_read_again_unless_that_repeats_a_payment():
     assert planner.plan(replace(case, whole=whole), RepairRequest()).way is Way.RERUN
 
     paid = replace(whole, past=PastEffects(once={"pay": {"e1/pay/0.0": True}}))
+    case = replace(case, past=paid.past)
     advice = planner.explain(planner.plan(replace(case, whole=paid), RepairRequest()))
     assert "--corrections" in advice
     assert "--repeat" not in advice

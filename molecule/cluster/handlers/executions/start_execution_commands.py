@@ -87,7 +87,7 @@ def _validate(
     if version is None:
         return None  # the submission itself is rejected for the unknown process
     key = KeyName(
-        submission.environment, process, overlap_policy.effective_key(version, submission)
+        submission.environment, process, overlap_policy.effective_key(state, version, submission)
     )
     if key.key and waiting_dispatchers.would_deadlock(
         state, execution, key, run_queues.key_limit(version)

@@ -361,7 +361,7 @@ def new_execution(
         version=version.id,
         idempotency_key=IdempotencyKey(command.idempotency_key),
         body_digest=fingerprint(command.body_digest),
-        concurrency_key=sys.intern(overlap_policy.effective_key(version, command)),
+        concurrency_key=sys.intern(overlap_policy.effective_key(state, version, command)),
         group=group,
         origin=command.origin,
         actor=sys.intern(actor_text(command.actor)),

@@ -10,25 +10,24 @@ result.
 from typing import Final
 
 from molecule.cluster.rules.scheduling import run_queues
+from molecule.cluster.rules.scheduling.run_queues import WHOLE_PROCESS
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.records.concurrency_key import KeyName
-from molecule.model.runtime.execution_states import ACTIVE
+from molecule.model.runtime import version_traits
+from molecule.model.runtime.execution_states import ACTIVE, PARKED, ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
 OVERLAPS: Final = ("allow", "queue", "skip", "replace")
 ON_PARK: Final = ("block", "pass")
 PRIORITY_MAX: Final = 9
 
-WHOLE_PROCESS: Final = "*"
-"""The shared concurrency key of a process whose `overlap` policy needs one but that defines
-none.
-"""
 
-
-def effective_key(version: Version, command: wire.SubmitExecution) -> str:
+def effective_key(state: ClusterState, version: Version, command: wire.SubmitExecution) -> str:
     """Return the submission's concurrency key: its own, or the key of the whole process."""
+    if run_queues.has_turn_trait(state, version, version_traits.TAKES_TURNS):
+        return WHOLE_PROCESS
     if version.keyed or command.concurrency_key or version.overlap == "allow":
         return command.concurrency_key
     return WHOLE_PROCESS
@@ -44,11 +43,31 @@ def check_skip(
 ) -> Rejected | None:
     """Return a rejection if `overlap: skip` applies because an earlier execution is unfinished."""
     if version.overlap != "skip":
-        return None
+        return _check_waiting_run(state, version, command) if command.trigger_token else None
     before = _predecessors(state, version, command)
     if len(before) < run_queues.key_limit(version):
         return None
     return Rejected("overlap", {"execution": before[0].id, "state": before[0].state.value})
+
+
+def _check_waiting_run(
+    state: ClusterState, version: Version, command: wire.SubmitExecution
+) -> Rejected | None:
+    """Skip a scheduled time if the run of an earlier one has yet to read the same source."""
+    if not run_queues.has_turn_trait(state, version, version_traits.MERGES_WAITING_RUNS):
+        return None
+    before = _predecessors(state, version, command)
+    for one in before:
+        if one.group == command.group and one.version == version.id and not one.attempts:
+            # The schedule reports a blocked time as missed, which raises an alert.
+            reason = "turn_blocked" if _needs_person(before[0]) else "overlap"
+            return Rejected(reason, {"execution": before[0].id, "state": before[0].state.value})
+    return None
+
+
+def _needs_person(execution: Execution) -> bool:
+    is_waiting = execution.state is ExecutionState.WAITING
+    return execution.state in PARKED or (is_waiting and execution.reason in ("approval", "signal"))
 
 
 def executions_to_replace(
@@ -68,7 +87,7 @@ def executions_to_replace(
 def _predecessors(
     state: ClusterState, version: Version, command: wire.SubmitExecution
 ) -> list[Execution]:
-    key = effective_key(version, command)
+    key = effective_key(state, version, command)
     if not key:
         return []
     queue = state.key_queues.get(KeyName(command.environment, version.process, key))

@@ -108,7 +108,7 @@ def immediate_start_blocker(
         return "paused"
     if quotas.is_at_running_quota(state, command.environment):
         return "quota"
-    key = overlap_policy.effective_key(version, command)
+    key = overlap_policy.effective_key(state, version, command)
     if key:
         # A key is known to be free only if no execution holds or awaits it.
         name = KeyName(command.environment, version.process, key)

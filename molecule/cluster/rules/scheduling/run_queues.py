@@ -10,6 +10,7 @@ from collections import OrderedDict
 from itertools import islice, takewhile
 from typing import Final
 
+from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.scheduling import quotas
 from molecule.cluster.state.cluster_state import ClusterState, Lane, Share, Version
 from molecule.cluster.state.entry_changes import Changes
@@ -17,12 +18,15 @@ from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.records.concurrency_key import KeyName
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId, ProcessName
+from molecule.model.runtime import version_traits
 from molecule.model.runtime.execution_states import PARKED, ExecutionState
 
 TURN: Final = 1_000_000
 """The fair-share virtual time that one assignment costs a process of weight 1. Other processes pay
 this divided by their weight.
 """
+WHOLE_PROCESS: Final = "*"
+"""The shared concurrency key of a process that orders its executions but defines no key."""
 SHARE_MAX: Final = 100
 
 
@@ -68,7 +72,18 @@ def is_queued_for_key(state: ClusterState, execution: Execution) -> bool:
     """
     if not execution.concurrency_key:
         return False
-    return execution.state not in PARKED or version_of(state, execution).on_park != "pass"
+    if execution.state not in PARKED:
+        return True
+    version = version_of(state, execution)
+    return version.on_park != "pass" and not (
+        execution.concurrency_key == WHOLE_PROCESS
+        and version_traits.PASSES_PARKED_RUN in version.traits
+    )
+
+
+def has_turn_trait(state: ClusterState, version: Version, trait: str) -> bool:
+    """Return whether a version has this trait, and every replica knows that runs take turns."""
+    return trait in version.traits and state.rules_version >= feature_gates.RECORD_GUARANTEES
 
 
 def join_key(state: ClusterState, execution: Execution) -> None:

@@ -27,6 +27,7 @@ from molecule.model.naming.ids import ExecutionId
 from molecule.model.operations.base import ReasonArguments
 from molecule.node.actions.executions.dead_letters import DeadLetterActions
 from molecule.node.actions.repair.bulk_items import WAYS, BulkItems
+from molecule.node.actions.repair.covered_failures import CoveredFailures
 from molecule.node.actions.repair.planning import Planning, Repairs
 from molecule.node.clocks import aligned_timers
 from molecule.node.replication import protobuf_conversion
@@ -67,6 +68,7 @@ class BulkRunner:
         self._propose = propose
         self._dead_letters = dead_letters
         self._repairs = repairs
+        self.covered = CoveredFailures(epoch, propose, repairs)
         self._not_before_s: dict[str, float] = {}
         self._pause_s = 0.0
         self._failures: Counter[tuple[str, str]] = Counter()

@@ -1,11 +1,13 @@
 """Plan the items of a bulk retry, redrive or repair, and describe what those plans would do."""
 
-import contextlib
 from collections.abc import Mapping
 from typing import Any, Final, cast
 
 from molecule.access.policy import Actor
 from molecule.cluster.rules.executions import dead_letter_resolution, repairs
+from molecule.cluster.rules.scheduling import run_queues
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.execution import Execution
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.operations.dead_letters import RedriveArguments
@@ -16,7 +18,7 @@ from molecule.node.actions.repair.cases import Subject
 from molecule.node.actions.repair.planning import RETRY, Planning, refusal, request_of
 from molecule.node.actions.repair.sources import letter_id
 from molecule.node.operation_handlers import View
-from molecule.repair import planner
+from molecule.repair import planner, shared_source
 from molecule.repair.facts import Plan, Way
 from molecule.storage.row_types import DeadLetterRow
 from molecule.wire.v1 import commands_pb2 as c
@@ -32,7 +34,8 @@ class BulkItems:
     def __init__(self, planning: Planning, action: str, options: Mapping[str, Any]) -> None:
         self._planning, self._sources, self._options = planning, planning.sources, options
         self._request = request_of(options, *WAYS[action])
-        self._rerun: set[str] = set()
+        self._rerun: set[object] = set()
+        self._finishing: set[str] = set()
         self._dismisses = action == REPAIR and bool(options.get("dismiss"))
 
     async def command(self, actor: Actor, name: str, *, key: str, reason: str) -> c.Command | None:
@@ -44,7 +47,11 @@ class BulkItems:
         can_close = self._sources.state().rules_version >= repairs.RULES
         if plan.way is Way.NOTHING and can_close:
             closing = await commands.closing(actor, item, covered_by=plan.execution, reason=reason)
-            if subject and not plan.execution and await self._has_open_letters(subject):
+            if (
+                subject
+                and not plan.execution
+                and await self._sources.has_open_letters(subject.case.execution)
+            ):
                 del closing.repair.closes[:]  # The last of them closes it.
             return c.Command(close_failure=closing)
         if subject is None or plan.way in (Way.NOTHING, Way.WAIT, Way.ASK):
@@ -67,6 +74,15 @@ class BulkItems:
                 raise
             # The message may quote a document, which the caller need not be able to read.
             return error.code, f"for a person to decide, such as {name} ({error.code})"
+        if (
+            subject
+            and plan.way is Way.ASK
+            and self._finishing & {*subject.case.others.unmarked.values()}
+        ):
+            line = "to plan again when the run that has sent some of their rows has finished them"
+            return line, line
+        if plan.way in (Way.RESUME, Way.REDRIVE, Way.RERUN):
+            self._finishing.add(plan.execution)
         if plan.way is Way.ASK:
             kind = tuple((one.risk, one.steps) for one in plan.objections)
             return kind, f"for a person to decide, such as {name}: {planner.explain(plan)}"
@@ -74,12 +90,12 @@ class BulkItems:
         if subject and plan.way is Way.NOTHING and not plan.execution and subject.case.has_letters:
             line = "to close when their dead letters are repaired"
         elif plan.way is Way.RERUN:
-            line = (
-                "to close, because their input runs again"
-                if plan.execution in self._rerun
-                else line
-            )
-            self._rerun.add(plan.execution)
+            run: object = plan.execution
+            if subject and shared_source.should_read_again(subject.case):
+                run = (subject.owner, subject.case.others.job)
+            if run in self._rerun:
+                line = "to close, because their input runs again"
+            self._rerun.add(run)
         return line, line
 
     async def _item(self, name: str) -> View | DeadLetterRow:
@@ -99,11 +115,6 @@ class BulkItems:
         content = inputs.of_dead_letter(item, stored, self._options)
         return await self._planning.dead_letter(item, content, self._request, version)
 
-    async def _has_open_letters(self, subject: Subject) -> bool:
-        letters = self._sources.letters(subject.case.execution, only_open=True)
-        async with contextlib.aclosing(letters):
-            return await anext(letters, None) is not None
-
     def _is_progressing(self, subject: Subject | None) -> bool:
         """Return whether the execution that an item waits for will finish soon by itself."""
         executions = self._sources.state().executions
@@ -112,9 +123,17 @@ class BulkItems:
             if subject
             else ()
         )
+        runs = (subject.case.others.running, subject.case.others.creating) if subject else ()
         retries = self._sources.state().retries.get(subject.case.origin, ()) if subject else ()
-        others = (executions.get(ExecutionId(name)) for name in (*names, *retries))
-        moving = (ExecutionState.PENDING, ExecutionState.ASSIGNED)
-        return all(
-            one is None or one.state in moving or one.reason in _BRIEF_WAITS for one in others
-        )
+        others = (executions.get(ExecutionId(name)) for name in (*names, *runs, *retries))
+        return all(one is None or _is_moving(self._sources.state(), one) for one in others)
+
+
+def _is_moving(state: ClusterState, execution: Execution) -> bool:
+    if execution.state is ExecutionState.PENDING:
+        if run_queues.is_paused(state, execution.environment, execution.process):
+            return False
+        if (key := run_queues.key_of(execution)) and (queue := state.key_queues.get(key)):
+            execution = state.executions[next(iter(queue))]
+    moving = (ExecutionState.PENDING, ExecutionState.ASSIGNED)
+    return execution.state in moving or execution.reason in _BRIEF_WAITS

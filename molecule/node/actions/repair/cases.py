@@ -12,6 +12,7 @@ from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.model.runtime.repair_profile import RepairProfile
 from molecule.node.actions.repair.neighbours import Neighbour, Neighbours
 from molecule.node.actions.repair.newer_work import NewerWorkFinder
+from molecule.node.actions.repair.run_history import Run, RunHistory
 from molecule.node.actions.repair.sources import (
     Owner,
     RepairSources,
@@ -21,7 +22,7 @@ from molecule.node.actions.repair.sources import (
 )
 from molecule.node.operation_handlers import View
 from molecule.repair import reruns
-from molecule.repair.facts import Case, NewerWork, SavedPosition
+from molecule.repair.facts import Case, DeadLetter, NewerWork, SavedPosition
 from molecule.repair.families import Family
 from molecule.repair.past_effects import PastEffects
 from molecule.storage.row_types import DeadLetterRow
@@ -52,13 +53,17 @@ class CaseReader:
     """Reads cases for one round of planning, whose commands all name `seen_index`."""
 
     def __init__(
-        self, sources: RepairSources, neighbours: Callable[[Owner], Neighbours] | None
+        self,
+        sources: RepairSources,
+        neighbours: Callable[[Owner], Neighbours] | None,
+        runs: dict[str, Run],
     ) -> None:
         self._sources, self._neighbours = sources, neighbours
         self.seen_index = sources.state().index
         self.planned: defaultdict[Owner, list[Neighbour]] = defaultdict(list)
         """The executions that the earlier plans of this round will start."""
         self._finder = NewerWorkFinder(sources)
+        self.history = RunHistory(sources, self.family, runs)
         self._families: dict[str, Family] = {}
         self._pasts: dict[str, tuple[View | None, PastEffects]] = {}
 
@@ -79,7 +84,9 @@ class CaseReader:
         if later := family.later(name):
             case = replace(case, taken_over_by=later[-1])
         elif record and record.successor and view["state"] != ExecutionState.COMPLETED:
-            case = replace(case, taken_over_by=record.successor)
+            # A run that has only read the source again leaves the stored rows to the operator.
+            is_reread = record.successor not in family.attempts and case.others.finished_read
+            case = case if is_reread else replace(case, taken_over_by=record.successor)
         own, newer = await self._compare(view, version, case.profile, content, view["begins_at"])
         case = replace(
             case,
@@ -136,6 +143,15 @@ class CaseReader:
         )
         return Subject(case, owner, version, content, view, own, letter=row)
 
+    async def of_run(self, view: View, letter: DeadLetter | None) -> Case:
+        """Return as much of a case as relates it to the other runs of its source."""
+        family, version = (
+            await self.family(view["origin"]),
+            self._sources.active_version(owner_of(view)),
+        )
+        case = await self._common(view, version, [*family.chains[family.origin], view["id"]])
+        return replace(case, letter=letter)
+
     async def _common(self, view: View, version: Version, attempts: list[str]) -> Case:
         sources, owner = self._sources, owner_of(view)
         family, past = await self.family(view["origin"]), PastEffects()
@@ -151,6 +167,10 @@ class CaseReader:
             profile=await sources.profile(owner, version.id),
             former_profile=await sources.former_profile(owner, view["version"]),
             version="" if view["version"] == version.id else view["version"],
+            has_other_version=any(
+                (one := self._pasts[name][0]) is None or one["version"] != version.id
+                for name in attempts[:_ATTEMPTS_MAX]
+            ),
             is_part=family.is_part(view["id"]),
             is_resumed=bool(view.get("resumed_at")),
             continued=tuple(family.continued_by(view["id"])),
@@ -162,6 +182,7 @@ class CaseReader:
             skipped=tuple(view.get("skipped", ())),
             past=past,
         )
+        case = replace(case, others=await self.history.find(case, view))
         if case.is_part:
             return replace(
                 case,
@@ -213,7 +234,7 @@ class CaseReader:
         content: bytes | None,
         start: str,
     ) -> tuple[Neighbour | None, NewerWork]:
-        rereads = profile.reloads or profile.passes_reserved_rows
+        rereads = profile.passes_reserved_rows
         is_needed = rereads or any(one.depends_on_order for one in profile.steps.values())
         if self._neighbours is None or not is_needed:
             return None, NewerWork()

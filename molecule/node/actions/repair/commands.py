@@ -43,10 +43,12 @@ class RepairCommands:
         view, content, repair = subject.view or {}, subject.content, self._repair(subject, plan)
         request.version, (request.environment, request.process) = subject.version.id, subject.owner
         repair.is_whole = plan.way is Way.RERUN and not subject.case.is_part
-        if plan.has_new_keys:
+        if plan.has_new_keys and content not in (b"", b"[]"):
             content = await self._sources.payloads.expand(content)
             content = inputs.edit_input(content, {}, execution=view["id"])
             repair.skipped[:] = inputs.with_edited_ids(plan.skipped, execution=view["id"])
+        elif plan.rewritten:
+            content = inputs.for_rewriting(content, execution=view["id"])
         await self._take_over(repair, subject, plan)
         for submission in request.submissions:
             submission.input, submission.origin = content, view["origin"]
@@ -175,6 +177,8 @@ class RepairCommands:
     def _repair(self, subject: Subject, plan: Plan) -> c.Repair:
         if subject.neighbour is not None:
             self._cases.planned[subject.owner].append(subject.neighbour)
+        if subject.view is not None:
+            self._cases.history.planned.append(subject.view)
         seen_index = self._cases.seen_index
         return c.Repair(execution=plan.execution, seen_index=seen_index, skipped=plan.skipped)
 

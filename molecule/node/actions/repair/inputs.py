@@ -14,6 +14,7 @@ from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.codec import lossless_json, payload
 from molecule.data.rows.long_results import SUMMARY_MEDIA_TYPE
 from molecule.model.document import Stored
+from molecule.model.effect import RENEWAL_PROPERTY, REWRITE_MARK
 from molecule.model.errors import InvalidInput, WrongState
 from molecule.model.naming.ids import DocumentId
 from molecule.node.actions.repair.sources import letter_id, letter_of
@@ -80,6 +81,14 @@ def edit_input(content: bytes, edits: Mapping[str, Any], *, execution: str) -> b
             for one in documents
         ]
     )
+
+
+def for_rewriting(content: bytes, *, execution: str) -> bytes:
+    """Return encoded documents whose overwrites get new effect keys, unlike their other writes."""
+    documents = list(payload.decode_documents(content or b"[]"))
+    renewal = {RENEWAL_PROPERTY: REWRITE_MARK + _mark(execution).removeprefix("~")}
+    documents[:1] = [one.with_properties(renewal) for one in documents[:1]]
+    return payload.encode_documents(documents)
 
 
 def _marked(name: str, mark: str) -> DocumentId:

@@ -106,7 +106,6 @@ class Neighbours:
         self._sources, self._owner = sources, owner
         self.related, self.unpredicted = _ByLabel(), _ByLabel()
         self.by_record: defaultdict[str, list[Neighbour]] = defaultdict(list)
-        self.completed_reads: list[Neighbour] = []
         self.running: dict[str, Neighbour] = {}
         self._seen: set[str] = set()
         self._families: dict[str, Family] = {}
@@ -212,8 +211,8 @@ class Neighbours:
             page = await self._sources.store.history(query, cursor=cursor, limit=limit)
             new = [orjson.loads(row.body) for row in page.rows if row.execution not in self._seen]
             views = [one for one in new if await self._may_have_written(one)]
-            for view, one in zip(views, await self._with_writes(views), strict=True):
-                self._add(view, one)
+            for one in await self._with_writes(views):
+                self._add(one)
             self._seen.update(row.execution for row in page.rows)
             if not (cursor := page.cursor):
                 return
@@ -222,21 +221,15 @@ class Neighbours:
         if view["durability"] != "durable":
             return False
         profile = await self._sources.former_profile(self._owner, view["version"])
-        if profile is None or (_is_clean(view) and (profile.is_mirror or not profile.reads)):
+        if profile is None or (_is_clean(view) and not profile.reads):
             return True
         if profile.passes_reserved_rows and view["state"] == ExecutionState.COMPLETED:
             return True
         past = await self._sources.past(view)
-        if profile.has_bookmark and profile.reloads and any(map(past.passed.get, profile.reads)):
-            return True  # Its own repair will write the rows that it has read.
-        steps = (
-            one
-            for one in profile.steps.values()
-            if one.depends_on_order or (one.kind and profile.reloads)
-        )
+        steps = (one for one in profile.steps.values() if one.depends_on_order)
         return any(past.may_have_run(one.path) for one in steps)
 
-    def _add(self, view: View, one: Neighbour) -> None:
+    def _add(self, one: Neighbour) -> None:
         self._count += 1
         self.related.add(one)
         if one.writes is None:
@@ -244,9 +237,6 @@ class Neighbours:
         for record in {write.record for write in one.writes or ()}:
             insort(self.by_record[record], one, key=_AGE)
         self._write_count += len(one.writes or ())
-        is_whole = not (view["begins_at"] or view.get("resumed_at") or view.get("skipped"))
-        if is_whole and view["state"] == ExecutionState.COMPLETED and not view.get("caught_errors"):
-            insort(self.completed_reads, one, key=_AGE)
 
     async def _with_writes(self, views: Sequence[View]) -> list[Neighbour]:
         result = [await self.describe(view) for view in views]

@@ -1,7 +1,6 @@
 """Find the writes that a repair could overwrite, and the executions with which it could race."""
 
 from collections.abc import AsyncIterator, Iterable, Iterator
-from itertools import islice
 from typing import Final
 
 from molecule.model.runtime.repair_profile import PredictedWrite, RepairProfile
@@ -42,7 +41,6 @@ class NewerWorkFinder:
             is_complete=index.is_complete(own.age[0]),
             running=next((one.id for one in racing if one.is_repair), ""),
             running_newer=next((one.id for one in racing if one.age > own.age), ""),
-            completed_read=await self._completed_read(index, own, profile),
         )
 
     async def _newer(
@@ -118,22 +116,6 @@ class NewerWorkFinder:
         while view is not None and view.get("resumed_at") and view["id"] != view["origin"]:
             view = await self._sources.view(view.get("repair_of") or view["origin"])
             yield view
-
-    async def _completed_read(
-        self, index: Neighbours, own: Neighbour, profile: RepairProfile
-    ) -> str:
-        later = since(
-            index.completed_reads if profile.is_mirror or profile.reloads else [], own.age
-        )
-        for other in islice(later, _COMPARED_MAX):
-            if other.age == own.age:
-                break
-            if profile.is_scheduled or other.origin == own.origin:
-                return other.id
-            content = await self._sources.input(other.id)
-            if content is not None and content == await self._sources.input(own.origin):
-                return other.id
-        return ""
 
 
 def _is_same(one: PredictedWrite, other: PredictedWrite) -> bool:

@@ -14,6 +14,7 @@ from molecule.node.actions.repair import inputs
 from molecule.node.actions.repair.cases import CaseReader, Subject
 from molecule.node.actions.repair.commands import RepairCommands
 from molecule.node.actions.repair.neighbours import Neighbours
+from molecule.node.actions.repair.run_history import Run
 from molecule.node.actions.repair.sources import (
     Owner,
     RepairSources,
@@ -58,15 +59,16 @@ class Repairs:
 
     def __init__(self, sources: RepairSources, submitter: Submitter) -> None:
         self.sources, self.submitter = sources, submitter
+        self._runs: dict[str, Run] = {}
         self._indexes: dict[Owner, tuple[Neighbours, asyncio.TimerHandle]] = {}
 
     def start(self) -> "Planning":
         """Start a round on the replica's present state."""
-        return self._round(CaseReader(self.sources, self._neighbours))
+        return self._round(CaseReader(self.sources, self._neighbours, self._runs))
 
     def start_preview(self) -> "Planning":
         """Start a round that does not look for newer data. Its plans must only be displayed."""
-        return self._round(CaseReader(self.sources, None))
+        return self._round(CaseReader(self.sources, None, self._runs))
 
     def _round(self, cases: CaseReader) -> "Planning":
         commands = RepairCommands(self.sources, self.submitter, cases)

@@ -1,6 +1,7 @@
 """Read the facts about single executions and versions that repairs need."""
 
 from collections.abc import AsyncGenerator, Callable, Sequence
+from contextlib import aclosing
 from dataclasses import dataclass, field, replace
 from functools import cache
 from typing import Final
@@ -8,7 +9,7 @@ from typing import Final
 from pydantic import TypeAdapter
 
 from molecule.cluster.rules.executions import repairs
-from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.engine.protocol.failures import OUTPUT_ERROR_CODE, is_refusal
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.dead_letter_origin import decode_origin
@@ -78,6 +79,7 @@ def letter_of(row: DeadLetterRow) -> DeadLetter:
         failed_at=failed_at,
         may_be_done=not is_refused or row.error_code == OUTPUT_ERROR_CODE,
         is_bad_data=row.error_class == ErrorClass.DATA,
+        needs_review=row.error_code in ("change_may_repeat", "change_reverted"),
         is_unreadable=is_unreadable,
         is_unsubmitted=is_unreadable and row.step == "trigger",
     )
@@ -151,6 +153,18 @@ class RepairSources:
                     yield row
             if not (cursor := page.cursor):
                 return
+
+    async def has_open_letters(self, execution: str) -> bool:
+        """Return whether an execution has a dead letter that is not resolved."""
+        async with aclosing(self.letters(execution, only_open=True)) as letters:
+            return await anext(letters, None) is not None
+
+    def active_version(self, owner: Owner) -> Version:
+        """Return the version that is deployed."""
+        state, process = self.state(), ProcessName(owner[1])
+        if (deployment := state.deployments.get((owner[0], process))) is None:
+            raise NotFound(f"process {process} is not deployed in {owner[0]}")
+        return state.versions[process, deployment.version]
 
     async def profile(self, owner: Owner, version: str) -> RepairProfile:
         """Return the profile of a stored version."""

@@ -326,5 +326,5 @@ def test_a_called_process_whose_result_becomes_a_field_is_begun_only_as_a_whole(
     steps = "steps: [{id: other, type: call, process: inner, into: told}]"
     process = a_process(steps, called=CALLED)
     asked = RedriveRequest("other/bad", "other/bad", "other/bad", "permanent", "permanent", True)
-    with pytest.raises(InvalidInput, match="start at other"):
+    with pytest.raises(InvalidInput, match="started as a whole: run the input again"):
         check_redrive(process.definition, asked)

@@ -88,6 +88,7 @@ async def test_a_payment_in_flight_at_a_cancellation_needs_consent(job):
 
         node.before_commit = cancel_before_confirmation
         await run(player)
+        node.interleave(0)  # The next turn starts when the cancelled request has timed out.
         await run(player)
         await player.repair_all()
         assert (player.targets.rows("pay"), len(await open_letters(player))) == (ROWS, 1)

@@ -114,9 +114,8 @@ async def test_an_outdated_write_is_left_out_and_its_payment_is_made():
     async with player_of(Plan("events", ("mirror", "pay"))) as player:
         await fail(player, "mirror")
         await player.change([(1, 6)])
-        assert await plan_of(player) == [
-            "1 to resume at step mirror; left out as done or outdated: mirror"
-        ]
+        (line,) = await plan_of(player)
+        assert line.startswith("1 to resume at step mirror; step mirror will leave out")
         await player.repair_all()
         assert player.targets.rows("mirror") == [(1, 6)]
         assert player.targets.rows("pay") == [(1, 5, 0), (1, 6, 1)]

@@ -1,0 +1,143 @@
+"""Recognise a process that reads its own source, so that one record can be in many of its runs."""
+
+import re
+from typing import Final
+
+from molecule.definition.analysis import decided_writes, rereads, step_roles
+from molecule.definition.process import state_usage
+from molecule.definition.process.model import ProcessDefinition, StepNode
+from molecule.model.effect import Effect, WriteKind
+from molecule.model.runtime import version_traits
+from molecule.model.runtime.source_profile import SourceProfile
+
+_ADDING: Final = (WriteKind.APPEND, WriteKind.SEND)
+_CLOCK: Final = re.compile(r"\$(now|millis|execution)\b")
+_INPUT_NAMES: Final = frozenset({"trigger", "parent", "properties"})
+
+
+def find(definition: ProcessDefinition) -> SourceProfile | None:
+    """Return how the runs of a process share its source, or None if it reads no list."""
+    top, plan = definition.steps, definition.rereads
+    every = list(step_roles.nested(top))
+    rows = next((one for one in every if one.path in plan.reads), None)
+    if rows is None:
+        return None
+    # The list may come from a step that splits or compares what an earlier one has fetched.
+    leading = [*step_roles.before(top, rows.path), rows]
+    read = next(filter(step_roles.reads, reversed(leading)), None)
+    if read is None or read.capabilities.leases_items:
+        return None
+    later = list(step_roles.after(top, read.path))
+    writes = [one for one in later if step_roles.delivers(one) and one.path not in plan.refreshed]
+    has_progress = bool(definition.progress.bookmarks) or any(
+        step_roles.saves_progress(one) and not one.capabilities.claims_keys for one in every
+    )
+    adding = [one for one in writes if _adds(one)]
+    changing = [one for one in writes if one.connection == read.connection]
+    if has_progress or not (adding or len(changing) < len(writes)):
+        changing = [one for one in changing if one.writes.consumes]
+    mark = _mark(writes, changing)
+    unrepeatable = [one.path for one in adding if not is_guarded(definition, one)]
+    if mark in unrepeatable:
+        unrepeatable.remove(mark)
+    upserts = {path for path, one in decided_writes.find(top).items() if one.updates}
+    is_shared = _ignores_input(leading, read)
+    # A file that is replaced each day may have other rows by now, unlike a query.
+    is_state = not adding or (read.spec.reads_current and upserts.issuperset(unrepeatable))
+    is_worklist = has_progress or bool(mark)
+    users = leading if is_worklist else every
+    earlier_writes = (one for one in every if step_roles.delivers(one) and one not in later)
+    return SourceProfile(
+        step=read.path,
+        is_shared=is_shared,
+        is_polled=is_shared or has_progress or definition.trigger.capabilities.is_schedule,
+        is_worklist=is_worklist,
+        uses_trigger=any(one.variables_read is None or _reads_trigger(one) for one in users),
+        offers_again=has_progress
+        or (not any(map(_reads_clock, leading)) and (bool(mark) or (is_state and is_shared))),
+        has_other_work=any(one.path not in plan.refreshed for one in earlier_writes)
+        and not definition.trigger.capabilities.is_schedule,
+        resends=not definition.progress.bookmarks
+        and all(_resends(definition, one) for one in every if step_roles.saves_progress(one)),
+        mark=mark,
+        early_marks=tuple(one.path for one in changing if one is not writes[-1]),
+        unrepeatable=tuple(unrepeatable),
+    )
+
+
+def is_guarded(definition: ProcessDefinition, write: StepNode) -> bool:
+    """Return whether a write recognises a record that another execution has sent."""
+    if write.effect is Effect.IDEMPOTENT and write.effect_key is not None:
+        return True
+    return any(
+        one.capabilities.claims_keys or one.capabilities.compares_baseline
+        for one in step_roles.before(definition.steps, write.path)
+    )
+
+
+def traits(definition: ProcessDefinition) -> dict[str, bool]:
+    """Return the traits with which the cluster schedules runs and closes their failures."""
+    source = find(definition) if definition.options.durability == "durable" else None
+    if source is None:
+        return {}
+    reads_again = source.offers_again and source.is_polled
+    return {version_traits.READS_AGAIN: reads_again, **_turns(definition, source)}
+
+
+def _turns(definition: ProcessDefinition, source: SourceProfile) -> dict[str, bool]:
+    options, trigger = definition.options, definition.trigger
+    if options.overlap or options.concurrency_by is not None or options.fast_failover:
+        return {}
+    later = step_roles.after(definition.steps, source.step)
+    writes = [one for one in later if step_roles.delivers(one) and not one.writes.is_private]
+    # A request that only looks something up in a fixed list has a record of its own.
+    is_same_job = source.is_worklist or not (source.uses_trigger or definition.reads_parent)
+    if not writes or not (trigger.capabilities.is_schedule or (source.is_shared and is_same_job)):
+        return {}
+    is_keyed = (
+        one.path == source.mark or one.writes.records is not None or is_guarded(definition, one)
+        for one in writes
+    )
+    return {
+        version_traits.TAKES_TURNS: True,
+        version_traits.MERGES_WAITING_RUNS: trigger.capabilities.is_schedule
+        and not (source.uses_trigger or trigger.component.runs_every_time),
+        version_traits.PASSES_PARKED_RUN: not source.unrepeatable and all(is_keyed),
+    }
+
+
+def _resends(definition: ProcessDefinition, tracker: StepNode) -> bool:
+    baseline = definition.progress.baselines.get(tracker.path)
+    return baseline is not None and baseline.resends
+
+
+def _adds(write: StepNode) -> bool:
+    """Return whether a second run would apply a write again, unless something recognises it."""
+    if write.writes.is_private:
+        return write.effect is Effect.ONCE
+    return write.effect is Effect.ONCE or write.appends_list or rereads.relies_on_keys(write)
+
+
+def _mark(writes: list[StepNode], changing: list[StepNode]) -> str:
+    """Return the write that may take delivered rows out of the source, as "mark as paid" does."""
+    deliveries = (at for at, one in enumerate(writes) if _adds(one) or one not in changing)
+    later = reversed(writes[next(deliveries, len(writes)) + 1 :])
+    return next(
+        (one.path for one in later if one in changing and one.writes.kind not in _ADDING), ""
+    )
+
+
+def _ignores_input(leading: list[StepNode], read: StepNode) -> bool:
+    """Return whether every run selects its rows in the same way."""
+    own = list(state_usage.expressions_in(read.config))
+    # Earlier steps can pass their input on through fields and variables.
+    used = state_usage.expressions_in([one.config for one in leading]) if own else ()
+    return all(one.is_constant and _INPUT_NAMES.isdisjoint(one.program.names) for one in used)
+
+
+def _reads_trigger(step: StepNode) -> bool:
+    return "trigger" in (step.variables_read or ()) or not step.built_in_type
+
+
+def _reads_clock(step: StepNode) -> bool:
+    return any(_CLOCK.search(one.source) for one in state_usage.expressions_in(step.config))

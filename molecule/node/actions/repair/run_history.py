@@ -1,0 +1,258 @@
+"""Read from the history what the other runs of a process mean for a failed one."""
+
+import hashlib
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from dataclasses import dataclass, field, replace
+from typing import Final, NamedTuple
+
+import orjson
+
+from molecule.cluster.lifecycle import execution_json
+from molecule.cluster.rules.executions import repairs
+from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.data.codec import payload
+from molecule.model.document import Stored
+from molecule.model.naming import part_ids
+from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
+from molecule.model.runtime.source_profile import SourceProfile
+from molecule.node.actions.repair.sources import Owner, RepairSources, owner_of
+from molecule.node.operation_handlers import View
+from molecule.repair import shared_source
+from molecule.repair.facts import Case
+from molecule.repair.families import Family
+from molecule.repair.other_runs import OtherRuns, Sent, has_performed, sent_by
+from molecule.storage.row_types import HistoryQuery
+
+RUNS_MAX: Final = 20_000
+_RESUBMITTED_WITHIN: Final = 20
+"""How many of the latest runs are compared if each input selects rows of its own."""
+_PAGE_SIZE: Final = 50
+_INPUT_BYTES_MAX: Final = 256 * 1024
+_Keys = tuple[tuple[str, str], ...]
+
+
+class Run(NamedTuple):
+    """The facts about one execution, which no longer change once it has finished."""
+
+    values: bytes
+    """A digest of its input's values."""
+    job: bytes
+    """The same, with what it reads of its trigger."""
+    sent: Sent
+    has_created: bool
+    has_read: bool
+    ran_to_end: bool
+
+
+@dataclass(slots=True)
+class _Listing:
+    views: list[View] = field(default_factory=list)
+    cursor: str | None = ""
+
+
+class RunHistory:
+    """Serves one round of planning. `runs` is a cache that outlasts the round."""
+
+    def __init__(
+        self,
+        sources: RepairSources,
+        family: Callable[[str], Awaitable[Family]],
+        runs: dict[str, Run],
+    ) -> None:
+        self._sources, self._family, self._runs = sources, family, runs
+        self._listings: dict[tuple[Owner, _Keys], _Listing] = {}
+        self._live: dict[Owner, list[View]] = {}
+        self.planned: list[View] = []
+        """The executions whose repairs the earlier plans of this round will start."""
+
+    async def find(self, case: Case, view: View) -> OtherRuns:
+        """Return what the other runs have done since, or have left unfinished."""
+        result = OtherRuns()
+        if (source := case.profile.source) is not None:
+            result = await self._of_source(case, view, source)
+        if any(one.decided_by for one in case.profile.steps.values()) and not result.finished_read:
+            result = await self._with_creates(case, view, result)
+        return result
+
+    async def _of_source(self, case: Case, view: View, source: SourceProfile) -> OtherRuns:
+        is_offered, reader = shared_source.comes_again(case), await self._reader(view)
+        own = await self._run(reader)
+        result = OtherRuns(own=await self._sent(view), job=own.job)
+        if not (is_offered or source.unrepeatable):
+            return result
+        sent: dict[str, str] = {}
+        unmarked: dict[str, str] = {}
+        result = replace(result, sent_since=sent, unmarked=unmarked)
+        left = RUNS_MAX if source.is_polled else _RESUBMITTED_WITHIN
+        async for other in self._others(view):
+            if (left := left - 1) < 0:
+                return replace(result, is_complete=not source.is_polled)
+            first = await self._reader(other)
+            read, name = await self._run(first), other["id"]
+            is_rival = read.job == own.job or (source.is_worklist and read.values == own.values)
+            if not (is_rival or source.is_shared):
+                continue
+            is_later = read.job == own.job and _follows(first, view) and not other["begins_at"]
+            if other["state"] not in TERMINAL or any(other is one for one in self.planned):
+                if is_later and other["state"] not in TERMINAL:
+                    result = replace(result, later_read=name)
+                result = replace(result, running=name)
+                continue
+            run, is_since = await self._run(other), _has_ended_since(other, reader)
+            sent |= dict.fromkeys(run.sent.sent - sent.keys() if is_since else (), name)
+            is_whole = read.has_read and run.ran_to_end and not other["begins_at"]
+            if is_later and is_whole and is_offered:
+                return replace(result, finished_read=name)
+            if await self._is_open(other, source):
+                owing = await self._sent(other)
+                unmarked |= dict.fromkeys(owing.unmarked, name)
+                is_heir = owing.sent or first["id"] != first["origin"]
+                if is_later and is_heir and other["state"] == ExecutionState.FAILED:
+                    result = replace(result, later_read=result.later_read or name)
+            # A complete run has dealt with whatever the runs before it had left.
+            if (is_whole and not is_since) or (sent and not is_offered and is_whole):
+                break
+        return result
+
+    async def _with_creates(self, case: Case, view: View, result: OtherRuns) -> OtherRuns:
+        is_single = max(case.past.received.values(), default=0) <= 1 and not case.profile.source
+        keys = tuple(view["track"].items()) if is_single else ()
+        for other in self._unfinished(owner_of(view)):
+            is_repair = other["state"] in TERMINAL or other["id"] != other["origin"]
+            if is_repair and other["track"].items() >= set(keys):
+                return replace(result, creating=other["id"])
+        origin, left = await self._sources.view(view["origin"]) or view, RUNS_MAX
+        async for other in self._finished(owner_of(view), keys):
+            if other["changed_at_ms"] < origin["accepted_at_ms"]:
+                break
+            is_own = other["origin"] == view["origin"] and not other["begins_at"]
+            if (left := left - 1) < 0 or (not is_own and (await self._run(other)).has_created):
+                result = replace(result, created_since=other["id"])
+                if left < 0 or _position(await self._origin(other)) > _position(origin):
+                    return replace(result, created_newer=other["id"])
+        return result
+
+    async def _others(self, view: View) -> AsyncIterator[View]:
+        """Yield the executions of other origins: the unfinished ones, then the latest first."""
+        # One that finishes in between is then in the history as well.
+        for other in list(self._unfinished(owner_of(view))):
+            if other["origin"] != view["origin"]:
+                yield other
+        async for other in self._finished(owner_of(view), ()):
+            if other["origin"] != view["origin"]:
+                yield other
+
+    def _unfinished(self, owner: Owner) -> Iterator[View]:
+        if owner not in self._live:
+            state = self._sources.state()
+            self._live[owner] = [
+                execution_json.execution_view(state, one)
+                for one in state.executions.values()
+                if (one.environment, one.process) == owner and not part_ids.parent_of(one.id)
+            ]
+        yield from (one for one in self.planned if owner_of(one) == owner)
+        yield from self._live[owner]
+
+    async def _finished(self, owner: Owner, keys: _Keys) -> AsyncIterator[View]:
+        listing, at = self._listings.setdefault((owner, keys), _Listing()), 0
+        query = HistoryQuery(owner[1], environment=owner[0], track=keys)
+        limit = min(_PAGE_SIZE, self._sources.page_size)
+        while at < len(listing.views) or listing.cursor is not None:
+            if at < len(listing.views):
+                yield listing.views[at]
+                at += 1
+                continue
+            page = await self._sources.store.history(
+                query, cursor=listing.cursor or "", limit=limit
+            )
+            views = (orjson.loads(row.body) for row in page.rows)
+            listing.views += (one for one in views if one["durability"] == "durable")
+            listing.cursor = page.cursor or None
+
+    async def _origin(self, view: View) -> View:
+        is_first = view["id"] == view["origin"]
+        return view if is_first else await self._sources.view(view["origin"]) or view
+
+    async def _reader(self, view: View) -> View:
+        """Return the attempt that has read the rows of an execution."""
+        if view["id"] == view["origin"]:
+            return view
+        family = await self._family(view["origin"])
+        if view["id"] not in family.attempts:
+            return await self._origin(view)
+        return await self._sources.view(family.reader_of(view["id"])) or view
+
+    async def _is_open(self, view: View, source: SourceProfile) -> bool:
+        if view["state"] != ExecutionState.COMPLETED:
+            return not repairs.is_closed(self._sources.state(), view["id"])
+        may_lack_mark = bool(source.mark and view["dead_letters"])
+        return may_lack_mark and await self._sources.has_open_letters(view["id"])
+
+    async def _sent(self, view: View) -> Sent:
+        """Return what an execution and the earlier attempts at its whole input have sent."""
+        result = (await self._run(view)).sent
+        if view["id"] != view["origin"]:
+            for name in (await self._family(view["origin"])).chains[view["origin"]]:
+                if (attempt := await self._sources.view(name)) is not None:
+                    result = result.union((await self._run(attempt)).sent)
+        return result
+
+    async def _run(self, view: View) -> Run:
+        if (run := self._runs.get(view["id"])) is None:
+            run = await self._read(view)
+            if len(self._runs) > RUNS_MAX:
+                self._runs.clear()
+            if view["state"] in TERMINAL:
+                self._runs[view["id"]] = run
+        return run
+
+    async def _read(self, view: View) -> Run:
+        sources, owner = self._sources, owner_of(view)
+        profile = await sources.former_profile(owner, view["version"])
+        profile = profile or await sources.profile(owner, sources.active_version(owner).id)
+        past, source = await sources.past(view), profile.source
+        values = job = view["id"].encode()
+        is_small = source is not None and view["input_size_bytes"] <= _INPUT_BYTES_MAX
+        if source and is_small and (content := await sources.input(view["id"])) is not None:
+            values, job = _digests(content, uses_trigger=source.uses_trigger)
+        creates = (one.path for one in profile.steps.values() if one.decided_by)
+        return Run(
+            values,
+            job,
+            sent_by(profile, past),
+            has_created=any(has_performed(profile, past, path) for path in creates),
+            has_read=source is not None and source.step in past.received,
+            ran_to_end=not (view.get("caught_errors") or view.get("skipped"))
+            and await sources.ran_to_end(view),
+        )
+
+
+def _digests(content: bytes, *, uses_trigger: bool) -> tuple[bytes, bytes]:
+    documents = payload.decode_documents(content or b"[]")
+    if any(isinstance(one.value, Stored) for one in documents):
+        return (hashlib.sha256(content).digest(),) * 2
+    values = repr([one.value for one in documents if one.value not in (None, {})])
+    trigger = (
+        repr([one.properties.get(TRIGGER_PROPERTY) for one in documents]) if uses_trigger else ""
+    )
+    return (
+        hashlib.sha256(values.encode()).digest(),
+        hashlib.sha256((values + trigger).encode()).digest(),
+    )
+
+
+def _position(view: View) -> tuple[int, int]:
+    return view["accepted_at_ms"], view.get("serial", 0)
+
+
+def _follows(other: View, failed: View) -> bool:
+    """Return whether a run starts only after a failure has released its rows."""
+    is_after = not other["started_at_ms"] or other["started_at_ms"] >= failed["changed_at_ms"]
+    return is_after and _position(other) > _position(failed)
+
+
+def _has_ended_since(other: View, reader: View) -> bool:
+    """Return whether a run may have written after `reader` had started."""
+    # The next run in turn may start in the same millisecond.
+    started_ms = reader["started_at_ms"] or reader["accepted_at_ms"]
+    return (other["changed_at_ms"], _position(other)) > (started_ms, _position(reader))

@@ -1,0 +1,51 @@
+"""Repeat the lookups that decided a write, because "not found" may be out of date."""
+
+from collections.abc import Iterator, Sequence
+
+from molecule.model.runtime.repair_profile import RepairProfile, StepProfile
+from molecule.repair.facts import Case, Objection, Risk
+
+
+def stale(profile: RepairProfile, start: str) -> list[StepProfile]:
+    """Return the writes that a document at `start` may reach with a stored lookup result."""
+    first = profile.steps.get(start)
+    return [
+        one
+        for one in profile.steps.values()
+        if first and one.decided_by
+        if profile.steps[one.decided_by].index < first.index <= one.index
+    ]
+
+
+def redrive_start(profile: RepairProfile, stood_at: str) -> str:
+    """Return the deciding lookup if the stored document can go back to it, or else `stood_at`."""
+    lookups = (profile.steps[one.decided_by] for one in stale(profile, stood_at))
+    usable = (one for one in lookups if one.index >= profile.steps[stood_at].rewinds_to)
+    return next((one.path for one in usable if not one.entry), stood_at)
+
+
+def check(case: Case, start: str, owed: Sequence[StepProfile]) -> Iterator[Objection]:
+    """Object if another execution may have created the record since it was looked up."""
+    others, creating = case.others, [one for one in owed if one.decided_by]
+    if not creating:
+        return
+    if others.creating:
+        reason = f"execution {others.creating} has not finished, and may create the same record"
+        yield Objection(Risk.BUSY, reason, advice="repeat the command when it has finished")
+        return
+    advice = "if the target has the record, use `molecule repair --dismiss`"
+    outdated = [one for one in stale(case.profile, start) if one in creating]
+    if outdated and others.created_since:
+        reason = (
+            f"execution {others.created_since} may have created the record since step "
+            f"{outdated[0].decided_by} looked for it, so these steps may create a second one"
+        )
+        yield Objection(Risk.REPEAT, reason, tuple(one.path for one in outdated), advice)
+    # A create has no key, so the write itself cannot notice that its update is the older one.
+    updates = tuple(one.path for one in owed if any(one.path in each.updates for each in creating))
+    if updates and others.created_newer:
+        reason = (
+            f"execution {others.created_newer} may have created the record from newer data, "
+            "which these steps may overwrite"
+        )
+        yield Objection(Risk.OVERWRITE, reason, updates, advice)

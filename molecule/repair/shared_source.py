@@ -1,0 +1,111 @@
+"""Repair a process that reads its own source, whose failed runs may all hold the same records.
+
+Invariant: a repair sends stored rows to an unrepeatable write only if no other run may have sent
+them, and reads again only if no open failure has sent rows that the source still offers.
+"""
+
+from collections.abc import Iterable, Iterator
+
+from molecule.model.runtime.repair_profile import StepProfile
+from molecule.repair.facts import Case, Objection, RepairRequest, Risk, Way
+
+
+def comes_again(case: Case) -> bool:
+    """Return whether a new run gets everything that the case still owes."""
+    former = case.former_profile or case.profile
+    source, past = former.source, case.past
+    if source is None or case.profile.source is None or source.has_other_work:
+        return False
+    if case.letter is not None and case.letter.needs_review:
+        return False
+    has_rows = past.passed[source.step] or past.once or case.is_part or case.has_completed
+    if past.is_complete and not (past.was_interrupted or has_rows):
+        # It has read nothing, so its repair could do nothing that another run does not.
+        return source.offers_again or (source.is_shared and case.letter is None)
+    if not (source.offers_again and case.profile.source.offers_again) or past.reserves_keys:
+        return False
+    if any(map(past.may_have_run, source.early_marks)) or has_moved_bookmark(case):
+        return False
+    return source.resends or not case.has_completed
+
+
+def has_moved_bookmark(case: Case) -> bool:
+    """Return whether a step has stored a bookmark, which a failure does not take back."""
+    profile = case.former_profile or case.profile
+    return any(one.stores_bookmark and case.past.passed[one.path] for one in profile.steps.values())
+
+
+def should_read_again(case: Case) -> bool:
+    """Return whether a new read is right. A run that has sent rows must finish them instead."""
+    return comes_again(case) and not case.others.own.sent
+
+
+def successor(case: Case, request: RepairRequest) -> str:
+    """Return the later run that has delivered the case's rows or now owes them, if any."""
+    source, others = case.profile.source, case.others
+    if source is None or not comes_again(case):
+        return ""
+    is_retry = Way.RERUN in request.ways and not (request.has_new_keys or case.has_completed)
+    if request.ways and not (is_retry and source.unrepeatable):
+        return ""
+    return others.finished_read or ("" if others.own.unmarked else others.later_read)
+
+
+def proven_successor(case: Case) -> str:
+    """Return the later run that closes a failure without an operator, if any."""
+    source = case.profile.source
+    if source is None or not (source.offers_again and comes_again(case)):
+        return ""
+    # A dead letter may be the last copy of a row that has left a source without a worklist.
+    return case.others.finished_read if source.is_worklist or case.letter is None else ""
+
+
+def check(
+    case: Case, request: RepairRequest, owed: Iterable[StepProfile], way: Way
+) -> Iterator[Objection]:
+    """Object to sending rows that another run of the same source may have sent."""
+    source, others = case.profile.source, case.others
+    if source is None or not (case.is_load or source.is_worklist):
+        return
+    is_reading, is_offered = way is Way.RERUN and not case.begins_at, comes_again(case)
+    if not is_offered and _has_own_rows(case, request, is_reading=is_reading):
+        return
+    paths = [one.path for one in owed]
+    single = tuple(path for path in paths if path in source.unrepeatable)
+    if others.running and (single or (is_offered and not request.ways)):
+        reason = f"execution {others.running} has not finished, and may have the same rows"
+        yield Objection(Risk.BUSY, reason, advice="repeat the command when it has finished")
+        return  # Its outcome decides the rest.
+    # A worklist no longer offers what other runs have finished.
+    sent = {} if is_reading and is_offered and source.offers_again else others.sent_since
+    if steps := tuple(path for path in paths if path in sent):
+        reason = (
+            f"execution {sent[steps[0]]} has read the source since or at the same position, and "
+            "may have sent the same rows to"
+        )
+        advice = "check the target, and if it has these rows, use `molecule repair --dismiss`"
+        if not is_offered:
+            advice += "; if it has none of them, use `execution resume` or `deadletter redrive`"
+        yield Objection(Risk.REPEAT, reason, steps, advice)
+    elif steps := tuple(path for path in paths if path in others.unmarked):
+        other = others.unmarked[steps[0]]
+        reason = f"the source still offers rows that the failed execution {other} has sent to"
+        yield Objection(Risk.REPEAT, reason, steps, f"first run `molecule repair {other}`")
+    elif single and not others.is_complete:
+        reason = "too many runs have followed to tell whether one has sent the same rows to"
+        yield Objection(Risk.REPEAT, reason, single, "check the target")
+
+
+def _has_own_rows(case: Case, request: RepairRequest, *, is_reading: bool) -> bool:
+    """Return whether no other run has the rows of a case that the source will not offer again."""
+    profile = case.profile
+    if (case.has_completed and profile.saves_progress) or has_moved_bookmark(case):
+        return True
+    if profile.source is not None and profile.source.is_worklist:
+        return request.ways == (Way.RESUME,)
+    is_claimed = any(s.consumes_source and case.past.passed[s.path] for s in profile.steps.values())
+    is_claimed &= profile.source is not None and bool(profile.source.early_marks)
+    # An operator who asks for the stored rows, or for a named source, knows that they are missing.
+    is_shared = profile.source is not None and profile.source.is_shared
+    is_retry = is_shared and (is_reading or (Way.RERUN in request.ways and not case.begins_at))
+    return is_claimed or (bool(request.ways) and not is_retry)

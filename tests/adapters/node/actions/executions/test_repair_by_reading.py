@@ -1,0 +1,241 @@
+"""Repairs of processes that read their own source or look records up, judged at the target."""
+
+import json
+
+import pytest
+
+from molecule.model.errors import Conflict, InvalidInput
+from tests.fakes.billing import open_billing
+
+pytestmark = pytest.mark.slow
+
+ALL = [1, 2, 3, 4]
+_QUERY = "{id: read, type: sql.query, connection: db, statement: 'SELECT id, price FROM invoices"
+READ = _QUERY + "'}"
+UNPAID = _QUERY + " WHERE NOT paid'}"
+CURSOR = _QUERY + "', cursor: id}"
+AFTER_BOOKMARK = _QUERY + " WHERE id > :last', parameters: {last: $variables.last}}"
+BOOKMARK = "{id: mark, type: variable.set, set: {last: id}}"
+PAY = "{id: pay, type: http.request, connection: api, method: POST, path: /}"
+PUT = "{id: put, type: http.request, connection: api, method: PUT, path: '/${id}'}"
+MARK = """{id: mark, type: sql.execute, connection: db, exactly_once: true,
+  statement: 'UPDATE invoices SET paid = 1 WHERE id = :id', parameters: {id: id}}"""
+UPSERT_MARK = """{id: mark, type: sql.upsert, connection: db, table: invoices, match: [id],
+  values: {id: id, paid: '1'}}"""
+FIND = "{id: find, type: http.request, connection: api, path: '/${id}', output: {into: found}}"
+KEEP = (
+    "{id: keep, type: sql.upsert, connection: db, table: prices, match: [id], exactly_once: true}"
+)
+BOOK = "{id: book, type: sql.insert, connection: db, table: ledger, exactly_once: true}"
+SET_ASIDE = "on_error: dead_letter"
+
+
+def with_(step, setting):
+    return f"{step[:-1]}, {setting}}}"
+
+
+def priced(expression):
+    return f"{{id: row, type: map, to: {{id: id, price: '{expression}'}}}}"
+
+
+WORKLISTS = {
+    "statement": [UNPAID, PAY, MARK],
+    "upsert": [UNPAID, PAY, UPSERT_MARK],
+    "foreach": [UNPAID, f"{{id: each, type: foreach, steps: [{PAY}, {MARK}]}}"],
+    "dead letters": [UNPAID, with_(PAY, SET_ASIDE), MARK],
+    "bookmark": [AFTER_BOOKMARK, PAY, BOOKMARK],
+    "cursor": [CURSOR, PAY],
+}
+
+
+@pytest.fixture
+async def billing(tmp_path):
+    async with open_billing(tmp_path) as opened:
+        yield opened
+
+
+async def deploy(billing, kind):
+    variables = {"variables": {"last": {"initial": 0, "persist": True}}}
+    await billing.deploy(*WORKLISTS[kind], **variables if kind == "bookmark" else {})
+
+
+@pytest.mark.parametrize("kind", WORKLISTS)
+async def test_all_failed_runs_need_one_new_run(billing, kind):
+    await deploy(billing, kind)
+    for _ in range(3):
+        await billing.run(refused=ALL)
+    billing.sql("DELETE FROM invoices WHERE id = 2")
+    assert sum("1 to run again" in line for line in (await billing.plan())["effects"]) == 1
+    assert await billing.repair() == []
+    assert billing.paid == [1, 3, 4]
+    assert (len(billing.node.started), await billing.open_failures()) == (4, 0)
+
+
+@pytest.mark.parametrize("kind", [one for one in WORKLISTS if one != "cursor"])
+async def test_a_run_that_has_paid_some_rows_finishes_before_the_new_run(billing, kind):
+    await deploy(billing, kind)
+    for refused in (ALL, [3], ALL):
+        await billing.run(refused=refused)
+    assert await billing.repair() == []
+    assert (billing.paid, await billing.open_failures()) == (ALL, 0)
+
+
+async def test_a_cursor_without_a_key_repeats_no_payment(billing):
+    await deploy(billing, "cursor")
+    first, _ = await billing.run(refused=[3]), await billing.run(refused=ALL)
+    assert first in (await billing.repair())[1]
+    assert billing.paid == [1, 2]
+
+
+@pytest.mark.parametrize("mark", [MARK, with_(MARK, SET_ASIDE)])
+async def test_rows_that_were_paid_but_not_marked_are_only_marked(billing, mark):
+    await billing.deploy(UNPAID, PAY, mark)
+    billing.sql("INSERT INTO locked VALUES (2)")
+    first, latest = await billing.run(), await billing.run(refused=ALL)
+    billing.sql("DELETE FROM locked")
+    with pytest.raises(Conflict, match=f"molecule repair {first}"):
+        await billing.node.retry(latest)
+    assert await billing.repair() == []
+    await billing.run()
+    assert billing.paid == ALL
+
+
+@pytest.mark.parametrize(("kind", "action"), [("statement", "retry"), ("dead letters", "redrive")])
+async def test_the_other_bulk_actions_pay_once(billing, kind, action):
+    await deploy(billing, kind)
+    for _ in range(3):
+        await billing.run(refused=ALL)
+    await billing.node.bulk(action)
+    assert billing.paid == ALL
+
+
+async def test_stored_rows_of_two_runs_are_not_both_sent(billing):
+    await billing.deploy(READ, PAY)
+    for _ in range(2):
+        await billing.run(refused=ALL)
+    assert len(await billing.repair()) == 1
+    assert (billing.paid, await billing.open_failures()) == (ALL, 1)
+
+
+async def test_rows_that_left_the_source_before_their_payment_are_resumed(billing):
+    await billing.deploy(UNPAID, MARK, PAY)
+    await billing.run(refused=ALL)
+    await billing.run()
+    assert await billing.open_failures() == 1
+    assert await billing.repair() == []
+    assert billing.paid == ALL
+
+
+async def test_a_run_with_another_input_closes_nothing(billing):
+    await billing.deploy(
+        _QUERY + " WHERE NOT paid AND id % 2 = :n', parameters: {n: n}}", PAY, MARK
+    )
+    await billing.run({"n": 0}, refused=ALL)
+    await billing.run({"n": 1})
+    assert await billing.open_failures() == 1
+    assert await billing.repair() == []
+    assert billing.paid == ALL
+
+
+@pytest.mark.parametrize("kind", ["statement", "dead letters", "cursor"])
+async def test_a_later_complete_run_closes_the_failures(billing, kind):
+    await deploy(billing, kind)
+    await billing.run(refused=ALL)
+    assert await billing.open_failures()
+    await billing.run()
+    assert (billing.paid, await billing.open_failures()) == (ALL, 0)
+
+
+async def test_a_dead_letter_behind_a_cursor_stays_open(billing):
+    await billing.deploy(CURSOR, with_(PUT, SET_ASIDE))
+    await billing.run(refused=[2])
+    await billing.run()
+    assert (billing.paid, await billing.open_failures()) == ([1, 3, 4], 1)
+
+
+async def test_the_stored_rows_of_a_closed_run_can_still_be_resumed(billing):
+    await billing.deploy(READ, PUT)
+    failed = await billing.run(refused=[4])
+    billing.sql("DELETE FROM invoices WHERE id = 4")
+    await billing.run()
+    assert await billing.open_failures() == 0
+    await billing.node.act("resume_execution", failed, overwrite=True)
+    await billing.node.settle()
+    assert billing.paid == ALL
+
+
+@pytest.mark.parametrize(("options", "is_once"), [({}, True), ({"overlap": "allow"}, False)])
+async def test_runs_take_turns_unless_overlap_is_allowed(billing, options, is_once):
+    await billing.deploy(UNPAID, PAY, MARK, options=options)
+    billing.node.interleave(1)
+    for _ in range(3):
+        await billing.node.submit({})
+    await billing.node.settle()
+    assert (billing.paid == ALL) is is_once
+
+
+def upsert(*creating):
+    paths = f"then: [{PUT}], else: [{', '.join(creating)}]"
+    return FIND, f"{{id: write, type: decision, if: $count(found) > 0, {paths}}}"
+
+
+@pytest.mark.parametrize(
+    "creating", [[PAY], [with_(PAY, SET_ASIDE)], [priced("price"), with_(PAY, SET_ASIDE)]]
+)
+async def test_a_repair_looks_for_the_record_again(billing, creating):
+    await billing.deploy(*upsert(*creating))
+    for price in (5, 6):
+        await billing.run({"id": 1, "price": price}, refused=ALL)
+    assert await billing.repair() == []
+    assert billing.records == [{"id": 1, "price": 6}]
+
+
+async def test_only_the_record_that_a_newer_input_has_created_needs_a_person(billing):
+    await billing.deploy(*upsert(with_(PAY, SET_ASIDE)), options={"track": {"customer": "id"}})
+    for id_ in (1, 2):
+        await billing.run({"id": id_, "price": 5}, refused=ALL)
+    await billing.run({"id": 1, "price": 6})
+    (question,) = await billing.repair()
+    assert "may have created the record" in question
+    assert billing.records == [{"id": 1, "price": 6}, {"id": 2, "price": 5}]
+
+
+@pytest.mark.parametrize("batch_rows", [2, 1_000])
+@pytest.mark.parametrize("keep", [KEEP, with_(KEEP, SET_ASIDE)], ids=["failed", "set aside"])
+async def test_a_corrected_mapping_reaches_the_written_rows(tmp_path, keep, batch_rows):
+    watch = {"type": "file.watch", "connection": "files", "pattern": "*.jsonl", "stable_for": "0s"}
+    watch |= {
+        "format": "json_lines",
+        "after": {one: {"move": f"{one}/"} for one in ("completed", "failed")},
+    }
+    async with open_billing(tmp_path, batch_rows) as billing:
+        rows = [{"id": id_, "price": 10} for id_ in ALL]
+        (tmp_path / "in.jsonl").write_text("\n".join(map(json.dumps, rows)))
+        await billing.deploy(BOOK, priced("4 - id"), keep, trigger=watch)
+        await billing.node.poll()
+        await billing.node.settle()
+        await billing.deploy(BOOK, priced("price"), keep, trigger=watch)
+        assert "step book will not correct" in (await billing.plan())["effects"][0]
+        assert await billing.repair() == []
+        assert billing.rows("prices") == billing.rows("ledger") == [(id_, 10) for id_ in ALL]
+
+
+@pytest.mark.parametrize("repeat", [False, True])
+async def test_completed_executions_are_corrected_by_a_retry(billing, repeat):
+    await billing.deploy(priced("1"), KEEP)
+    for id_, price in ((1, 5), (2, 6), (1, 7)):
+        await billing.run({"id": id_, "price": price})
+    await billing.deploy(priced("price"), KEEP)
+    await billing.node.bulk("retry", {"process": "job", "state": "COMPLETED"}, repeat=repeat)
+    assert billing.rows("prices") == [(1, 7), (2, 6)]
+
+
+async def test_a_row_that_one_branch_has_mapped_is_repaired_from_its_source(billing):
+    paths = f"{{cents: [{priced('price * 100')}, {with_(PUT, SET_ASIDE)}], euros: [{KEEP}]}}"
+    await billing.deploy(f"{{id: both, type: branch, paths: {paths}}}")
+    await billing.run({"id": 1, "price": 2}, refused=ALL)
+    (letter,) = (await billing.node.read("deadletters"))["items"]
+    with pytest.raises(InvalidInput, match="molecule repair"):
+        await billing.node.act("redrive", letter["id"])
+    assert await billing.repair() == []
+    assert (billing.records, billing.rows("prices")) == ([{"id": 1, "price": 200}], [(1, 2)])
