@@ -1,7 +1,6 @@
 """The `overhead` workload: the CPU time of undisturbed work, divided by that on a release.
 
-One node of each version runs the same work in turn, and the order within the pairs alternates. The
-current source runs language version 2, whose defaults make the same checks as the release's.
+One node of each version runs the same work in turn, and the order within the pairs alternates.
 """
 
 import contextlib
@@ -24,7 +23,7 @@ from tests.cluster.versions import VersionedLocalCluster
 from tests.upgrade import releases
 
 NAME: Final = "overhead"
-RELEASE: Final = "0.5.0"
+RELEASE: Final = "0.6.0"
 _RATIO_MAX: Final = 1.05
 _EXECUTIONS: Final = {"mapped": "one map step", "three-calls": "three HTTP calls"}
 _LOADS: Final = {"plain": "plain load", "tracked": "tracked load", "delete-missing": "diff"}
@@ -48,13 +47,12 @@ class _Contender(BenchCluster):
 
     async def apply(self, extra: Mapping[str, str] | None = None) -> None:
         await self._check_version()
-        language = 1 if self._is_release else 2
-        files = processes.repository(target=self.target.url, extra=extra, language=language)
+        files = processes.repository(target=self.target.url, extra=extra)
         wanted = {*_EXECUTIONS, "target", processes.ENVIRONMENT}
         files = {path: text for path, text in files.items() if Path(path).stem in wanted}
         await self.post(_NODE, "/apply", {"files": files}, environment=processes.ENVIRONMENT)
         self.loads = LoadRunner(self, self._targets)
-        await self.loads.deploy(language)
+        await self.loads.deploy()
 
     async def cpu_ms(self, job: str, seconds: float) -> float:
         """Return the CPU time of one execution. That of a load includes the database's."""

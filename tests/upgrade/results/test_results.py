@@ -4,6 +4,7 @@ import asyncio
 import fnmatch
 import os
 import re
+import tempfile
 from dataclasses import replace
 from pathlib import Path
 
@@ -47,10 +48,10 @@ def corrected_on_version_2(release: str, workloads: list[Workload]) -> list[Work
     return found
 
 
-async def run_everywhere(folder: Path) -> dict[str, Results]:
+async def run_everywhere(folder: Path, names: list[str]) -> dict[str, Results]:
     """Run one node for each release, and one for the current code."""
-    own = {release: workloads_of(release) for release in RELEASES}
-    sources = {release: releases.shared_source(release) for release in RELEASES}
+    own = {release: workloads_of(release) for release in names}
+    sources = {release: releases.shared_source(release) for release in names}
     everything = own | {f"{name} v2": corrected_on_version_2(name, own[name]) for name in own}
     async with targets.running_servers() as servers, asyncio.TaskGroup() as group:
         current = group.create_task(
@@ -66,13 +67,25 @@ async def run_everywhere(folder: Path) -> dict[str, Results]:
     now = current.result()
     return {
         name: Results(released[name], now[name], released.get(previous, {}), now[f"{name} v2"])
-        for previous, name in zip(["", *RELEASES], RELEASES, strict=False)
+        for previous, name in zip(["", *names], names, strict=False)
     }
+
+
+class ResultsOnDemand(dict[str, Results]):
+    """Runs the latest release apart from the others, because only it is part of every CI run."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+
+    def __missing__(self, release: str) -> Results:
+        names = RELEASES[-1:] if release == RELEASES[-1] else RELEASES[:-1]
+        self.update(asyncio.run(run_everywhere(Path(tempfile.mkdtemp(dir=self._folder)), names)))
+        return self[release]
 
 
 @pytest.fixture(scope="module")
 def results(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Results]:
-    return asyncio.run(run_everywhere(tmp_path_factory.mktemp("results")))
+    return ResultsOnDemand(tmp_path_factory.mktemp("results"))
 
 
 def has_arrivals(outcome: Outcome) -> bool:

@@ -1,6 +1,7 @@
 # This repository is parsed but never run. It uses the fields that no JSON Schema describes.
 # Keep one field per line: a validation error is matched to its field by line number.
 environment: sample
+require_replay: on
 values:
   region: north
 triggers:
@@ -18,6 +19,7 @@ connections:
   orders: {base_url: "https://example.com"}
   shop: {base_url: "https://example.com"}
   service: {base_url: "https://example.com", credential: sample}
+  session: {base_url: "https://example.com", credential: sample}
 routes:
   hook:
     by: webhook
@@ -46,6 +48,8 @@ routes:
     credential: "env:SAMPLE"
   chat:
     by: slack
+    failures: true
+    error_messages: false
     connection: service
     credential: "env:SAMPLE"
   mail:

@@ -1,0 +1,8 @@
+molecule: 2
+process: session
+steps:
+- id: read
+  type: http.request
+  connection: session
+  path: /
+  timeout: 5s
