@@ -20,7 +20,7 @@ from molecule.config import Limits
 from molecule.definition import package_marks
 from molecule.definition.imported import packaging
 from molecule.definition.imported.components import ImportedConnectors
-from molecule.definition.process import guard_steps
+from molecule.definition.process import guard_steps, language_versions
 from molecule.definition.process.checks import rate_limit_checks, volatile_checks
 from molecule.definition.process.default_order import default_order
 from molecule.definition.process.model import ProcessDefinition
@@ -52,7 +52,7 @@ from molecule.definition.resources.connection_and_environment_files import (
 from molecule.definition.resources.lookup_tables import read_table
 from molecule.definition.resources.process_settings import ProcessSettings, connections_in
 from molecule.definition.resources.user_functions import by_precedence, files_of, read_functions
-from molecule.definition.syntax import ignored_files
+from molecule.definition.syntax import ignored_files, safe_yaml
 from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.expression.custom_function import Function
@@ -79,6 +79,8 @@ class Deployed:
     settings: bytes
     """Empty if the environment does not exist yet."""
     files: Mapping[str, bytes]
+    pinned: frozenset[str] = frozenset()
+    """The processes that keep the defaults of release 0.5.0."""
 
 
 def build(
@@ -90,6 +92,7 @@ def build(
     *,
     parsed: Mapping[str, ParsedProcess] | None = None,
     increment: Increment | None = None,
+    pinned: frozenset[str] = frozenset(),
 ) -> BuildResult:
     """Build every process in `processes/` for an environment, reporting all errors at once.
 
@@ -99,9 +102,10 @@ def build(
     their environment file, which is then optional, adds to the stored settings.
 
     The processes in `parsed`, from a `read` of the same files, are not checked again. With
-    `increment`, the result omits the versions of unchanged processes.
+    `increment`, the result omits the versions of unchanged processes. The `pinned` processes keep
+    the defaults of release 0.5.0.
     """
-    builder = _Builder(files, environment, registry, limits, deployed=deployed)
+    builder = _Builder(files, environment, registry, limits, deployed=deployed, pinned=pinned)
     builder.parsed.update(parsed or {})
     settings = builder.environment()
     builder.load_shared_files()
@@ -240,6 +244,8 @@ class _Builder:
     """
     deployed: Deployed | None = None
     is_pinned: bool = False
+    pinned: frozenset[str] = frozenset()
+    """The processes that are pinned even without `is_pinned`."""
     process_files: list[str] = field(init=False)
     """The processes to parse. Deployed ones are parsed only as part of a caller."""
     findings: list[Finding] = field(default_factory=list)
@@ -264,6 +270,7 @@ class _Builder:
         self.process_files = self._files_under("processes", ".yaml")
         if self.deployed is not None:
             self.files = {**self.deployed.files, **self.files}
+            self.pinned |= self.deployed.pinned
         self.process_index = ProcessIndex(self.files, self.limits)
         self.imported = ImportedConnectors(self.registry)
 
@@ -381,7 +388,7 @@ class _Builder:
         """Yield each valid process with its file. An unchanged one has no definition."""
         stored = preserve_literal_strings(environment, self.connection_nodes, self.connection_files)
         extensions = self.registry.extension_modules
-        inputs = BuildInputs(self.files, stored, self.named_connections, extensions)
+        inputs = BuildInputs(self.files, stored, self.named_connections, extensions, self.pinned)
         built = 0
         for file in self.process_files:
             record, warned = increment.earlier.get(file), len(self.warnings)
@@ -469,7 +476,7 @@ class _Builder:
             tables=self.named_tables,
             processes=self.process_index,
             files=self.files,
-            is_pinned=self.is_pinned,
+            is_pinned=self._is_pinned(file),
         )
         self._reject_invalid_scripts(engine.called)
         self.findings.extend(parsed.findings)
@@ -490,6 +497,13 @@ class _Builder:
             self.warnings += shape_warnings(definition, root, self.files[file], self.tables)
         self.parsed[file] = ParsedProcess(definition, root, frozenset(engine.called))
         return definition
+
+    def _is_pinned(self, file: str) -> bool:
+        if self.is_pinned or not self.pinned:
+            return self.is_pinned
+        root = safe_yaml.load(self.files[file], self._new_findings(file), self.limits)
+        name = root.items.get("process") if root else None
+        return name is not None and name.text in self.pinned
 
     def connect(self, names: Iterable[str], environment: Environment) -> dict[str, Connection]:
         """Return the named connections, combined with their settings from the environment."""
@@ -575,6 +589,11 @@ class _Builder:
                     "(package_bytes_max)",
                 )
             )
+        sources = (self.files[path] for path in (file, *definition.calls))
+        if definition.name in self.pinned and language_versions.any_in_version_1(
+            sources, self.limits
+        ):
+            package = package_marks.pin(package)
         built_in = self.parsed[file].called_functions - self.functions.keys()
         types = (*types, *(f"${name}" for name in NEWER_FUNCTIONS if name in built_in))
         if "records" in built_in:

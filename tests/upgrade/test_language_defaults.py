@@ -1,11 +1,16 @@
 """Across an upgrade, PostgreSQL receives what the release that deployed a process would write."""
 
 import asyncio
+import itertools
 from functools import partial
 from pathlib import Path
 
 import pytest
+from pyarrow import parquet
 
+from molecule.component.registry import discover
+from molecule.config import Limits
+from molecule.definition.authoring import language_upgrade
 from tests.components import postgresql_server
 from tests.upgrade import releases
 from tests.upgrade.single_node import Api, running_node, wait_for
@@ -39,15 +44,21 @@ def finalize(api: Api) -> None:
     api.call("POST", "upgrade/finalize", {"reason": "tested"})
 
 
-def upgrade_twice(folder: Path, settings: str) -> None:
-    def node(release: str):
-        home = folder / release
-        home.mkdir()
-        for data in list(folder.glob("*/data")):
-            data.rename(home / "data")
-        source = releases.ROOT if release == "current" else releases.shared_source(release)
-        return running_node(source, home, variables={"PGWORD": postgresql_server.PASSWORD})
+def commented(files: dict[str, str], comment: str) -> dict[str, str]:
+    return {path: f"# {comment}\n{text}" for path, text in files.items()}
 
+
+def node_on_same_data(folder: Path, release: str):
+    home = folder / release
+    home.mkdir()
+    for data in list(folder.glob("*/data")):
+        data.rename(home / "data")
+    source = releases.ROOT if release == "current" else releases.shared_source(release)
+    return running_node(source, home, variables={"PGWORD": postgresql_server.PASSWORD})
+
+
+def upgrade_twice(folder: Path, settings: str) -> None:
+    node = partial(node_on_same_data, folder)
     files = partial(repository, settings, older=1)
     with node("0.4.0") as api:
         api.call("POST", APPLY, files())
@@ -64,10 +75,10 @@ def upgrade_twice(folder: Path, settings: str) -> None:
         assert rounds(api, "older", "restored")
 
         plan = api.call("POST", "apply/plan?environment=dev", files(newer=1))
-        assert [one["change"] for one in plan["processes"]] == ["changed", "unchanged"]
-        assert "newer, step keep: `rounding` changes from `fail`" in " ".join(plan["warnings"])
-        api.call("POST", APPLY, files(newer=1))
-        assert rounds(api, "newer", "applied-again")
+        assert [one["change"] for one in plan["processes"]] == ["unchanged", "unchanged"]
+        api.call("POST", APPLY, {"files": commented(files(newer=1)["files"], "edited")})
+        assert not rounds(api, "newer", "edited")
+        assert rounds(api, "older", "applied-again")
         api.call("POST", "processes/newer/rollback", {"environment": "dev"})
         assert not rounds(api, "newer", "rolled-back")
         api.call("POST", APPLY, files(newer=2))
@@ -80,3 +91,74 @@ async def test_a_version_keeps_the_rounding_of_the_release_that_deployed_it(tmp_
         await asyncio.to_thread(upgrade_twice, tmp_path, server.settings())
         (rows,) = await server.run("SELECT id, price::text FROM prices")
     assert dict(rows) == dict.fromkeys(("on-0.4.0", "restored", "applied-again"), "11.89")
+
+
+LOAD = """\
+molecule: 1
+process: load
+steps:
+  - {id: read, type: file.read, connection: disk, path: in.csv, format: csv, on_error: dead_letter}
+  - {id: tag, type: map, to: {run: $execution.id, id: id, at: at}}
+  - {id: keep, type: sql.upsert, connection: erp, table: readings, match: [run, id]}
+  - {id: stored, type: sql.query, connection: erp, parameters: {run: run, id: id},
+     statement: "SELECT id, at, 1.50::numeric(4,2) n FROM readings WHERE run = :run AND id = :id"}
+  - {id: pack, type: combine, format: parquet}
+  - {id: save, type: file.write, connection: disk, path: "${$execution.id}.parquet", format: bytes}
+"""
+READINGS = "id,at\na,2026-03-01T10:00:00+02:00\nb,too,many\nc,2026-03-01T11:00:00+02:00\n"
+
+
+def deploy_on_every_path(folder: Path, settings: str) -> None:
+    disk = folder / "disk"
+    disk.mkdir()
+    (disk / "in.csv").write_text(READINGS)
+    process = {"processes/load.yaml": LOAD}
+    shared = {"connections/disk.yaml": "connection: disk\nconnector: file\n"}
+    files = repository(f"{settings}, disk: {{root: '{disk}'}}")["files"] | process | shared
+    dev = files["environments/dev.yaml"]
+    files["environments/new.yaml"] = dev.replace("environment: dev", "environment: new")
+
+    def exported(environment: str = "dev") -> list[dict[str, object]]:
+        body = {"process": "load", "environment": environment, "input": {}}
+        ended = api.call("POST", "executions?wait=60s", body, key=next(keys))
+        assert ended["state"] == "COMPLETED", ended
+        path = disk / f"{ended['execution']}.parquet"
+        return parquet.read_table(path).to_pylist() if path.exists() else []
+
+    keys = map(str, itertools.count())
+    with node_on_same_data(folder, "0.5.0") as api:
+        api.call("POST", APPLY, {"files": files})
+        released = exported()
+        assert [(row["at"].hour, row["n"]) for row in released] == [(8, 1.5), (9, 1.5)]
+    with node_on_same_data(folder, "current") as api:
+        files |= commented(process, "not finalized")
+        api.call("POST", APPLY, {"files": files})
+        assert exported() == released
+        finalize(api)
+        api.call("POST", "apply?environment=new", {"files": commented(files, "promoted")})
+        assert exported("new") != released
+        content = {path: text.encode() for path, text in files.items()}
+        (new,) = language_upgrade.upgrade(content, discover(), Limits(), is_pinned=True)
+        replayed = {"environment": "dev", "files": commented(process, "replayed"), "reads": True}
+        assert (
+            api.call("POST", "processes/load/replay", replayed | {"limit": 1})["verdict"] == "same"
+        )
+        for path, body in (
+            (APPLY, {"files": files}),
+            (APPLY, {"files": commented(shared, "shared file"), "base_files": shared}),
+            (f"{APPLY}&process=load", {"files": commented(process, "console")}),
+            (APPLY, {"files": files, "overwrite": False}),
+            (APPLY, {"files": commented(files, "edited")}),
+            ("processes/load/promote", {"from_environment": "new", "environment": "dev"}),
+            (APPLY, {"files": files | {new.file: new.content.decode()}, "overwrite": True}),
+        ):
+            assert "changes from" not in str(api.call("POST", path, body)["warnings"])
+            assert exported() == released, (path, body)
+
+
+async def test_no_deployment_changes_the_times_rows_or_types_of_0_5_0(tmp_path: Path) -> None:
+    async with postgresql_server.running() as server:
+        await server.run(
+            "CREATE TABLE readings (run text, id text, at timestamp, UNIQUE (run, id))"
+        )
+        await asyncio.to_thread(deploy_on_every_path, tmp_path, server.settings())

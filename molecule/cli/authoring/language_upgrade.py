@@ -1,5 +1,6 @@
 """The `molecule process upgrade` command: rewrite files to the latest language version."""
 
+import re
 import shutil
 from collections.abc import Sequence
 from contextlib import suppress
@@ -8,6 +9,7 @@ from typing import Annotated
 
 from cyclopts import Parameter
 
+from molecule import __version__
 from molecule.cli.client import output, repository_files
 from molecule.cli.client.failures import Failure
 from molecule.component.registry import discover
@@ -27,12 +29,25 @@ def upgrade(
         ),
     ] = Path(),
     *,
+    written_for: Annotated[
+        str,
+        Parameter(
+            help="The release whose defaults the files rely on. Name 0.5.0 if that release "
+            "deployed them. All other releases have the same defaults."
+        ),
+    ] = "",
+    process: Annotated[
+        list[str] | None, Parameter(help="Upgrade only this process. Repeatable.", negative=())
+    ] = None,
     dry_run: Annotated[bool, Parameter(help="List the changes without writing them.")] = False,
     form: output.OutputOption = "table",
 ) -> None:
     """Rewrite process files to the latest language version. No cluster is needed."""
+    is_pinned, files = _is_release_0_5(written_for), repository_files.read(folder)
     try:
-        upgraded = language_upgrade.upgrade(repository_files.read(folder), discover(), Limits())
+        upgraded = language_upgrade.upgrade(
+            files, discover(), Limits(), is_pinned=is_pinned, only=process or ()
+        )
     except InvalidProcess as error:
         raise Failure(
             f"cannot upgrade {folder}, so no file was changed",
@@ -42,11 +57,25 @@ def upgrade(
     if not dry_run:
         for each in upgraded:
             _replace(folder / each.file, each.content)
-    if form == "table":
-        _print(upgraded, folder, dry_run=dry_run)
+    if form == "table" and not upgraded:
+        which = "These" if process else "All"
+        output.print_status(f"{which} process files already use language version {LATEST}.")
+    elif form == "table":
+        _print(upgraded, folder, dry_run=dry_run, knows_release=bool(written_for))
     else:
-        files = [{"file": one.file, "settings": list(map(_view, one.settings))} for one in upgraded]
-        output.show({"language_version": LATEST, "dry_run": dry_run, "files": files}, form=form)
+        views = [{"file": one.file, "settings": list(map(_view, one.settings))} for one in upgraded]
+        output.show({"language_version": LATEST, "dry_run": dry_run, "files": views}, form=form)
+
+
+def _is_release_0_5(release: str) -> bool:
+    match = re.fullmatch(r"(\d+)\.(\d+)(\.\d+(\.dev\d+)?)?", release)
+    number = tuple(map(int, match.group(1, 2))) if match else ()
+    if release and not (0, 1) <= number <= tuple(map(int, __version__.split(".")[:2])):
+        raise Failure(
+            f"--written-for {release} names no release",
+            hint=f"name one from 0.1.0 to {__version__}, such as 0.5.0",
+        )
+    return number == (0, 5)
 
 
 def _replace(path: Path, content: bytes) -> None:
@@ -77,10 +106,9 @@ def _view(setting: VersionedSetting) -> dict[str, object]:
     }
 
 
-def _print(upgraded: Sequence[UpgradedFile], folder: Path, *, dry_run: bool) -> None:
-    if not upgraded:
-        output.print_status(f"All process files already use language version {LATEST}.")
-        return
+def _print(
+    upgraded: Sequence[UpgradedFile], folder: Path, *, dry_run: bool, knows_release: bool
+) -> None:
     for each in upgraded:
         print((folder / each.file).as_posix())
         for setting in each.settings:
@@ -89,10 +117,11 @@ def _print(upgraded: Sequence[UpgradedFile], folder: Path, *, dry_run: bool) -> 
         print(f"\nRemove a setting to get the default of version {LATEST}:")
     for row in dict.fromkeys(setting.default for setting in settings):
         print(f"  {row.path}: {as_text(row.value_in(LATEST))}. {row.effect}")
-    if strict := {one.default.path for one in settings if one.value != one.default.release_0_5}:
+    strict = {one.default.path for one in settings if one.value != one.default.release_0_5}
+    if strict and not knows_release:
         print(
             f"\nRelease 0.5.0 had other defaults for {', '.join(sorted(strict))}. If it deployed "
-            "these processes, read the warnings of `molecule apply --plan` before you deploy."
+            "these processes, upgrade the original files with `--written-for 0.5.0` instead."
         )
     output.print_status(
         f"{'Would upgrade' if dry_run else 'Upgraded'} {output.pluralize(len(upgraded), 'file')} "

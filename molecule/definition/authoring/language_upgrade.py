@@ -4,7 +4,7 @@ Invariant: a rewritten file is returned only after it has been parsed again and 
 same settings as before.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 
 import yaml
@@ -19,6 +19,7 @@ from molecule.definition.process.language_versions import (
     declared_version,
 )
 from molecule.definition.resources.build_results import ParsedProcess
+from molecule.definition.syntax.findings import did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.yaml_editing import KeyPath, set_value
 from molecule.model.errors import Finding, InvalidProcess
@@ -33,19 +34,34 @@ class UpgradedFile:
     settings: tuple[VersionedSetting, ...]
 
 
-def upgrade(files: Mapping[str, bytes], registry: Registry, limits: Limits) -> list[UpgradedFile]:
-    """Return a repository's process files that change. Raises `InvalidProcess`."""
-    before = package.read(files, registry, limits)
+def upgrade(
+    files: Mapping[str, bytes],
+    registry: Registry,
+    limits: Limits,
+    *,
+    is_pinned: bool = False,
+    only: Collection[str] = (),
+) -> list[UpgradedFile]:
+    """Return a repository's process files that change, or `only` those of the named processes.
+
+    With `is_pinned`, the files were written for release 0.5.0. Raises `InvalidProcess`.
+    """
+    before = package.read(files, registry, limits, is_pinned=is_pinned)
     if before.findings:
         raise InvalidProcess(before.findings)
+    if unknown := min(set(only) - before.definitions.keys(), default=""):
+        hint = did_you_mean(unknown, before.definitions)
+        raise InvalidProcess((Finding("processes", 1, 1, "", f"unknown process {unknown}", hint),))
     upgraded = [
         _rewrite(parsed, files[file])
         for file, parsed in before.by_file.items()
-        if declared_version(parsed.root) != LATEST
+        if declared_version(parsed.root) != LATEST and (not only or parsed.definition.name in only)
     ]
-    after = package.read({**files, **{one.file: one.content for one in upgraded}}, registry, limits)
+    rewritten = {**files, **{one.file: one.content for one in upgraded}}
+    after = package.read(rewritten, registry, limits, is_pinned=is_pinned)
     for file, parsed in before.by_file.items():
-        if file not in after.by_file or not _is_equivalent(parsed, after.by_file[file]):
+        new, is_rewritten = after.by_file.get(file), rewritten[file] != files[file]
+        if new is None or not _is_equivalent(parsed, new, is_rewritten=is_rewritten):
             raise _refusal(parsed)
     return upgraded
 
@@ -88,10 +104,10 @@ def _map_paths(node: YamlNode, path: KeyPath) -> Iterator[tuple[tuple[int, int],
         yield from _map_paths(element, (*path, index))
 
 
-def _is_equivalent(old: ParsedProcess, new: ParsedProcess) -> bool:
+def _is_equivalent(old: ParsedProcess, new: ParsedProcess, *, is_rewritten: bool) -> bool:
     """Return whether only the intended values were written, and every default has its old value."""
     expected = old.root.plain()
-    for (*parents, name), value in _edits(old):
+    for (*parents, name), value in _edits(old) if is_rewritten else ():
         owner = expected
         for key in parents:
             if isinstance(owner, dict) and owner.get(key) is None:

@@ -7,7 +7,7 @@ Invariant: every version accepts the same settings, and no component learns the 
 """
 
 import re
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from typing import Final, Literal
@@ -529,6 +529,11 @@ def is_after_version_1(content: bytes, limits: Limits) -> bool:
     return root is not None and (declared_version(root) or 1) > 1
 
 
+def any_in_version_1(processes: Iterable[bytes], limits: Limits) -> bool:
+    """Return whether the defaults of release 0.5.0 can apply to one of these process files."""
+    return not all(is_after_version_1(content, limits) for content in processes)
+
+
 @dataclass(frozen=True, slots=True)
 class VersionedSetting:
     """The value that a process has for a row of the table of defaults."""
@@ -558,6 +563,11 @@ class FileDefaults:
     """Whether the file is part of a process version that keeps the defaults of release 0.5.0."""
     settings: list[VersionedSetting] = field(default_factory=list)
 
+    @property
+    def are_of_release_0_5(self) -> bool:
+        """Whether the pin applies to this file, which it does only in language version 1."""
+        return self.is_pinned and self.version == 1
+
     def for_called(self, file: str, root: YamlNode) -> "FileDefaults":
         """Return the defaults of a called process, which has a language version of its own."""
         return replace(self, file=file, version=declared_version(root) or self.version)
@@ -581,8 +591,7 @@ class FileDefaults:
         for row in defaults_of(owner, type_, fields):
             if not row.applies(node):
                 continue
-            is_pinned = self.is_pinned and self.version == 1
-            value = row.release_0_5 if is_pinned else row.value_in(self.version)
+            value = row.release_0_5 if self.are_of_release_0_5 else row.value_in(self.version)
             with_default = _with_value(filled, row.keys, value)
             setting = VersionedSetting(
                 row,

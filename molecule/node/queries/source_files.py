@@ -11,6 +11,7 @@ from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.data.codec import lossless_json
+from molecule.definition import package_marks
 from molecule.definition.imported import packaging
 from molecule.definition.imported.connector_file import is_connector_file
 from molecule.definition.resources import environment_export, stored_connections
@@ -26,6 +27,7 @@ from molecule.node.clocks.time_slices import in_slices
 from molecule.node.documents.package_cache import ReadPackage
 from molecule.node.operation_handlers import handles_read
 from molecule.node.queries import setting_origin, version_origin
+from molecule.node.queries.version_cache import VersionCache
 from molecule.node.submission.submitter import AskWorker
 from molecule.support.sized_cache import SizedCache
 from molecule.wire.v1 import worker_pb2 as w
@@ -48,10 +50,30 @@ class SourceQueries:
         self._ask_worker = ask_worker
         self._destinations: SizedCache[bytes, bytes] = SizedCache(_DESTINATIONS_BYTES_MAX)
         """Lists of destinations as JSON, by a digest of what they were computed from."""
+        self._pins = VersionCache(state, self._read_pin)
 
     async def package(self, version: Version) -> bytes:
         """Return the package of a stored version."""
         return await self._read(f"version/{version.process}/{version.id}", "package")
+
+    async def pinned_processes(self, environment: str) -> list[str]:
+        """Return the processes whose next versions keep the defaults of release 0.5.0.
+
+        A deleted process counts, so that deploying it again does not change its results.
+        """
+        state = self._state()
+        deployments = (
+            each for each in state.deployments.values() if each.environment == environment
+        )
+        versions = [state.versions.get((each.process, each.version)) for each in deployments]
+        return [each.process for each in versions if each and await self.is_pinned(each)]
+
+    async def is_pinned(self, version: Version) -> bool:
+        """Return whether a stored version has the defaults of release 0.5.0."""
+        return await self._pins.get(version)
+
+    async def _read_pin(self, version: Version) -> bool:
+        return package_marks.is_pinned(await self.package(version))
 
     async def settings(self, environment: str) -> bytes:
         """Return an environment's current settings, or empty bytes if it does not exist."""

@@ -8,6 +8,7 @@ from weakref import WeakValueDictionary
 from molecule.cluster.state.cluster_state import ClusterState, Version
 
 _T = TypeVar("_T")
+_Key = tuple[str, str, int]
 
 
 class VersionCache(Generic[_T]):
@@ -17,13 +18,14 @@ class VersionCache(Generic[_T]):
         self, state: Callable[[], ClusterState], load: Callable[[Version], Awaitable[_T]]
     ) -> None:
         self._state, self._load = state, load
-        self._values: dict[tuple[str, str], _T] = {}
-        self._loading: WeakValueDictionary[tuple[str, str], asyncio.Lock] = WeakValueDictionary()
+        self._values: dict[_Key, _T] = {}
+        self._loading: WeakValueDictionary[_Key, asyncio.Lock] = WeakValueDictionary()
         self._size_after_pruning = 0
 
     async def get(self, version: Version) -> _T:
         """Return the value of a version."""
-        key = (version.process, version.id)
+        # A version that was purged and stored again may have other defaults.
+        key = (version.process, version.id, version.put_at_ms)
         if key not in self._values:
             async with self._loading.setdefault(key, asyncio.Lock()):
                 if key not in self._values:
@@ -36,5 +38,5 @@ class VersionCache(Generic[_T]):
         """Drop inactive versions whenever the cache has doubled, so that filling it is linear."""
         if len(self._values) > 2 * self._size_after_pruning:
             active = {(each.process, each.version) for each in self._state().deployments.values()}
-            self._values = {key: value for key, value in self._values.items() if key in active}
+            self._values = {key: value for key, value in self._values.items() if key[:2] in active}
             self._size_after_pruning = len(self._values)

@@ -91,13 +91,14 @@ async def build(
         own[settings_file] = files[settings_file]
         # With `deployed`, the folder need not contain every process that the settings name.
         part = w.Deployed(environment=environment)
+        part.pinned.extend(name for name in expected if _PINNED + expected[name] in files)
         reply = await build_folder(
             w.BuildPackage(environment=environment, files=own, deployed=part)
         )
         built = {version.process: version for version in reply.versions}
         for process, version in expected.items():
-            if may_mark and process in built:
-                _mark_as_at_hub(built[process], version, files)
+            if process in built:
+                _mark_as_at_hub(built[process], version, may_mark=may_mark)
             if process not in built or built[process].version != version:
                 what = f"the files of {process} do not build version {version[:12]} at this site"
                 hint = "upgrade the site to the hub's release, and finalize the upgrade"
@@ -107,9 +108,10 @@ async def build(
     return combined
 
 
-def _mark_as_at_hub(built: w.BuiltVersion, version: str, files: Mapping[str, bytes]) -> None:
-    if _PINNED + version in files:
-        built.package = package_marks.pin(built.package)
-    elif built.version != version:
-        built.package = package_marks.reissue(built.package)
-        built.version = package_marks.version_of(built.package)
+def _mark_as_at_hub(built: w.BuiltVersion, version: str, *, may_mark: bool) -> None:
+    """Give the build the hub's ID, if the two differ only in their marks."""
+    unpinned = package_marks.unpin(built.package)
+    marked = (built.package, *map(package_marks.reissue, (built.package, unpinned)))
+    for package in marked if may_mark else [unpinned]:
+        if package_marks.version_of(package) == version:
+            built.package, built.version = package, version

@@ -2137,21 +2137,27 @@ class Deployed(_message.Message):
     ENVIRONMENT_FIELD_NUMBER: _builtins.int
     SETTINGS_FIELD_NUMBER: _builtins.int
     FILES_FIELD_NUMBER: _builtins.int
+    PINNED_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     settings: _builtins.bytes
     """Empty: the environment does not exist yet."""
     @_builtins.property
     def files(self) -> _containers.ScalarMap[_builtins.str, _builtins.bytes]: ...
+    @_builtins.property
+    def pinned(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """The processes that keep the defaults of release 0.5.0."""
+
     def __init__(
         self,
         *,
         environment: _builtins.str = ...,
         settings: _builtins.bytes = ...,
         files: _abc.Mapping[_builtins.str, _builtins.bytes] | None = ...,
+        pinned: _abc.Iterable[_builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment", b"environment", "files", b"files", "settings", b"settings"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment", b"environment", "files", b"files", "pinned", b"pinned", "settings", b"settings"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2413,6 +2419,7 @@ class BuildPackage(_message.Message):
     DEPLOYED_FIELD_NUMBER: _builtins.int
     BUILT_MAX_FIELD_NUMBER: _builtins.int
     RECORDS_FIELD_NUMBER: _builtins.int
+    PINNED_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     built_max: _builtins.int
     """If set, skip the processes that `records` shows to be unchanged, and build this many others."""
@@ -2425,6 +2432,10 @@ class BuildPackage(_message.Message):
     def deployed(self) -> Global___Deployed:
         """Absent: `files` is a whole repository."""
 
+    @_builtins.property
+    def pinned(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """As in `Deployed`, which adds to these."""
+
     def __init__(
         self,
         *,
@@ -2433,10 +2444,11 @@ class BuildPackage(_message.Message):
         deployed: Global___Deployed | None = ...,
         built_max: _builtins.int = ...,
         records: _builtins.bytes = ...,
+        pinned: _abc.Iterable[_builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["deployed", b"deployed"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["built_max", b"built_max", "deployed", b"deployed", "environment", b"environment", "files", b"files", "records", b"records"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["built_max", b"built_max", "deployed", b"deployed", "environment", b"environment", "files", b"files", "pinned", b"pinned", "records", b"records"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

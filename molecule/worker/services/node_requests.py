@@ -102,11 +102,15 @@ async def handle_request(
 
 
 def _build(request: w.BuildPackage, registry: Registry, limits: Limits) -> w.WorkerReply:
-    files, deployed = dict(request.files), deployed_of(request)
+    files, deployed, pinned = dict(request.files), deployed_of(request), frozenset(request.pinned)
     if not request.built_max:
-        return _build_reply(packages.build(files, request.environment, registry, limits, deployed))
+        return _build_reply(
+            packages.build(files, request.environment, registry, limits, deployed, pinned=pinned)
+        )
     increment = build_records.Increment(build_records.decode(request.records), request.built_max)
-    built = packages.build(files, request.environment, registry, limits, increment=increment)
+    built = packages.build(
+        files, request.environment, registry, limits, increment=increment, pinned=pinned
+    )
     reply = _build_reply(built)
     if not built.findings:
         reply.increment.records = build_records.encode(increment.records)
@@ -124,7 +128,9 @@ def deployed_of(request: w.BuildPackage | w.DesignTask) -> packages.Deployed | N
     if not request.HasField("deployed"):
         return None
     deployed = request.deployed
-    return packages.Deployed(deployed.environment, deployed.settings, dict(deployed.files))
+    return packages.Deployed(
+        deployed.environment, deployed.settings, dict(deployed.files), frozenset(deployed.pinned)
+    )
 
 
 def _describe(

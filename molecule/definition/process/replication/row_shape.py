@@ -67,7 +67,7 @@ def _takes_rows(
         problem = "may read the fields of change events, so all steps get events instead of rows"
         found = [Obstacle(readers[0], problem, "set `shape: rows` if it reads a column")]
     is_error = not is_auto or (
-        not readers and not parser.defaults.is_pinned and _expects_rows(steps, writes)
+        not readers and not parser.defaults.are_of_release_0_5 and _expects_rows(steps, writes)
     )
     for obstacle in found if is_error or writes else ():
         hint = f"{obstacle.hint}, or {_AS_EVENTS}"

@@ -6,7 +6,6 @@ plan rejects the same input.
 
 import hashlib
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
-from functools import partial
 from typing import Final
 
 from molecule.access import policy
@@ -119,7 +118,6 @@ class ApplyPlanner:
             settings_only=settings_only,
             prune=prune,
             single=single,
-            may_change=partial(policy.allows, actor, PLAN_APPLY.permission),
             merge=merge,
         )
         await self._deployer.check_outbound(actor, environment, reply)

@@ -1,8 +1,7 @@
-"""Replace the versions that keep the defaults of release 0.5.0, and report what that changes."""
+"""Keep versions with the defaults of release 0.5.0 apart from others, and report lost defaults."""
 
-from collections.abc import Callable
+from collections.abc import Sequence
 
-from molecule.access.grants import Resource
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.definition import package_marks
@@ -12,31 +11,41 @@ from molecule.node.queries.source_files import SourceQueries
 from molecule.wire.v1 import worker_pb2 as w
 
 
-async def reissue_pinned(
+async def assign_ids(
     state: ClusterState,
     sources: SourceQueries,
     environment: str,
-    reply: w.WorkerReply,
-    may_change: Callable[[Resource], bool],
+    versions: Sequence[w.BuiltVersion],
 ) -> None:
-    """Give a new ID to each built version that would otherwise be a stored, pinned one."""
+    """Reissue each built version whose ID belongs to the same files with other defaults."""
     if state.rules_version < feature_gates.LANGUAGE_DEFAULTS:
+        # Nodes of release 0.5.0 cannot read a mark. Under its rules, storing a version pins it.
+        async for built in in_slices(versions):
+            built.package = package_marks.unpin(built.package)
         return
-    async for built in in_slices(reply.versions):
-        if not built.differs_if_pinned:
-            continue
-        process, resource = ProcessName(built.process), Resource(environment, built.process)
-        stored = state.versions.get((process, VersionId(built.version)))
-        if not may_change(resource) and stored is _active(state, environment, process):
-            continue  # Another team's unchanged process must not make the deployment forbidden.
+    async for built in in_slices(versions):
         package = package_marks.reissue(built.package)
         version = package_marks.version_of(package)
-        if (process, version) in state.versions or (
-            stored is not None
-            and feature_gates.was_stored_by_release_0_5(state, stored)
-            and package_marks.is_pinned(await sources.package(stored))
-        ):
+        active = _active(state, environment, ProcessName(built.process))
+        if active is not None and active.id in (built.version, version):
+            is_reissued = active.id == version
+        else:
+            is_reissued = await _is_id_taken(state, sources, built)
+        if is_reissued:
             built.package, built.version = package, version
+
+
+async def _is_id_taken(state: ClusterState, sources: SourceQueries, built: w.BuiltVersion) -> bool:
+    process, is_pinned = ProcessName(built.process), package_marks.is_pinned(built.package)
+    if not (is_pinned or built.differs_if_pinned):
+        return False
+    if stored := state.versions.get((process, VersionId(built.version))):
+        return await sources.is_pinned(stored) != is_pinned
+    if is_pinned:
+        return False
+    # An environment in which the process is pinned may be storing the same files right now.
+    others = [_active(state, name, process) for name in state.environments]
+    return any([await sources.is_pinned(each) for each in others if each])
 
 
 async def for_build(
@@ -59,10 +68,9 @@ async def for_version(
     active = _active(state, environment, ProcessName(process))
     if active is None or active.id == package_marks.version_of(package):
         return []
-    active_package = await sources.package(active)
-    if not package_marks.is_pinned(active_package):
+    if not await sources.is_pinned(active):
         return []
-    before = (await sources.describe(active_package))["versioned_settings"]
+    before = (await sources.describe(await sources.package(active)))["versioned_settings"]
     after = (await sources.describe(package))["versioned_settings"] if before else {}
     return [
         f"{process}, {name} changes from `{old['value']}` to `{after[name]['value']}`, because "

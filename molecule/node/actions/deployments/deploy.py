@@ -194,7 +194,6 @@ class Deployer:
             prune=prune,
             single=single,
             folders=folders,
-            may_change=partial(policy.allows, actor, APPLY.permission),
             merge=merge,
         )
         defaults = await changed_defaults.for_build(
@@ -358,7 +357,6 @@ class Deployer:
         prune: bool = False,
         single: SingleProcess | None = None,
         folders: hub_source_files.Versions | None = None,
-        may_change: Callable[[Resource], bool] = lambda _: True,
         merge: DeploymentMerge | None = None,
     ) -> w.WorkerReply:
         """Have a worker build and validate the files, without proposing anything.
@@ -384,9 +382,8 @@ class Deployer:
                 if merge and merge.actor.kind is not ActorKind.HUB
                 else self._build_local(environment, files, single)
             )
-            await changed_defaults.reissue_pinned(
-                self._state(), self._sources, environment, reply, may_change
-            )
+            versions = [*reply.versions, *(merge.unmerged.values() if merge else ())]
+            await changed_defaults.assign_ids(self._state(), self._sources, environment, versions)
         else:
             may_mark = self._state().rules_version >= feature_gates.LANGUAGE_DEFAULTS
             reply = await hub_source_files.build(
@@ -479,6 +476,7 @@ class Deployer:
         )
 
     async def _build_folder(self, build: w.BuildPackage) -> w.WorkerReply:
+        build.pinned[:] = await self._sources.pinned_processes(build.environment)
         reply = await self._ask_worker(w.WorkerRequest(build=build))
         if reply.findings:
             raise InvalidProcess(_findings(reply.findings))

@@ -184,6 +184,7 @@ class Candidates:
         )
 
     async def _ask(self, request: w.BuildPackage) -> w.WorkerReply:
+        request.pinned[:] = await self._sources.pinned_processes(request.environment)
         return await self._tasks.ask(w.WorkerRequest(build=request))
 
     async def _promoted(

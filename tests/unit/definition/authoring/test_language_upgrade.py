@@ -161,6 +161,25 @@ def test_the_command_lists_its_changes_and_writes_only_a_valid_repository(tmp_pa
     assert [path.read_text() for path in (tmp_path / "processes").iterdir()] == [new]
 
 
+def test_each_file_keeps_the_defaults_of_the_release_that_it_was_written_for(tmp_path):
+    old, _ = texts(CASES["flow"])
+    other = {"processes/q.yaml": old.replace("process: p", "process: q").encode()}
+    for path, content in {**CONNECTIONS, FILE: old.encode(), **other}.items():
+        (tmp_path / path).parent.mkdir(exist_ok=True)
+        (tmp_path / path).write_bytes(content)
+    for wrong in ({"written_for": "5"}, {"written_for": "0.50"}, {"process": ["absent"]}):
+        with pytest.raises(Failure):
+            command.upgrade(tmp_path, **wrong)
+    command.upgrade(tmp_path, written_for="0.5.0", process=["p"])
+    command.upgrade(tmp_path, written_for="0.4.0")
+    files = repository_files.read(tmp_path)
+    assert all(files[path].startswith(b"molecule: 2") for path in (FILE, *other))
+    assert {
+        name: [one.steps[0].config.text(field) for field in ("time_offsets", "ambiguous_dates")]
+        for name, one in package.read(files, REGISTRY).definitions.items()
+    } == {"p": ["utc", "warn"], "q": ["warn", "warn"]}
+
+
 @pytest.mark.parametrize(
     "folder",
     sorted(

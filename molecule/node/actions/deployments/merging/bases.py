@@ -55,6 +55,9 @@ async def after_promotion(
     if merged is None:
         return version_bases.put(state, environment, process, promoted, bases)
     changes = version_bases.put(state, environment, process, merged.version, bases)
+    own = version_origin.files_of(await merge.package(process, promoted))
+    if is_from_files and own == version_origin.files_of(merged.package):
+        return changes  # The two versions differ only in their defaults.
     return changes + await version_origin.mark(state, merge.sources.package, environment, merged)
 
 

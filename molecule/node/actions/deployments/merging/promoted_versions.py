@@ -1,5 +1,7 @@
 """Merge a promoted version with the changes made in its target since the last promotion."""
 
+import asyncio
+import contextlib
 import re
 from dataclasses import dataclass
 from typing import Any, Final
@@ -7,11 +9,16 @@ from typing import Any, Final
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
+from molecule.config import Limits
+from molecule.definition import package_marks
+from molecule.definition.process.language_versions import any_in_version_1
 from molecule.node.access import saved_tests, version_bases
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
+from molecule.node.actions.deployments import changed_defaults
 from molecule.node.actions.deployments.merging import process_tests, versions
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge
 from molecule.node.queries import setting_origin
+from molecule.node.queries.version_origin import files_of
 from molecule.node.tenants.promotion_checks import VersionChecker
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -63,12 +70,51 @@ async def prepare(merge: DeploymentMerge, source: Deployment, checker: VersionCh
 async def merge_version(
     merge: DeploymentMerge, source: Deployment, package: bytes
 ) -> w.BuiltVersion | None:
-    """Build the source's package with the target's changes, or return None if there are none."""
+    """Build the source's package with the target's changes and defaults, if it lacks any."""
     process = source.process
     if (target := merge.active(process)) is None:
         return None
+    theirs = await merge.package(process, target.version)
+    files = await _merged_files(merge, source, target, package, theirs)
+    has_other_defaults = await asyncio.to_thread(_defaults_differ, package, theirs, merge.limits)
+    if files is None and not has_other_defaults:
+        return None
+    settings = await merge.sources.settings(merge.environment)
+    # A connection that the target lacks must be reported as such, and not as a conflict.
+    fits = not (await merge.sources.describe(package, settings))["fit"]["findings"]
+    with merge.validating() if files and fits else contextlib.nullcontext():
+        reply = await versions.build(merge, process, files or files_of(package), settings)
+    await changed_defaults.assign_ids(
+        merge.state(), merge.sources, merge.environment, reply.versions
+    )
+    if (built := reply.versions[0]).version == source.version:
+        return None
+    if has_other_defaults:
+        pinned = source.environment if package_marks.is_pinned(package) else merge.environment
+        merge.notes.append(
+            f"{process} keeps the defaults that it has in {merge.environment}, and only {pinned} "
+            "has those of release 0.5.0; to use the same in both, run `molecule process upgrade`, "
+            "with `--written-for 0.5.0` to choose those"
+        )
+    return built
+
+
+def _defaults_differ(mine: bytes, theirs: bytes, limits: Limits) -> bool:
+    if package_marks.is_pinned(mine) == package_marks.is_pinned(theirs):
+        return False
+    processes = (
+        [text.encode() for path, text in files_of(each).items() if path.startswith("processes/")]
+        for each in (mine, theirs)
+    )
+    return all(any_in_version_1(each, limits) for each in processes)
+
+
+async def _merged_files(
+    merge: DeploymentMerge, source: Deployment, target: Deployment, package: bytes, theirs: bytes
+) -> dict[str, str] | None:
     start = version_bases.for_promotion(merge.state(), source, target)
-    if start == target.version:
+    base = await merge.package(source.process, start)
+    if base and files_of(base) == files_of(theirs):
         return None
     if not await merge.keeps_others([package]):
         merge.notes.append(
@@ -76,15 +122,7 @@ async def merge_version(
             "and promote with --merge"
         )
         return None
-    base, theirs = [await merge.package(process, each) for each in (start, target.version)]
-    if (files := await versions.merge_files(merge, base, package, theirs)) is None:
-        return None
-    settings = await merge.sources.settings(merge.environment)
-    # A connection that the target lacks must be reported as such, and not as a conflict.
-    if (await merge.sources.describe(package, settings))["fit"]["findings"]:
-        return (await versions.build(merge, process, files, settings)).versions[0]
-    with merge.validating():
-        return (await versions.build(merge, process, files, settings)).versions[0]
+    return await versions.merge_files(merge, base, package, theirs)
 
 
 def is_switched_in_console(state: ClusterState, active: Deployment) -> bool:

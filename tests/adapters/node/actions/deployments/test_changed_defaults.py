@@ -1,4 +1,4 @@
-"""A version that release 0.5.0 deployed keeps its defaults until its files are applied again."""
+"""A process that release 0.5.0 deployed keeps its defaults until its author changes them."""
 
 from collections.abc import Mapping
 
@@ -6,10 +6,11 @@ import pytest
 
 from molecule.access.grants import Right
 from molecule.access.policy import ADMIN, Actor, ActorKind
-from molecule.cluster.state.cluster_state import Upgrade
+from molecule.cluster.state.cluster_state import RULES_VERSION, Upgrade
 from molecule.definition import package, package_marks
 from molecule.definition.process import language_versions
 from molecule.model.errors import InvalidProcess, NeedsFinalize
+from molecule.node.queries import version_origin
 from molecule.node.tenants import hub_source_files
 from tests.adapters.node.deployment_site import GREET, REGISTRY, Site
 from tests.adapters.node.one_node import WITHIN_S, OneNode
@@ -46,7 +47,7 @@ async def upgraded(node: OneNode, files: Mapping[str, str] = FILES, since: int =
     use_rules(node, since)
     for environment in ("dev", "prod"):
         await site.apply_files(files, environment)
-    for rules in range(since + 1, 11):
+    for rules in range(since + 1, RULES_VERSION + 1):
         use_rules(node, rules)
     return site
 
@@ -67,35 +68,63 @@ def changed_rounding(result) -> list[str]:
     return [one.partition(", because")[0] for one in result["warnings"] if "`rounding` chan" in one]
 
 
-async def test_applying_unchanged_files_is_planned_and_affects_one_environment(node):
+def edited(label: str) -> dict[str, str]:
+    return FILES | {"processes/prices.yaml": PRICES.replace("}]", f", label: {label}}}]")}
+
+
+async def promote(site: Site, source: str, target: str):
+    fields = {"from_environment": source, "environment": target}
+    return await site.versions.promote(ADMIN, "prices", fields, within_s=WITHIN_S)
+
+
+async def test_unchanged_and_edited_files_keep_the_defaults(node):
     site = await upgraded(node)
-    plan = await site.plan_of(FILES)
-    changes = {one["process"]: one["change"] for one in plan["processes"]}
-    assert changes == {"greet": "unchanged", "prices": "changed"}
-    assert changed_rounding(plan) == [CHANGE]
+    assert not (await site.plan_of(FILES))["changes"]
+    for files in (FILES, edited("a"), edited("b")):
+        await site.apply_files(files)
+        assert await rounding(site) == "fail"
+        assert not (await site.plan_of(files))["changes"]
+    promoted = await promote(site, "dev", "prod")
+    assert promoted["version"] == node.state.deployments["dev", "prices"].version
+    assert await rounding(site, "prod") == "fail"
+
+
+async def test_version_2_ends_the_pin_and_a_rollback_restores_it(node):
+    site = await upgraded(node)
+    files = FILES | {"processes/prices.yaml": PRICES.replace("1", "2")}
+    await site.apply_files(files)
+    assert await site.sources.pinned_processes("dev") == ["greet"]
+    await site.versions.roll_back(ADMIN, "prices", {"environment": "dev"}, within_s=WITHIN_S)
+    await site.apply_files(edited("a"))
     assert await rounding(site) == "fail"
 
-    applied = await site.deploy.apply(ADMIN, "dev", encoded(FILES), within_s=WITHIN_S)
-    assert changed_rounding(applied) == [CHANGE]
-    assert (await rounding(site), await rounding(site, "prod")) == (LENIENT, "fail")
-    again = await site.plan_of(FILES)
-    assert (again["changes"], changed_rounding(again)) == (False, [])
 
-
-async def test_promotion_warns_and_a_rollback_restores_the_defaults(node):
-    site = await upgraded(node)
+@pytest.mark.parametrize("order", [("dev", "prod"), ("prod", "dev")])
+async def test_environments_with_the_same_files_keep_their_own_defaults(node, order):
+    site = Site(node)
+    use_rules(node, 8)
     await site.apply_files(FILES)
-    fields = {"from_environment": "dev", "environment": "prod"}
-    promoted = await site.versions.promote(ADMIN, "prices", fields, within_s=WITHIN_S)
-    assert (changed_rounding(promoted), await rounding(site, "prod")) == ([CHANGE], LENIENT)
-    await site.versions.roll_back(ADMIN, "prices", {"environment": "prod"}, within_s=WITHIN_S)
-    assert await rounding(site, "prod") == "fail"
+    use_rules(node, 9)
+    await site.apply_files(edited("a"), "prod")
+    use_rules(node, RULES_VERSION)
+    for files in (FILES, edited("a"), edited("b")):
+        for environment in order:
+            await site.apply_files(files, environment)
+        assert (await rounding(site), await rounding(site, "prod")) == (LENIENT, "fail")
+    for label in "cd":
+        await site.apply_files(edited(label), order[0])
+        promoted = await promote(site, *order)
+        (warning,) = promoted["warnings"]
+        assert "only prod has those of release 0.5.0" in warning
+        assert version_origin.source_of(node.state, promoted["version"]) == "files"
+        assert (await rounding(site), await rounding(site, "prod")) == (LENIENT, "fail")
+        assert not (await site.plan_of(edited(label)))["changes"]
 
 
 @pytest.mark.parametrize(
     ("version", "field", "warnings"),
     [
-        (1, "label: Edited", [CHANGE]),
+        (1, "label: Edited", []),
         (1, "rounding: fail", []),
         (2, "label: Edited", []),
         (2, f"rounding: {LENIENT}", [CHANGE]),
@@ -116,7 +145,9 @@ async def test_a_called_process_is_pinned_with_its_caller(node):
     }
     site = await upgraded(node, files)
     assert await rounding(site) == "fail"
-    assert changed_rounding(await site.plan_of(files)) == [CHANGE.replace("keep", "keep of store")]
+    files["processes/prices.yaml"] = files["processes/prices.yaml"].replace("1", "2")
+    await site.apply_files(files)
+    assert await rounding(site) == "fail"
 
 
 @pytest.mark.parametrize("since", [8, 10])
@@ -163,3 +194,9 @@ async def test_a_site_runs_each_version_with_the_defaults_that_it_has_at_the_hub
     use_rules(node, 10)
     assert await receive(package_marks.pin(built)) == "fail"
     assert await receive(package_marks.reissue(built)) == LENIENT
+    assert await receive(package_marks.reissue(package_marks.pin(built))) == "fail"
+    # The hub has no pin if only the site ran release 0.5.0.
+    assert (
+        await receive(package.build(encoded(edited("a")), "dev", REGISTRY).versions[1].package)
+        == "fail"
+    )
