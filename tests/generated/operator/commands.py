@@ -26,6 +26,8 @@ class Commands:
 
     async def _pick(self, resource, number, **query):
         items = (await self.node.read(resource, **query))["items"]
+        # A producer stands for the source system, which the operator does not control.
+        items = [one for one in items if one["process"] != "producer"]
         if not items:
             raise NotFound("nothing has failed")
         return items[::-1][number % len(items)]["id"]

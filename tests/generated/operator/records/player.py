@@ -8,7 +8,14 @@ from tempfile import TemporaryDirectory
 from unittest import mock
 
 from molecule.config import Limits
-from molecule.model.errors import Conflict, MoleculeError, NotFound, Overlap, WrongState
+from molecule.model.errors import (
+    Conflict,
+    InvalidInput,
+    MoleculeError,
+    NotFound,
+    Overlap,
+    WrongState,
+)
 from molecule.worker.attempts import attempt_start
 from tests.fakes.working_node import working_node
 from tests.generated.operator import questions
@@ -21,6 +28,7 @@ from tests.generated.operator.records.feeds import Source
 from tests.generated.operator.records.jobs import Job
 from tests.generated.operator.records.systems import open_systems
 
+_REFUSALS = (Conflict, InvalidInput, NotFound, Overlap, WrongState)
 _DAY_MS = 86_400_000
 _EVERYTHING = {"environment": "dev"}
 
@@ -40,8 +48,7 @@ class Player(Commands):
 
     async def play(self, event, argument):
         self.node.node.at_ms += 10
-        refusals = (Conflict, WrongState, NotFound, Overlap) if event in COMMANDS else ()
-        with contextlib.suppress(*refusals):
+        with contextlib.suppress(*_REFUSALS if event in COMMANDS else ()):
             await getattr(self, event)(argument)
         await self._check_no_repeats()
 
@@ -135,7 +142,10 @@ class Player(Commands):
         if self.job.poll:
             await self.source.poll()
         elif self.source.changes:
-            await self.node.bulk("retry", {"process": "job", "state": "COMPLETED"}, repeat=True)
+            completed = {"process": "job", "state": "COMPLETED"}
+            for item in await self.node.bulk("retry", completed, repeat=True):
+                if item["outcome"] == "conflict" and "--overwrite" in item["detail"]:
+                    await self._take_over(item)
 
     async def _repair_everything(self):
         for _ in range(30):
@@ -146,19 +156,22 @@ class Player(Commands):
                 return
             refused = [item for item in items if item["outcome"] != "done"]
             if refused and not any(item.get("execution") for item in items):
-                await self._take_over(refused[0]["item"], refused[0]["detail"])
+                await self._take_over(refused[0])
+                await self._dismiss(refused[0]["item"])
         raise AssertionError(f"stuck: repairs do not end: {items}")
 
-    async def _take_over(self, name, question):
-        """Dismiss a failure. Its records may then be missing or outdated, but never repeated."""
-        self.questions.append(question)
+    async def _take_over(self, item):
+        """Leave an item's records to a person. They may be missing or old, but never repeated."""
+        self.questions.append(item["detail"])
+        name = item["item"]
+        shown = await self.node.read("deadletter" if "." in name else "documents", name)
+        self._by_hand |= self._records_in(str(shown["documents"])) or self.source.ids
+
+    async def _dismiss(self, name):
         if "." in name:
-            shown = await self.node.read("deadletter", name)
             await self.node.act("discard", name, reason="done by hand")
         else:
-            shown = await self.node.read("documents", name)
             await self.node.bulk("repair", {"execution": name}, dismiss=True)
-        self._by_hand |= self._records_in(str(shown["documents"])) or self.source.ids
 
     def _records_in(self, text):
         return {id_ for id_ in self.source.ids if str(id_) in text}

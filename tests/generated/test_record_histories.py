@@ -1,0 +1,68 @@
+"""Delays, overlaps and repairs do not change what the targets finally hold."""
+
+from fnmatch import fnmatch
+
+import pytest
+
+from molecule.definition.process.options import OPTION_NAMES
+from tests.adapters.node.deployment_site import REGISTRY
+from tests.generated.operator.records import player
+from tests.generated.operator.records.drawing import generate
+from tests.generated.operator.records.jobs import Job
+
+TRIGGERS_LEFT_OUT = {
+    "ftp.watch object.watch sftp.watch smb.watch": "They need a server; `file.watch` is drawn.",
+    "amqp1 mail": "They pass their messages to the same intake as the brokers that are drawn.",
+    "as2.listen mllp.listen mcp": "They need a peer that speaks their protocol.",
+    "odata.watch salesforce.watch singer.tap": "They need an application or a tap.",
+    "sql.cdc sql.replicate": "They need a server's log. Replications have their own histories.",
+    "process site": "The test node delivers no events of other processes or sites.",
+}
+OPERATIONS_LEFT_OUT = {
+    "data.* pgp.* cache.* table.get queue.get": "They write to no target.",
+    "file.list file.read http.download http.paginate sql.describe sql.extract": "They only read.",
+    "collect notify site.send file.move": "They leave no record that a business key could count.",
+    "sql.call": "SQLite has no procedures; `sql.execute` is drawn.",
+    "sql.write delta.* iceberg.*": "The histories of replications cover them.",
+    "*.publish as2.send edi.* mail.* mllp.send": "They need a peer; a POST is drawn.",
+    "ftp.* object.* sftp.* smb.*": "They need a server; local files are drawn.",
+    "fhir.* hubspot.* odata.* salesforce.* singer.* snowflake.*": "They need their application.",
+}
+OPTIONS_LEFT_OUT = {
+    "hold_for fast_failover isolation crash_budget placement share": "They need several workers.",
+    "timeout expires deadline retain": "They give a delay consequences by design.",
+    "durability": "A volatile execution may be lost by design.",
+    "on_dead_letter": "`hold_key` stops a record until a person acts.",
+    "missing_fields optional_fields": "No generated source loses a field.",
+}
+
+
+def _types(value):
+    if isinstance(value, dict):
+        return {value.get("type")} | _types(list(value.values()))
+    return set().union(*map(_types, value)) if isinstance(value, list) else set()
+
+
+def test_every_trigger_operation_and_option_is_drawn_or_has_a_reason():
+    processes = [one for seed in range(300) for one in generate(seed).processes()]
+    drawn = _types(processes) | {name for one in processes for name in one.get("options", ())}
+    operations = [name for name, one in REGISTRY.steps.items() if one.kind == "operation"]
+    for registered, reasons in (
+        (REGISTRY.triggers, TRIGGERS_LEFT_OUT),
+        (operations, OPERATIONS_LEFT_OUT),
+        (OPTION_NAMES, OPTIONS_LEFT_OUT),
+    ):
+        patterns = " ".join(reasons).split()
+        left_out = {name for name in registered if any(fnmatch(name, one) for one in patterns)}
+        assert set(registered) - drawn == left_out
+
+
+@pytest.mark.parametrize(
+    ("write", "options", "kind"),
+    [("put", {"overlap": "allow"}, "outdated"), ("pay", {}, "repeated")],
+)
+async def test_a_job_without_a_guarantee_is_found(write, options, kind):
+    changes = tuple((0, price, 0) for price in range(1, 9))
+    events = (("change", changes), ("resend", (0,)))
+    problem = await player.check(Job("webhook", (write,), options=options, events=events))
+    assert problem.startswith(kind)
