@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.clients.queue_clients import EndSubscription
 from molecule.component.listener_protocols import ListenerApi
+from molecule.component.purposes import Purpose, Store
 from molecule.data.types.shapes import UNKNOWN, Shape
 
 if TYPE_CHECKING:
@@ -104,7 +105,45 @@ class Capabilities:
 class CoreCapabilities(Capabilities):
     """The further declarations of components that the engine partly implements. Not in the SDK."""
 
+    # The analysis of a process, together with the attribute `data_flow`
+    purpose: Purpose = Purpose.OTHER
+    reads_store: Store | None = None
+    writes_store: Store | None = None
+    clears_store: Store | None = None
+    reads_context: bool = False
+    """The step reads variables such as `$error` without an expression."""
+    is_quick: bool = False
+    """The step only computes, usually quickly, and only the commit makes its output visible."""
+    handles_files: bool = False
+    """The component watches, reads or changes files or objects."""
+    downloads: bool = False
+    """The operation stores a response without reading it."""
+    has_columns: bool = False
+    """Every row of the output has the same fields."""
+    replicates: bool = False
+    """The trigger chooses a table to copy, or the step outputs the rows of that table."""
+    merging_type: str = ""
+    """The equivalent write that can also delete, which a replication uses instead."""
+
+    # The meaning of settings
+    result_setting: str = ""
+    """The setting whose value is the result, or the list of results."""
+    typed_settings: tuple[str, ...] = ()
+    """The settings that declare a shape without being a schema."""
+    path_settings: tuple[str, ...] | None = None
+    """The templates from which the operation builds a file path or a URL. None means any."""
+    route_setting: str = ""
+    """The setting that names a notification route."""
+
     # Control flow
+    retries: int = 0
+    """The number of times that the block may run its body again."""
+    fallback_path: str = ""
+    """The path of the documents that meet no condition."""
+    responds: bool = False
+    """The step sets the response to the execution's caller."""
+    starts_process: bool = False
+    """The operation starts an execution of the process that its setting `process` names."""
     each: bool = False
     """The block catches the failure of each document separately."""
     takes_unread: bool = False
@@ -189,6 +228,18 @@ class CoreCapabilities(Capabilities):
     """The write informs a person, so a catch that uses it has not saved the failed row."""
 
     # Triggers
+    only_starts: bool = False
+    """The trigger's single input may only start a read, without being a record."""
+    is_called: bool = False
+    """The process runs only inside the executions of other processes."""
+    mixes_tables: bool = False
+    """The executions hold the rows or changes of different tables."""
+    serves_api: bool = False
+    """The listener has path parameters, responses and the method `openapi`."""
+    serves_tool: bool = False
+    """The trigger's attribute `tool` describes it to AI agents."""
+    receives_from_sites: bool = False
+    """The trigger takes its input from the sites in its setting `from`."""
     is_schedule: bool = False
     """The trigger fires at the times that its method `upcoming` returns."""
     polls_cluster_queue: bool = False

@@ -81,7 +81,7 @@ def _of_package(
     listening = opened.definition.trigger.listening
     sites = [(_VIA_HUB, Destination("site", HUB))] if listening and listening.via_hub else []
     for step in opened.definition.all_steps():
-        if step.type == "site.send":
+        if step.capabilities.uses_site_outbox:
             site = step.config.template("site")
             name = str(site.shape) if site.fixed else _ANY_SITE
             sites.append((f"steps.{step.path}", Destination("site", name)))

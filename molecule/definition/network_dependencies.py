@@ -67,7 +67,7 @@ def of_package(package: bytes, settings: bytes, registry: Registry, limits: Limi
     downloading = {
         step.connections[0]
         for step in opened.definition.all_steps()
-        if step.type == "http.download" and step.config.has("url")
+        if step.capabilities.downloads and step.config.has("url")
     }
     needs = (
         of_connection(

@@ -13,6 +13,7 @@ from typing import Final
 import orjson
 
 from molecule.component.listener_protocols import ProcessBodies
+from molecule.component.purposes import Store
 from molecule.component.registry import Registry
 from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.config import Limits
@@ -21,7 +22,7 @@ from molecule.definition import package as packages
 from molecule.definition import package_marks
 from molecule.definition.imported import packaging
 from molecule.definition.process.language_versions import as_text
-from molecule.definition.process.model import ProcessDefinition
+from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.resources import route_checks
 from molecule.definition.resources.build_results import Connection, ParsedRepository
 from molecule.definition.syntax.findings import Findings
@@ -180,23 +181,25 @@ def _describe(
         effects.append(
             EffectStep(step.path, step.type, step.effect.value, step.connection or "", digest)
         )
-    trigger = definition.trigger.type
+    declared = definition.trigger.capabilities
     return Description(
         definition.name,
         sources,
         tuple(effects),
         _environment_values(roots),
-        trigger,
+        definition.trigger.type,
         _dispatches(definition),
         _steps_by_connection(definition),
-        definition.trigger.config.texts("from") if trigger == "site" else (),
-        lossless_json.dumps(definition.trigger.component.tool).decode() if trigger == "mcp" else "",
+        definition.trigger.config.texts("from") if declared.receives_from_sites else (),
+        lossless_json.dumps(definition.trigger.component.tool).decode()
+        if declared.serves_tool
+        else "",
         schemas=tuple(
             {"schema": one.name, "version": one.version, "kind": one.kind}
             for one in definition.schemas
         ),
         routes=tuple(name for _, name, _, _ in route_checks.references_of(definition)),
-        openapi=_openapi(definition) if with_openapi and trigger == "http.listen" else "",
+        openapi=_openapi(definition) if with_openapi and declared.serves_api else "",
         batching=definition.batching.explanation,
         versioned_settings=dict(_versioned_settings(definition, roots)),
     )
@@ -219,12 +222,15 @@ def _versioned_settings(
 
 
 def _openapi(definition: ProcessDefinition) -> str:
-    responds = (step.component for step in definition.all_steps() if step.type == "respond")
-    first = next(
-        (step for step in definition.all_steps() if step.type not in ("try", "set", "log")), None
-    )
+    responds = (step.component for step in definition.all_steps() if step.capabilities.responds)
+    first = next((step for step in definition.all_steps() if not _ignores_body(step)), None)
     format_ = None
-    if first and first.type == "split" and not (first.when or first.config.texts("from")):
+    if (
+        first
+        and first.built_in_type
+        and first.spec.streams
+        and not (first.when or first.config.texts("from"))
+    ):
         format_ = first.config.optional_text("format")
     bodies = ProcessBodies(
         tuple((each.fixed_status, each.fixed_media_type) for each in responds), format_ or ""
@@ -233,6 +239,15 @@ def _openapi(definition: ProcessDefinition) -> str:
         definition.name, definition.description, bodies
     )
     return lossless_json.dumps(described).decode()
+
+
+def _ignores_body(step: StepNode) -> bool:
+    declared = step.capabilities
+    return (
+        bool(step.spec.catch_path)
+        or declared.only_logs
+        or declared.writes_store is Store.PROPERTIES
+    )
 
 
 def _steps_by_connection(definition: ProcessDefinition) -> dict[str, list[str]]:
@@ -245,7 +260,7 @@ def _steps_by_connection(definition: ProcessDefinition) -> dict[str, list[str]]:
 
 
 def _dispatches(definition: ProcessDefinition) -> tuple[str, ...]:
-    steps = (step for step in definition.all_steps() if step.type == "dispatch")
+    steps = (step for step in definition.all_steps() if step.capabilities.starts_process)
     targets = (step.config.template("process") for step in steps)
     return tuple(sorted({str(target.shape) for target in targets if target.fixed}))
 

@@ -24,6 +24,7 @@ from molecule.component.contract import (
     StepContext,
     Table,
 )
+from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.registry import connector, operation, step, trigger
 from molecule.component.sort_key import SortKey
 from molecule.component.spec import ConnectorSpec, Example, Field, FieldKind, Spec
@@ -122,6 +123,7 @@ __all__ = [
     "Connector",
     "ConnectorSpec",
     "Content",
+    "DataFlow",
     "Document",
     "DocumentId",
     "DocumentRef",
@@ -134,6 +136,7 @@ __all__ = [
     "Example",
     "Expression",
     "Expressions",
+    "Extent",
     "FailedRecord",
     "Field",
     "FieldKind",
@@ -149,6 +152,7 @@ __all__ = [
     "Pause",
     "QueuedItem",
     "Receipt",
+    "Records",
     "Reply",
     "Request",
     "SortKey",

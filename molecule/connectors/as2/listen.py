@@ -2,7 +2,16 @@
 
 from collections.abc import Mapping
 
-from molecule.sdk import Config, Example, InvalidConfig, Spec, TriggerContext, trigger
+from molecule.sdk import (
+    Config,
+    DataFlow,
+    Example,
+    Extent,
+    InvalidConfig,
+    Spec,
+    TriggerContext,
+    trigger,
+)
 from molecule.sdk.edi import MORE_CONNECTIONS
 
 
@@ -28,6 +37,8 @@ from molecule.sdk.edi import MORE_CONNECTIONS
 )
 class As2Listen:
     """Listens on one node, for messages and for the receipts that `as2.send` awaits."""
+
+    data_flow = DataFlow(Extent.WHOLE)
 
     def __init__(self, config: Config) -> None:
         del config

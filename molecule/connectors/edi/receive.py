@@ -21,11 +21,14 @@ from molecule.sdk import (
     TRIGGER_PROPERTY,
     CallContext,
     Config,
+    DataFlow,
     Document,
     Effect,
     ErrorClass,
     Example,
+    Extent,
     Field,
+    Records,
     Reply,
     Request,
     Spec,
@@ -116,6 +119,7 @@ class _Progress:
 class EdiReceive:
     """Reads the bytes or string that a transport received."""
 
+    data_flow = DataFlow(Extent.AS_INPUT, Records.SPLITS)
     writes = Writes(WriteKind.APPEND)
     effect = Effect.IDEMPOTENT
     default_output = "replace"

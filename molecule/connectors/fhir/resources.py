@@ -11,11 +11,14 @@ from molecule.sdk import (
     CallContext,
     Capabilities,
     Config,
+    DataFlow,
     Document,
     Effect,
     Example,
+    Extent,
     Field,
     InvalidConfig,
+    Records,
     Reply,
     Request,
     Spec,
@@ -96,6 +99,7 @@ class _ResourceOperation:
 class FhirRead(_ResourceOperation):
     """Replaces the document with the resource."""
 
+    data_flow = DataFlow(Extent.WHOLE, Records.KEEPS, reads_document=False)
     effect = Effect.PURE
     default_output = "replace"
 

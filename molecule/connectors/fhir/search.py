@@ -17,11 +17,14 @@ from molecule.connectors.fhir.outcomes import (
 from molecule.sdk import (
     CallContext,
     Config,
+    DataFlow,
     Document,
     Effect,
     ErrorClass,
     Example,
+    Extent,
     Field,
+    Records,
     Reply,
     Request,
     Spec,
@@ -96,6 +99,7 @@ _ISSUES_MAX: Final = 20
 class FhirSearch:
     """Outputs the matches and any included resources."""
 
+    data_flow = DataFlow(Extent.WHOLE, Records.SPLITS, reads_document=False)
     effect = Effect.PURE
     default_output = "replace"
 

@@ -4,8 +4,10 @@ import asyncio
 from collections.abc import Mapping
 from typing import Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import Writes, named_by
@@ -31,9 +33,11 @@ FIELDS: Final[Mapping[str, Field]] = {
 }
 
 
-class BaseDelete:
+class BaseDelete(CoreCapabilities):
     """Base class of the local and remote delete operations. A missing file is a success."""
 
+    purpose = Purpose.HOUSEKEEPING
+    handles_files = True
     writes = Writes(WriteKind.DELETE, records=named_by("path"), consumes=True)
     effect = Effect.IDEMPOTENT
     default_output = "keep"

@@ -7,8 +7,10 @@ import os
 from collections.abc import Mapping
 from typing import Any, Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.file.connector import File, FileInfo, as_step_error, check_name
@@ -47,13 +49,15 @@ FIELDS: Final[Mapping[str, Field]] = {
 }
 
 
-class BaseList:
+class BaseList(CoreCapabilities):
     """Base class of the local and remote list operations.
 
     Each output has `path` (in the form that other operations accept), `name`, `size`, `modified`
     and `stamp`.
     """
 
+    data_flow = DataFlow(Extent.WHOLE, Records.SPLITS, reads_document=False, is_list=True)
+    handles_files = True
     effect = Effect.PURE
     default_output = "replace"
     paths = PathStyle()

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.file_path_conflicts import (
@@ -24,6 +24,7 @@ from molecule.component.file_path_conflicts import (
     FileOutput,
     fails_on_same_path,
 )
+from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import Writes
@@ -70,9 +71,11 @@ FIELDS: Final[Mapping[str, Field]] = {
 }
 
 
-class BaseMove(Capabilities):
+class BaseMove(CoreCapabilities):
     """Base class of the local and remote move operations."""
 
+    purpose = Purpose.HOUSEKEEPING
+    handles_files = True
     writes = Writes(WriteKind.OVERWRITE, consumes=True)
     effect = Effect.IDEMPOTENT
     overlap_hazard = "checks and moves a file in separate operations"

@@ -17,9 +17,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import READS_MANY
 from molecule.component.failed_records import FailedRecordList
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
@@ -94,12 +95,14 @@ FIELDS: Final[Mapping[str, Field]] = {
 }
 
 
-class BaseRead(Capabilities):
+class BaseRead(CoreCapabilities):
     """Base class of the local and remote read operations.
 
     The JSON, text and bytes formats output one document. The others output one per record.
     """
 
+    data_flow = READS_MANY
+    handles_files = True
     effect = Effect.PURE
     default_output = "replace"
     paths = PathStyle()

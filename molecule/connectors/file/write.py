@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.file_path_conflicts import (
@@ -61,9 +61,10 @@ FIELDS: Final[Mapping[str, Field]] = {
 }
 
 
-class BaseWrite(Capabilities):
+class BaseWrite(CoreCapabilities):
     """Base class of the local and remote write operations."""
 
+    handles_files = True
     effect = Effect.IDEMPOTENT
     default_output = "keep"
     paths = PathStyle()

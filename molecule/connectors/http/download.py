@@ -8,9 +8,10 @@ import asyncio
 import re
 from typing import TYPE_CHECKING, Final
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.file_path_conflicts import (
     SAME_PATH,
     SAME_PATH_FIELD,
@@ -109,9 +110,11 @@ _OK, _PARTIAL_CONTENT, _RANGE_NOT_SATISFIABLE = 200, 206, 416
         ),
     ),
 )
-class HttpDownload(Capabilities):
+class HttpDownload(CoreCapabilities):
     """Downloads to a file and outputs `{path, size_bytes, sha256}`. `timeout` is per attempt."""
 
+    data_flow = DataFlow(Extent.WHOLE, reads_document=False)
+    downloads = True
     effect = Effect.IDEMPOTENT
     overlap_hazard = "uses the same temporary file in every attempt"
     default_output = "keep"

@@ -20,6 +20,7 @@ import orjson
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, FailedRecord, Reply, Request, StepContext
+from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.failed_records import BAD_RECORD
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
@@ -179,6 +180,7 @@ _COUNTED: Final = {"page": "pages", "offset": "items"}
 class HttpPaginate(CoreCapabilities):
     """Fetches a list, one page per call. `timeout` and `retry` apply to each page."""
 
+    path_settings = ("path",)
     effect = Effect.PURE
     default_output = "replace"
     is_paged = True
@@ -223,6 +225,12 @@ class HttpPaginate(CoreCapabilities):
             raise InvalidConfig(
                 "next: is required with `by: next` and `by: cursor`, and not allowed otherwise"
             )
+        self.data_flow = DataFlow(
+            Extent.CHANGES if self.cursor else Extent.WHOLE,
+            Records.SPLITS,
+            reads_document=False,
+            is_list=True,
+        )
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request for the first page."""

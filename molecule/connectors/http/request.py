@@ -7,9 +7,11 @@ import asyncio
 from collections.abc import Mapping
 from typing import Any, Final
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import DataFlow, Extent, Records
+from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import SENDS, Writes, WrittenRecord
@@ -133,11 +135,14 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
         ),
     ),
 )
-class HttpRequest(Capabilities):
+class HttpRequest(CoreCapabilities):
     """Sends one HTTP request.
 
     Inside `verify`, the output is `{status, headers, body}` and no status is an error.
     """
+
+    purpose = Purpose.REQUEST
+    path_settings = ("path",)
 
     def __init__(self, config: Config) -> None:
         self._method = config.text("method")
@@ -158,6 +163,8 @@ class HttpRequest(Capabilities):
             self.output_shape = self._schema.shape if is_get and gives_body else UNKNOWN
             has_body = self._body is not None or self._method not in (*SAFE_METHODS, "DELETE")
             self.input_shape = self._schema.shape.innermost if has_body else UNKNOWN
+        sends_document = self._body is None and self._method not in (*SAFE_METHODS, "DELETE")
+        self.data_flow = DataFlow(Extent.WHOLE, Records.KEEPS, reads_document=sends_document)
         takes_any_response = config.anything("accept_status") == "any"
         self._errors = body_errors.BodyCheck.read(
             config, may_detect=not takes_any_response, in_verify=self._in_verify

@@ -7,10 +7,13 @@ from molecule.connectors.hubspot.connector import ERRORS, HubSpot, object_type, 
 from molecule.sdk import (
     CallContext,
     Config,
+    DataFlow,
     Document,
     Effect,
     Example,
+    Extent,
     Field,
+    Records,
     Reply,
     Request,
     Spec,
@@ -124,6 +127,7 @@ class HubSpotAssociate:
 class HubSpotAssociations:
     """Reads all pages of a record's associations."""
 
+    data_flow = DataFlow(Extent.WHOLE, Records.SPLITS, reads_document=False)
     effect = Effect.PURE
     default_output = "replace"
 

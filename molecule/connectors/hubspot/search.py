@@ -19,12 +19,15 @@ from molecule.connectors.hubspot.connector import (
 from molecule.sdk import (
     CallContext,
     Config,
+    DataFlow,
     Document,
     Effect,
     EffectKey,
     ErrorClass,
     Example,
+    Extent,
     Field,
+    Records,
     Reply,
     Request,
     Spec,
@@ -96,6 +99,7 @@ _OPERANDS: Final = {
 class HubSpotSearch:
     """Outputs each record as HubSpot returns it: `{id, properties, createdAt, updatedAt}`."""
 
+    data_flow = DataFlow(Extent.WHOLE, Records.SPLITS, reads_document=False)
     effect = Effect.PURE
     default_output = "replace"
 

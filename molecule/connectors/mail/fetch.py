@@ -5,6 +5,7 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.mail import mime
@@ -65,6 +66,7 @@ _SEARCH_FIELDS: Final = {"FROM": "sender", "SUBJECT": "subject"}
 class MailFetch:
     """Fetches emails, in the same shape as the `mail` trigger outputs them."""
 
+    data_flow = DataFlow(Extent.PART, Records.SPLITS, reads_document=False, is_list=True)
     effect = Effect.PURE
     default_output = "replace"
 

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from molecule.component.config import Config
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
@@ -73,6 +74,8 @@ class _MailIntake(Intake):
 )
 class MailTrigger:
     """Polls an IMAP folder on one node."""
+
+    data_flow = DataFlow(Extent.WHOLE)
 
     def __init__(self, config: Config) -> None:
         self._folder = config.text("folder")

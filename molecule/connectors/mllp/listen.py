@@ -12,6 +12,7 @@ from typing import Final, cast
 
 from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import (
@@ -100,6 +101,7 @@ class MllpListen(Capabilities):
     connection would let a message overtake earlier ones after its sender reconnects.
     """
 
+    data_flow = DataFlow(Extent.WHOLE)
     overlap_hazard = "runs messages in order"
 
     def __init__(self, config: Config) -> None:

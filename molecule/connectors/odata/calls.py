@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import SENDS
@@ -88,6 +89,7 @@ class _Call:
 class ODataFunction(_Call):
     """Calls a function with GET."""
 
+    data_flow = DataFlow(Extent.WHOLE, reads_document=False)
     effect = Effect.PURE
     default_output = "replace"
 

@@ -6,6 +6,7 @@ from typing import Any
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import READS_MANY, READS_ONE
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.http.paginate import relative_path
@@ -100,6 +101,7 @@ from molecule.model.errors import InvalidConfig, StepError
 class ODataQuery:
     """Fetches one page per call. Inside `verify`, it outputs one `{count, value}` document."""
 
+    data_flow = READS_MANY
     effect = Effect.PURE
     default_output = "replace"
 
@@ -198,6 +200,7 @@ class ODataQuery:
 class ODataGet:
     """Reads one entity. Inside `verify`, it outputs `{count, value}` like `odata.query`."""
 
+    data_flow = READS_ONE
     effect = Effect.PURE
     default_output = "replace"
 

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import (
@@ -83,6 +84,7 @@ _DATAVERSE_LINK_EXPIRED: Final = "0x80044352"
 class ODataWatch(Capabilities):
     """Polls an entity set on one node."""
 
+    data_flow = DataFlow(Extent.CHANGES)
     delivers_rows_once = True
 
     def __init__(self, config: Config) -> None:

@@ -2,6 +2,7 @@
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.salesforce import soql
@@ -37,6 +38,7 @@ from molecule.model.effect import Effect
 class SalesforceDescribe:
     """Outputs the description as Salesforce returns it."""
 
+    data_flow = DataFlow(Extent.WHOLE, reads_document=False)
     effect = Effect.PURE
     default_output = "replace"
 

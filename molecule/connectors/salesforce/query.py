@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import READS_MANY
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.http.json_api import Response, unexpected_response
@@ -71,6 +72,7 @@ INCLUDE_DELETED: Final = Field.boolean(
 class SalesforceQuery:
     """Outputs the records without their `attributes`, or `{count}` for `SELECT COUNT()`."""
 
+    data_flow = READS_MANY
     effect = Effect.PURE
     default_output = "replace"
 

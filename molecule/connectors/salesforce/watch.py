@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import (
@@ -99,6 +100,7 @@ Record = Mapping[str, Any]
 class SalesforceWatch(Capabilities):
     """Polls one object on one node."""
 
+    data_flow = DataFlow(Extent.CHANGES)
     delivers_rows_once = True
 
     def __init__(self, config: Config) -> None:

@@ -35,6 +35,7 @@ from molecule.connectors.singer.connector import Singer
 class Discover:
     """Outputs the `name`, `key_properties` and `replication_key` of streams."""
 
+    data_flow = sdk.DataFlow(sdk.Extent.WHOLE, reads_document=False)
     effect = sdk.Effect.PURE
     default_output = "replace"
 

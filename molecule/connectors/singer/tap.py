@@ -57,6 +57,7 @@ _BACKOFF_S: Final = (0, 15, 60, 300, 900)
 class Tap(sdk.Capabilities):
     """Submits each record as a document, and the batches of a stream in order."""
 
+    data_flow = sdk.DataFlow(sdk.Extent.PART)
     delivers_rows_once = True
 
     def __init__(self, config: sdk.Config) -> None:

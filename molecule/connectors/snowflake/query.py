@@ -47,6 +47,7 @@ _SUMMARY_LENGTH: Final = 120
 class SnowflakeQuery(sdk.Capabilities):
     """Sends the parameters apart from the statement, and reads the result in chunks."""
 
+    data_flow = sdk.DataFlow(sdk.Extent.WHOLE, sdk.Records.SPLITS, reads_document=False)
     effect = sdk.Effect.PURE
     default_output = "replace"
     reads_batches = True

@@ -2,8 +2,10 @@
 
 from typing import TYPE_CHECKING, Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import stored_results, time_rules
@@ -88,9 +90,11 @@ _NAME_PARTS_MAX: Final = 2
         ),
     ),
 )
-class SqlCall:
+class SqlCall(CoreCapabilities):
     """Calls a stored routine. Its effect is `once` by default, as it may not be idempotent."""
 
+    data_flow = DataFlow(Extent.WHOLE, reads_document=False)
+    path_settings = ()
     session_state = "writes"
     default_output = "keep"
 

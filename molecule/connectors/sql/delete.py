@@ -57,6 +57,7 @@ from molecule.model.errors import StepError
 class SqlDelete(WriteOperation):
     """Deletes matching rows. It never runs without a condition or with a missing value."""
 
+    path_settings = ()
     effect = Effect.IDEMPOTENT
     writes_in_order = True
 

@@ -2,8 +2,10 @@
 
 from typing import TYPE_CHECKING, Any, Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql.connector import Sql
@@ -42,9 +44,11 @@ OWN_TABLES: Final = frozenset({"molecule_effects", "molecule_answers", "molecule
         ),
     ),
 )
-class SqlDescribe:
+class SqlDescribe(CoreCapabilities):
     """Reads the catalog on a connection on which the database rejects writes."""
 
+    data_flow = DataFlow(Extent.WHOLE, reads_document=False)
+    path_settings = ()
     effect = Effect.PURE
     default_output = "replace"
 

@@ -69,6 +69,7 @@ from molecule.model.errors import StepError
 class SqlExecute(WriteOperation):
     """Runs a statement. Its effect is `once` by default, as it may not be idempotent."""
 
+    path_settings = ()
     session_state = "writes"
 
     def __init__(self, config: Config) -> None:

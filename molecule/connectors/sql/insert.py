@@ -74,6 +74,8 @@ from molecule.model.effect import Effect, WriteKind
 class SqlInsert(TableWriteOperation):
     """Inserts rows. Its effect is `once` by default, as a retry would duplicate them."""
 
+    path_settings = ()
+
     def __init__(self, config: Config) -> None:
         super().__init__(config, RowSource(config, has_match=False))
         self._returning = tuple(

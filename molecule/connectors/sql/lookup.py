@@ -3,9 +3,11 @@
 from collections.abc import Mapping
 from typing import Any
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import DataFlow, Extent, Records
+from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import time_rules
@@ -75,9 +77,11 @@ from molecule.model.errors import InvalidConfig, StepError
         ),
     ),
 )
-class SqlLookup(Capabilities):
+class SqlLookup(CoreCapabilities):
     """Answers a document's request together with those of the documents after it."""
 
+    purpose = Purpose.LOOK_UP
+    path_settings = ()
     session_state = "reads"
     effect = Effect.PURE
     default_output = "replace"
@@ -94,6 +98,12 @@ class SqlLookup(Capabilities):
         self.looks_up_batches = self._each is None
         if self._key and not self._each:
             raise InvalidConfig("key: requires `each`; pass a single key in `parameters`")
+        self.data_flow = DataFlow(
+            Extent.WHOLE,
+            Records.KEEPS,
+            reads=("each",) if self._each else None,
+            reads_document=False,
+        )
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the parameter values of the document or of its items."""

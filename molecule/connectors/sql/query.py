@@ -8,6 +8,7 @@ from typing import Any, Final
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import time_rules
@@ -72,6 +73,8 @@ _LOOKUP_S_MAX: Final = 1.0
 class SqlQuery(CoreCapabilities):
     """Runs a query on a connection on which the database rejects writes."""
 
+    path_settings = ()
+    has_columns = True
     session_state = "reads"
     effect = Effect.PURE
     default_output = "replace"
@@ -87,6 +90,12 @@ class SqlQuery(CoreCapabilities):
         round trips, and the query runs again as a stream if that result is long. Both ways give
         the same values and types.
         """
+        self.data_flow = DataFlow(
+            Extent.CHANGES if self.cursor else Extent.WHOLE,
+            Records.KEEPS if self._rows == "one" else Records.SPLITS,
+            reads_document=False,
+            is_list=not config.expressions("parameters").items,
+        )
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the query's parameter values."""

@@ -6,6 +6,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, NoReturn
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import (
     CallContext,
@@ -91,9 +92,10 @@ from molecule.model.errors import InvalidConfig, StepError
         ),
     ),
 )
-class SqlReplace(time_rules.DateOrderTraits):
+class SqlReplace(time_rules.DateOrderTraits, CoreCapabilities):
     """Writes all documents of the step with one commit."""
 
+    path_settings = ()
     effect = Effect.IDEMPOTENT
     default_output = "keep"
     writes_jointly = joins_rows = True

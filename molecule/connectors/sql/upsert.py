@@ -64,6 +64,8 @@ from molecule.model.effect import Effect, WriteKind
 class SqlUpsert(TableWriteOperation):
     """Updates or inserts rows under a lock, so concurrent writers never insert duplicates."""
 
+    path_settings = ()
+    merging_type = "sql.write"
     effect = Effect.IDEMPOTENT
 
     def __init__(self, config: Config) -> None:

@@ -9,8 +9,9 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any, Final
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import (
@@ -111,9 +112,11 @@ _ROWS_MAX: Final = 1_000
         ),
     ),
 )
-class SqlWatch(Capabilities):
+class SqlWatch(CoreCapabilities):
     """Polls a database table on one node."""
 
+    data_flow = DataFlow(Extent.CHANGES)
+    has_columns = True
     delivers_rows_once = True
 
     def __init__(self, config: Config) -> None:

@@ -4,24 +4,26 @@ Values are followed backwards by name, through the steps that set fields, proper
 """
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Final
 
+from molecule.component.data_flow import Extent
+from molecule.component.purposes import Purpose, Store
 from molecule.definition.analysis import step_roles
 from molecule.definition.process import state_usage
 from molecule.definition.process.model import Bookmarks, OutputMode, StepNode
-from molecule.expression.expression import Expression
 from molecule.model.effect import Effect
 
 _NAME: Final = re.compile(r"\$\w*|\w+")
-_ASSIGNING_FIELDS: Final = {"map": "to", "set": "set", "variable.set": "set"}
 
 
 def find(steps: Sequence[StepNode]) -> Iterator[tuple[str, Bookmarks]]:
     """Yield the path and the bookmarks of each read that has any."""
     every = list(step_roles.nested(steps))
-    if not any(step.type in ("variable.set", "table.put") for step in every):
+    if not any(
+        step.capabilities.writes_store in (Store.VARIABLES, Store.KEY_TABLE) for step in every
+    ):
         return
     counters = set(_counters(every))
     for read in every:
@@ -53,18 +55,20 @@ def _fetches_rows(steps: Sequence[StepNode], step: StepNode) -> bool:
     """Return whether a step's result becomes the list. A search may be a `POST`."""
     if step.connection is None or step.output.mode is OutputMode.KEEP:
         return False
-    if step.output.mode is OutputMode.REPLACE and (
-        step.effect is Effect.PURE or step.type == "sql.call"
-    ):
+    has_rows = step.data_flow.extent is Extent.WHOLE and step.config.has("rows")
+    if step.output.mode is OutputMode.REPLACE and (step.effect is Effect.PURE or has_rows):
         return True
-    return any(one.type == "split" for one in islice(step_roles.after(steps, step.path), 1))
+    return any(
+        one.capabilities.purpose is Purpose.UNPACK
+        for one in islice(step_roles.after(steps, step.path), 1)
+    )
 
 
 def _selections(steps: Sequence[StepNode], read: StepNode) -> Iterator[tuple[StepNode, object]]:
     """Yield the settings of a read, and the conditions between it and its first write."""
     yield read, read.config
     for step in step_roles.after(steps, read.path):
-        if step.type in ("filter", "decision", "route"):
+        if step.capabilities.purpose is Purpose.SELECT:
             yield step, step.config
         elif step_roles.delivers(step):
             yield step, step.when
@@ -75,7 +79,7 @@ def _origins(earlier: list[StepNode], settings: object) -> tuple[set[str], list[
     """Return the variables and the `table.get` steps whose values may reach these settings."""
     names, variables, gets = _names(settings), _variables(settings), []
     for step in reversed(earlier):
-        mode, assigned = step.output.mode, _assignments(step)
+        mode, assigned = step.output.mode, step_roles.assignments(step)
         inputs: object
         if mode is OutputMode.INTO and names.isdisjoint(_NAME.findall(step.output.into)):
             continue
@@ -86,22 +90,15 @@ def _origins(earlier: list[StepNode], settings: object) -> tuple[set[str], list[
                 if not names.isdisjoint(("$", *_NAME.findall(name)))
             ]
         elif names and (
-            mode is OutputMode.INTO or step_roles.may_split(step) or step.type == "map"
+            mode is OutputMode.INTO or step_roles.may_split(step) or step.capabilities.maps_fields
         ):
             inputs = step.config
         else:
             continue
         names, variables = names | _names(inputs), variables | _variables(inputs)
-        if step.type == "table.get":
+        if step.capabilities.reads_store is Store.KEY_TABLE:
             gets.append(step)
     return variables, gets
-
-
-def _assignments(step: StepNode) -> Mapping[str, Expression]:
-    field = _ASSIGNING_FIELDS.get(step.built_in_type)
-    if field is None or not step.config.has(field) or step.config.is_one_expression(field):
-        return {}
-    return step.config.expressions(field).items
 
 
 def _names(settings: object) -> set[str]:
@@ -116,14 +113,16 @@ def _variables(settings: object) -> set[str]:
 
 def _counters(every: list[StepNode]) -> Iterator[str]:
     """Yield the variables to which a step adds one."""
-    for step in (step for step in every if step.built_in_type == "variable.set"):
-        for name, value in _assignments(step).items():
+    for step in (step for step in every if step.capabilities.writes_store is Store.VARIABLES):
+        for name, value in step_roles.assignments(step).items():
             if "".join(value.source.split()) in (f"$variables.{name}+1", f"1+$variables.{name}"):
                 yield name
 
 
 def _stores_row_of(put: StepNode, get: StepNode, *, is_repeatable: bool) -> bool:
-    if put.type != "table.put" or put.config.text("table") != get.config.text("table"):
+    if put.capabilities.writes_store is not Store.KEY_TABLE:
+        return False
+    if put.config.text("table") != get.config.text("table"):
         return False
     if put.config.has("value") and not _names(put.config.anything("value")):
         return False  # A fixed value is a flag, such as that of a lock.

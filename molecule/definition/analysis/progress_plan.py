@@ -5,6 +5,8 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
+from molecule.component.data_flow import Records
+from molecule.component.purposes import Purpose
 from molecule.definition.analysis import bookmarks, rereads, step_roles
 from molecule.definition.process.model import (
     BaselinePlan,
@@ -19,10 +21,7 @@ from molecule.expression.template import StringTemplate, Template
 from molecule.model.effect import Effect, WriteKind
 
 _LOCATING_FIELDS: Final = ("path", "pattern", "key", "url", "statement", "query", "table", "entity")
-_SINGLE_PASS_BLOCKS: Final = frozenset(
-    {"try", "call", "guard", "foreach", "decision", "route", "validate"}
-)
-_REPORTING_STEPS: Final = frozenset({"log", "map", "set", "notify", "aggregate", "combine"})
+_REPORTING: Final = (Purpose.REPORT, Purpose.TRANSFORM, Purpose.SUMMARISE, Purpose.PACK)
 
 
 def plan(steps: Sequence[StepNode], trigger: TriggerNode) -> ProgressPlan:
@@ -142,14 +141,17 @@ def _final_steps(
         or any(rereads.clearing_steps(every, write) for write in writes)
         or any(map(_hides_delivery, (*around, *later)))
         or any(map(step_roles.combines, on_the_way))
-        or any(step_roles.may_split(one) and one.type != "http.request" for one in on_the_way)
+        or any(
+            step_roles.may_split(one) and one.capabilities.purpose is not Purpose.REQUEST
+            for one in on_the_way
+        )
     )
     if not is_traceable or _only_overwrite(writes):
         return frozenset()
     return frozenset(
         step.path
         for step in (*around, *later)
-        if all(one.built_in_type in _REPORTING_STEPS for one in step_roles.after(steps, step.path))
+        if all(one.capabilities.purpose in _REPORTING for one in step_roles.after(steps, step.path))
     )
 
 
@@ -157,7 +159,8 @@ def _hides_delivery(step: StepNode) -> bool:
     """Return whether a row that the step has output may still need it again."""
     if step.paths:
         return (
-            step.built_in_type not in _SINGLE_PASS_BLOCKS
+            step.data_flow.records is Records.UNKNOWN
+            or step.spec.per in ("block:paths", "block:rounds")
             or "finally" in step.paths
             or bool(step.undo)
         )
@@ -166,7 +169,7 @@ def _hides_delivery(step: StepNode) -> bool:
         is_joint
         or step.writes.kind in (WriteKind.REPLACE, WriteKind.CLEAR)
         or bool(step.undo)
-        or step.type == "dispatch"
+        or step.capabilities.starts_process
     )
 
 
@@ -177,7 +180,7 @@ def _only_overwrite(writes: Sequence[StepNode]) -> bool:
 
 def _name(every: list[StepNode], step: StepNode) -> str:
     """Return the step's id, after the ids of the calls that lead to its process."""
-    calls = (one for one in every if one.type == "call" and step_roles.is_inside(step.path, one))
+    calls = (one for one in every if one.spec.calls and step_roles.is_inside(step.path, one))
     return "/".join(one.id for one in (*calls, step))
 
 

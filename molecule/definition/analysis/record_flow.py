@@ -4,6 +4,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from molecule.component.data_flow import Records
+from molecule.component.purposes import Purpose
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import (
     OutputMode,
@@ -14,13 +16,10 @@ from molecule.definition.process.model import (
 )
 from molecule.model.records.tally import Role, StepFacts
 
-FILE_CONNECTORS: Final = frozenset({"file", "ftp", "sftp", "smb", "object"})
-_CONVERSIONS: Final = ("data.", "pgp.", "cache.", "table.get", "sql.lookup", "dedup", "diff")
-_ONE_TO_ONE: Final = frozenset({"map", "set", "log", "message", "sort", "running_total"})
-_SPLITTING: Final = frozenset({"", "split", "xml.split", "script", "join", "data.decompress"})
-_FOLLOWED: Final = frozenset({"combine", "xml.combine", "aggregate", "join", "diff"})
+_AUXILIARY: Final = (Purpose.CONVERT, Purpose.LOOK_UP, Purpose.HOUSEKEEPING)
+"""The operations that are neither a source nor a target of records."""
+_FOLLOWED: Final = (Purpose.PACK, Purpose.SUMMARISE, Purpose.MATCH)
 """The list steps whose output can be attributed to their inputs."""
-_CHECKS: Final = frozenset({"raise", "assert", "validate"})
 _DESTINATION_FIELDS: Final = ("table", "object", "stream")
 
 
@@ -50,7 +49,7 @@ def plan(steps: Sequence[StepNode], trigger: TriggerNode) -> RecordFlow:
     targets = [one for one in facts if one.role == Role.TARGET]
     reads = any(flow.facts.role == Role.SOURCE and not flow.via for flow in flows.values())
     reads = reads and (not targets or any(one.source for one in targets))
-    return RecordFlow(flows, system, reads and trigger.type in ("manual", "schedule"))
+    return RecordFlow(flows, system, reads and trigger.capabilities.only_starts)
 
 
 def _walk(
@@ -80,7 +79,7 @@ def _walk(
             _is_opaque(step),
             at.is_unpacked,
             step_roles.combines(step),
-            at.is_grouped and _splits(step),
+            at.is_grouped and step_roles.unpacks(step),
             _adds_data(step, role),
             at.answered_by if at.answered_by and _checks_results(step, at) else "",
         )
@@ -105,7 +104,7 @@ def _walk_paths(
     for index, (name, steps) in enumerate(step.paths.items()):
         is_closed = name in step.spec.closed_paths
         is_handler = start.is_handler or is_closed or name.startswith("catch.")
-        others = list(step.paths.values())[index + 1 if step.type == "branch" else 0 :]
+        others = list(step.paths.values())[index + 1 if step.capabilities.at_once == 1 else 0 :]
         beside = is_fork and (
             writes_after or any(_writes(one) for one in others if one is not steps)
         )
@@ -134,15 +133,21 @@ def _after(step: StepNode, role: Role, at: _Position) -> _Position:
     if role in (Role.TARGET, Role.SOURCE) or step_roles.combines(step):
         is_bulk = role is Role.TARGET and at.is_grouped and step.output.mode is not OutputMode.KEEP
         at = replace(at, answered_by=step.path if is_bulk else "")
-    splits = role is Role.VARYING and step.kind == "step" and step.built_in_type in _SPLITTING
+    records = step.data_flow.records
+    splits = (
+        role is Role.VARYING
+        and step.kind == "step"
+        and records in (Records.SPLITS, Records.UNKNOWN)
+    )
     if not (
         splits or step_roles.flattens(step) or role is Role.SOURCE or step_roles.combines(step)
     ):
         return at
-    is_unpacked = bool(at.packer) and step.type in ("split", "xml.split")
-    packer = step.path if role is Role.PACK else at.packer if step.type == "script" else ""
+    is_unpacked = bool(at.packer) and step.capabilities.purpose is Purpose.UNPACK
+    may_keep_pack = step.capabilities.purpose is Purpose.CONVERT and records is Records.UNKNOWN
+    packer = step.path if role is Role.PACK else at.packer if may_keep_pack else ""
     at = replace(at, via=(*at.via, step.path), packer=packer, is_unpacked=is_unpacked)
-    stays_grouped = at.is_grouped and not (_splits(step) or step_roles.combines(step))
+    stays_grouped = at.is_grouped and not (step_roles.unpacks(step) or step_roles.combines(step))
     at = replace(at, is_grouped=role is Role.PACK or stays_grouped)
     if role is not Role.SOURCE:
         return at
@@ -155,47 +160,47 @@ def _role(step: StepNode) -> Role:
     if step.paths or step.spec.per.startswith("block") or step.spec.returns:
         return Role.BLOCK
     replaces = step.output.mode is OutputMode.REPLACE
+    purpose, records = step.capabilities.purpose, step.data_flow.records
     if step.kind == "operation":
-        connector, _, action = step.type.partition(".")
-        if step.type.startswith(_CONVERSIONS) or (
-            connector in FILE_CONNECTORS and action in ("move", "delete")
-        ):
+        if purpose in _AUXILIARY:
             return Role.VARYING
-        is_read = step.spec.reads_outside or step.type == "edi.receive"
-        if step_roles.delivers(step) and (step.type == "http.request" or not is_read):
+        if step_roles.delivers(step) and (
+            purpose is Purpose.REQUEST or not step.spec.reads_outside
+        ):
             return Role.TARGET
         return Role.SOURCE if replaces else Role.VARYING
-    if step.type in ("combine", "xml.combine"):
+    if purpose is Purpose.PACK:
         return Role.PACK
-    if step_roles.combines(step) and (step.type != "join" or step.config.has("others")):
+    if step_roles.combines(step) and records in (Records.MERGES, Records.UNKNOWN):
         return Role.SUMMARY
-    if replaces and (
-        step.type == "xml.split" or (step.type == "split" and step.config.has("format"))
-    ):
-        return Role.SOURCE
-    if step_roles.flattens(step) or (step.built_in_type == "map" and step.config.boolean("nest")):
-        return Role.VARYING
-    return Role.PLAIN if step.built_in_type in _ONE_TO_ONE else Role.VARYING
+    if replaces and purpose is Purpose.UNPACK and step.data_flow.reads_document:
+        return Role.SOURCE  # The step parses a file.
+    is_plain = records is Records.KEEPS and purpose in (Purpose.TRANSFORM, Purpose.REPORT)
+    return Role.PLAIN if is_plain else Role.VARYING
 
 
 def _checks_results(step: StepNode, at: _Position) -> bool:
     body = step.paths.get("body", ())
-    checks = any(one.type in _CHECKS for one in (step, *step_roles.nested(body)))
+    checks = any(
+        one.capabilities.purpose is Purpose.CHECK for one in (step, *step_roles.nested(body))
+    )
     return checks and not (at.is_grouped or at.is_handler or _writes(body))
 
 
-def _splits(step: StepNode) -> bool:
-    return step.type in ("split", "xml.split") or step_roles.flattens(step)
-
-
 def _adds_data(step: StepNode, role: Role) -> bool:
-    is_local = step.kind != "operation" or step.type.startswith(("data.", "pgp."))
-    receives = not is_local or step.type in ("await", "approval")
+    purpose = step.capabilities.purpose
+    receives = purpose is Purpose.LOOK_UP or (
+        step.kind == "operation" and purpose is not Purpose.CONVERT
+    )
     return role is Role.SOURCE or (receives and step.output.mode is not OutputMode.KEEP)
 
 
 def _is_opaque(step: StepNode) -> bool:
-    return step.kind == "step" and step_roles.combines(step) and step.built_in_type not in _FOLLOWED
+    return (
+        step.kind == "step"
+        and step_roles.combines(step)
+        and step.capabilities.purpose not in _FOLLOWED
+    )
 
 
 def _writes(steps: Sequence[StepNode]) -> bool:

@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from itertools import takewhile
 from typing import Final
 
+from molecule.component.purposes import Purpose
 from molecule.component.writes import Writes
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import (
@@ -26,7 +27,6 @@ from molecule.model.effect import Effect, WriteKind
 
 _OVERWRITING: Final = frozenset({WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.REPLACE})
 _REMOVING: Final = frozenset({WriteKind.DELETE, WriteKind.CLEAR, WriteKind.UNKNOWN})
-_LIST_VERBS: Final = frozenset({"list", "paginate", "fetch", "split", "diff"})
 _TABLE_FORMATS: Final = frozenset(
     {"csv", "json_lines", "fixed_width", "parquet", "excel", "avro", "protobuf"}
 )
@@ -42,12 +42,12 @@ def plan(steps: Sequence[StepNode]) -> RereadPlan:
     reads: dict[str, bool] = {}
     for source in (step for step in every if _numbers_rows(steps, step)):
         is_list, combined_by = _is_always_list(source), ""
-        if source.type == "diff":
+        if source.capabilities.compares_baseline:
             combined_by = source.path
         for step in step_roles.after(steps, source.path):
-            if step_roles.combines(step) and step.type != "join":
+            if step_roles.combines(step) and step.capabilities.purpose is not Purpose.MATCH:
                 combined_by = combined_by or step.path
-            if step.spec.streams and (_setting(source, "large") or source.type == "http.download"):
+            if step.spec.streams and (_setting(source, "large") or source.capabilities.downloads):
                 is_list, combined_by = True, combined_by or step.path
             if not step_roles.delivers(step):
                 continue
@@ -65,7 +65,7 @@ def plan(steps: Sequence[StepNode]) -> RereadPlan:
                 retrying = (one for one in every if clearing and one.retries_body)
                 if any(step_roles.is_inside(source.path, one) for one in retrying):
                     sources.setdefault(source.path, RowSource(step.path, is_list))
-            elif not step.spec.inside or step.type == "dispatch":
+            elif not step.spec.inside or step.capabilities.starts_process:
                 sources[source.path] = RowSource(step.path, is_list, combined_by)
                 keyed.add(step.path)
     for step in every:
@@ -121,20 +121,16 @@ def _numbers_rows(steps: Sequence[StepNode], step: StepNode) -> bool:
     """Return whether the ids of a step's output are positions in outside data."""
     if step.output.mode is not OutputMode.REPLACE:
         return False
-    if _verb(step) == "split" or step_roles.flattens(step):
+    if step_roles.unpacks(step):
         return any(map(step_roles.reads, step_roles.before(steps, step.path)))
-    is_single = step.type == "http.request" or _setting(step, "rows") == "one"
+    is_single = step.capabilities.purpose is Purpose.REQUEST or _setting(step, "rows") == "one"
     return step_roles.saves_progress(step) or (step_roles.reads(step) and not is_single)
 
 
 def _is_always_list(step: StepNode) -> bool:
     """Return whether even a single result is a row, and not a lookup for the input document."""
-    if step_roles.has_cursor(step):
-        return True
-    if step.type == "sql.query":
-        return not step.config.expressions("parameters").items
     is_table = _setting(step, "format") in _TABLE_FORMATS
-    return is_table or _verb(step) in _LIST_VERBS or step.type == "queue.get"
+    return is_table or step.data_flow.is_list or step_roles.has_cursor(step)
 
 
 def _overwrites(step: StepNode) -> bool:
@@ -227,14 +223,11 @@ def _may_skip(block: StepNode, step: StepNode, write: StepNode) -> bool:
     if not step_roles.is_inside(step.path, block):
         return False
     name = next(name for name, path in block.paths.items() if step in step_roles.nested(path))
-    is_certain = block.type in ("try", "branch", "call", "guard") and not name.startswith("catch.")
+    is_in_turn = block.spec.per in ("block", "block:paths") and block.capabilities.at_once == 1
+    is_certain = is_in_turn and not name.startswith("catch.")
     return write not in step_roles.nested(block.paths[name]) and not (
         is_certain and block.when is None
     )
-
-
-def _verb(step: StepNode) -> str:
-    return step.type.rpartition(".")[2]
 
 
 def _setting(step: StepNode, name: str) -> str | bool | None:

@@ -7,8 +7,6 @@ from molecule.component.failed_records import BAD_RECORD
 from molecule.definition.process.model import OutputMode, StepNode, TriggerNode
 from molecule.model.effect import ErrorClass
 
-_DESCRIBE = "error.describe"
-
 
 @runtime_checkable
 class ReportsRows(Protocol):
@@ -37,16 +35,20 @@ def _connect_reads(steps: Sequence[StepNode]) -> None:
         ):
             continue
         later = steps[index + 1 :]
-        if any(one.built_in_type == _DESCRIBE for top in later for one in top.all_steps()):
+        if any(_describes_error(one) for top in later for one in top.all_steps()):
             with_unread = step.has_default_on_error and _is_report(later[0])
             step.component.report_rows(with_unread=with_unread)
             if with_unread:
                 later[0].component.takes_unread = True
 
 
+def _describes_error(step: StepNode) -> bool:
+    return step.capabilities.reads_context and step.capabilities.discards_documents
+
+
 def _is_report(step: StepNode) -> bool:
     """Return whether a step describes every unread row, without running its body for it."""
-    if step.built_in_type != "try" or not step.component.each or step.when or step.retries_body:
+    if not (step.spec.catch_path and step.capabilities.each) or step.when or step.retries_body:
         return False
     catch = step.paths.get(step.component.catch_for(ErrorClass.DATA, BAD_RECORD), ())
-    return any(first.built_in_type == _DESCRIBE and not first.when for first in catch[:1])
+    return any(_describes_error(first) and not first.when for first in catch[:1])

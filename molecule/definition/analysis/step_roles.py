@@ -1,19 +1,19 @@
 """Classify steps by their role in a load, and find the steps before and after one."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
-from typing import Final
 
+from molecule.component.data_flow import Extent, Records
+from molecule.component.purposes import Purpose, Store
 from molecule.definition.process.model import OutputMode, StepNode
+from molecule.expression.expression import Expression
 from molecule.model.effect import Effect
-
-_NOT_DELIVERIES: Final = frozenset({"dedup", "diff", "queue.get", "notify"})
 
 
 def has_cursor(step: StepNode) -> bool:
     """Return whether the step is an incremental read of a database or an API."""
-    if step.type in ("sql.query", "http.paginate"):
-        return step.config.has("cursor")
+    if step.built_in_type and step.capabilities.cursor is not None:
+        return True
     return step.spec.over_http and step.config.has("paginate_cursor")
 
 
@@ -25,7 +25,9 @@ def saves_progress(step: StepNode) -> bool:
 def delivers(step: StepNode) -> bool:
     """Return whether the step sends or stores its documents."""
     is_lasting = step.effect is not Effect.PURE and step.spec.inside != "worker"
-    return is_lasting and step.type not in _NOT_DELIVERIES
+    declared = step.capabilities
+    only_tracks = declared.claims_keys or declared.compares_baseline or declared.leases_items
+    return is_lasting and not only_tracks and declared.purpose is not Purpose.REPORT
 
 
 def reads(step: StepNode) -> bool:
@@ -50,16 +52,51 @@ def needs_all_rows(step: StepNode) -> bool:
 
 def flattens(step: StepNode) -> bool:
     """Return whether the step is a `map` that splits each document into rows."""
-    return step.built_in_type == "map" and bool(step.config.texts("flatten"))
+    return step.capabilities.maps_fields and step.data_flow.records is Records.SPLITS
 
 
 def may_split(step: StepNode) -> bool:
     """Return whether the step itself may turn one document into several."""
-    return step.output.mode is OutputMode.REPLACE and (
-        step.kind == "operation"
-        or flattens(step)
-        or step.type.endswith(("split", "script", "decompress"))
+    if step.output.mode is not OutputMode.REPLACE:
+        return False
+    return step.kind == "operation" or (
+        step.spec.per == "document" and step.data_flow.records in (Records.SPLITS, Records.UNKNOWN)
     )
+
+
+def unpacks(step: StepNode) -> bool:
+    """Return whether the step outputs the records inside each document."""
+    return (step.kind == "step" and step.data_flow.is_list) or flattens(step)
+
+
+def keeps_fields(step: StepNode) -> bool:
+    """Return whether the step's own result has exactly the fields of its input."""
+    return step.data_flow.sets == ()
+
+
+def gets_outside_data(step: StepNode) -> bool:
+    """Return whether the step's result may hold data that the execution did not have."""
+    if step.kind == "operation":
+        return step.capabilities.purpose is not Purpose.CONVERT
+    return step.data_flow.extent is not Extent.AS_INPUT
+
+
+def input_settings(step: StepNode) -> list[str]:
+    """Return the names of the step's own settings that it may evaluate against its input."""
+    declared = step.data_flow.reads
+    return [
+        name
+        for name, field in step.spec.fields.items()
+        if step.config.has(name) and not field.of_answer and (declared is None or name in declared)
+    ]
+
+
+def assignments(step: StepNode) -> Mapping[str, Expression]:
+    """Return the expression of each field, property or variable that the step sets by name."""
+    if step.capabilities.writes_store in (Store.PROPERTIES, Store.VARIABLES):
+        return step.config.expressions("set").items
+    is_named = step.capabilities.maps_fields and not step.capabilities.result_setting
+    return step.config.expressions("to").items if is_named else {}
 
 
 def nested(steps: Iterable[StepNode]) -> Iterator[StepNode]:

@@ -41,19 +41,20 @@ def _check_append(combine: StepNode, write: StepNode, findings: Findings) -> Non
 
 def _file_format(step: StepNode) -> str:
     """Return the format of the bytes that a `combine` step outputs, or else an empty string."""
-    format_ = step.config.optional_text("format") if step.built_in_type == "combine" else None
+    format_ = step.config.optional_text("format") if step.capabilities.packs_rows else None
     return format_ if format_ and format_ != "text" else ""
 
 
 def _appends(step: StepNode) -> bool:
     return (
-        step.built_in_type == "file.write"
+        step.capabilities.handles_files
+        and step.config.has("if_exists")
         and step.config.text("if_exists") == "append"
         and not step.config.has("content")
     )
 
 
 def _replies_with_result(definition: ProcessDefinition) -> bool:
-    trigger, types = definition.trigger, {step.type for step in definition.all_steps()}
-    is_waited_for = trigger.type == "http.listen" and trigger.config.text("reply") == "result"
-    return is_waited_for and bool(types) and "respond" not in types
+    trigger, steps = definition.trigger, list(definition.all_steps())
+    is_waited_for = trigger.capabilities.serves_api and trigger.config.text("reply") == "result"
+    return is_waited_for and bool(steps) and not any(step.capabilities.responds for step in steps)

@@ -12,8 +12,10 @@ from dataclasses import dataclass
 from typing import Final
 
 from molecule.component.contract import Table
+from molecule.component.purposes import Purpose
 from molecule.component.spec import FieldKind
 from molecule.config import Limits
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes
@@ -33,15 +35,6 @@ _QUOTED_OR_COMMENT: Final = re.compile(
 only suppresses warnings about the text between them.
 """
 _INTERPOLATION: Final = re.compile(r"(?<!\$)\$\{([^}]*)\}")
-_FIELD_PRESERVING: Final = frozenset(
-    {
-        *("set", "log", "respond", "validate", "filter", "assert", "wait", "sort", "branch"),
-        *("parallel", "foreach", "decision", "route", "variable.set", "cache.add", "cache.clear"),
-    }
-)
-"""Steps whose output has the fields of their input or of one of their paths."""
-_MATCHING: Final = frozenset({"lookup", "join"})
-"""Steps that add fields from a matching row or document."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,13 +106,15 @@ class MistakeChecker:
             if step.output.mode is OutputMode.REPLACE:
                 return None
             return _add_fields(fields, {step.output.into} - {""})
-        if step.type == "map":
+        if step.capabilities.maps_fields:
             return _fields_after_map(node, fields)
-        if step.type in _MATCHING:
+        if step.capabilities.purpose is Purpose.MATCH:
             return _add_fields(fields, _names(node.items["set"]))
         if step.spec.waits and step.output.mode is OutputMode.INTO:
             return _add_fields(fields, {step.output.into})
-        if step.built_in_type not in _FIELD_PRESERVING or "take" in node.items:
+        ends_path = step.capabilities.ends_path or step.capabilities.raises_error
+        is_followed = not ends_path and step.spec.per not in ("block", "block:rounds")
+        if not (is_followed and step_roles.keeps_fields(step)) or "take" in node.items:
             return None
         if step.spec.per == "block:paths":
             # The input documents continue; the paths' output is added only under `into`.
@@ -143,20 +138,11 @@ class MistakeChecker:
             self.findings.warn(
                 (node.line, node.column), where, what, "set one explicitly, such as `timeout: 5s`"
             )
-        if (
-            step.type == "edi.send"
-            and not step.has_more_connections
-            and any(
-                other.type == "edi.receive"
-                and other.has_more_connections
-                and step.connection in other.connections
-                for other in self.definition.all_steps()
-            )
-        ):
-            what = f"the replies to all partners of edi.receive are sent to {step.connection}"
+        if receiver := self._receiver_of_several(step):
+            what = f"the replies to all partners of {receiver.type} are sent to {step.connection}"
             hint = "give this step the same `more_connections`"
             self.findings.warn((node.line, node.column), where, what, hint)
-        if step.type == "dedup" and not node.items.keys() & {"in_progress", "under_way"}:
+        if step.capabilities.claims_keys and not node.items.keys() & {"in_progress", "under_way"}:
             what = (
                 "a duplicate that arrives while the first execution is running is dropped, "
                 "so it is lost if that execution fails"
@@ -207,13 +193,23 @@ class MistakeChecker:
             hint = f"set {one_row_hint}`rows: all` to always get a list"
             self.findings.warn((node.line, node.column), where, what, hint)
 
+    def _receiver_of_several(self, step: StepNode) -> StepNode | None:
+        """Return a step that reads from several partners, of which this one can answer only one."""
+        may_serve_more = "more_connections" in step.spec.fields and not step.has_more_connections
+        if step.spec.reads_outside or not may_serve_more:
+            return None
+        readers = (one for one in self.definition.all_steps() if one.spec.reads_outside)
+        shared = (one for one in readers if step.connection in one.connections)
+        return next((one for one in shared if one.has_more_connections), None)
+
     def _visible_fields(
         self, step: StepNode, node: YamlNode, name: str, fields: KnownFields
     ) -> KnownFields:
         """Return the fields visible to a step's expression: the document's or the matched row's."""
-        if step.type == "sql.lookup" and "each" in node.items and name != "each":
+        reads = step.data_flow.reads
+        if step.kind == "operation" and reads is not None and name not in reads:
             return None
-        if step.type not in _MATCHING or name not in ("set", "on"):
+        if step.capabilities.purpose is not Purpose.MATCH or name not in ("set", "on"):
             return fields
         named = node.items.get("table")
         table = self.tables.get(named.text) if named is not None else None

@@ -22,11 +22,9 @@ from molecule.definition.authoring import (
     variable_mistakes,
 )
 from molecule.definition.authoring.likely_mistakes import KnownFields, MistakeChecker
-from molecule.definition.authoring.overwritten_files import FILE_WATCHES
 from molecule.definition.process import fast_failover, language_versions
 from molecule.definition.process.checks.volatile_checks import VOLATILE
 from molecule.definition.process.model import ProcessDefinition
-from molecule.definition.process.subprocess_calls import CALLED_TRIGGER
 from molecule.definition.resources import key_tables
 from molecule.definition.resources.build_results import ParsedRepository
 from molecule.definition.syntax import ignored_files
@@ -129,7 +127,7 @@ def _suggest_fast_failover(
         node = root.items.get("options", root.items["process"])
         if (
             fast_failover.OPTION not in node.items
-            and trigger.type != CALLED_TRIGGER
+            and not trigger.capabilities.is_called
             and options.durability != VOLATILE
             and any(step.connections for step in definition.all_steps())
             and not any(fast_failover.hazards(options, trigger, definition.steps))
@@ -158,7 +156,7 @@ def _suggest_if_grown(
     for definition in definitions:
         trigger = definition.trigger
         if (
-            trigger.type in FILE_WATCHES
+            trigger.capabilities.handles_files
             and not trigger.config.has("if_grown")
             and trigger.config.text("per") == "event"
             and trigger.config.text("format") not in SINGLE_RECORD_FORMATS

@@ -3,7 +3,10 @@
 from collections.abc import Iterator
 from typing import Final
 
+from molecule.component.data_flow import Records
+from molecule.component.purposes import Purpose
 from molecule.definition.analysis import step_roles
+from molecule.definition.authoring import new_warnings
 from molecule.definition.process.model import (
     OnError,
     OutputMode,
@@ -15,15 +18,7 @@ from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes
 
-_LIST_TRIGGERS: Final = frozenset({"manual", "called", "process", "sql.cdc"})
-"""Triggers that may start an execution with several documents, however they are configured."""
 _SINGLE_DOCUMENT_FORMATS: Final = frozenset({"json", "text", "bytes"})
-_SPLITTING: Final = frozenset(
-    {
-        *("split", "http.paginate", "mail.fetch", "odata.query", "salesforce.query"),
-        *("fhir.search", "hubspot.search", "snowflake.query"),
-    }
-)
 
 
 def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> None:
@@ -35,11 +30,11 @@ def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> N
             continue
         is_unset = (step.place.line, step.place.column) not in with_each
         if step.config.catches and is_unset and not step.capabilities.each:
-            _check_try(step, findings, many=receives_many)
+            _check_try(step, new_warnings.about_lists(definition, findings), many=receives_many)
         _check_sorts(step, findings)
 
 
-def _check_try(step: StepNode, findings: Findings, *, many: bool) -> None:
+def _check_try(step: StepNode, report: new_warnings.Report, *, many: bool) -> None:
     body = list(_walk(step.paths["body"], many=many))
     if not any(has_many and _fails_for_one_document(inner) for inner, has_many in body):
         return
@@ -50,7 +45,7 @@ def _check_try(step: StepNode, findings: Findings, *, many: bool) -> None:
         what = "if one of the documents produced in `body` fails, the later ones are not processed"
         hint = "produce the documents before the `try` and set `each: true`"
     position = (step.place.line, step.place.column)
-    findings.warn(position, step.path, what, f"{hint}, or set `each: false` to confirm this")
+    report(position, step.path, what, f"{hint}, or set `each: false` to confirm this")
 
 
 def _check_sorts(block: StepNode, findings: Findings) -> None:
@@ -63,7 +58,7 @@ def _check_sorts(block: StepNode, findings: Findings) -> None:
         names = [name for name in block.paths if name not in block.spec.closed_paths]
     for path in (block.paths[name] for name in names if not keeps_order(block.paths[name])):
         for step, _ in _walk(path, many=True):
-            is_unset = step.type == "sort" and step.component.keep_order is None
+            is_unset = step.capabilities.sorts_rows and step.component.keep_order is None
             if is_unset and step.place.file == block.place.file:
                 what = f"the documents return to their input order after {block.path}"
                 hint = "set `keep_order: true` to keep them sorted, or `false` to confirm this"
@@ -87,7 +82,8 @@ def _walk(steps: tuple[StepNode, ...], *, many: bool) -> Iterator[tuple[StepNode
 
 def _may_output_many(step: StepNode, *, many: bool) -> bool:
     if step.spec.per == "list" and not step.spec.keeps and "rows" not in step.spec.fields:
-        return step.type not in ("aggregate", "combine") or (many and step.config.has("by"))
+        makes_one = step.capabilities.purpose in (Purpose.SUMMARISE, Purpose.PACK)
+        return not makes_one or (many and step.config.has("by"))
     return many or any(map(_splits, step.all_steps()))
 
 
@@ -99,12 +95,14 @@ def _splits(step: StepNode) -> bool:
         return step.config.text("rows") == "each"
     if step.kind == "operation" and step.spec.reads_outside and "format" in step.spec.fields:
         return step.config.optional_text("format") not in (None, *_SINGLE_DOCUMENT_FORMATS)
-    return step.type in _SPLITTING or step_roles.flattens(step)
+    return step.data_flow.records is Records.SPLITS and (
+        step.spec.reads_outside or step_roles.unpacks(step)
+    )
 
 
 def _may_start_with_many(trigger: TriggerNode) -> bool:
     if "per" not in trigger.config:
-        return trigger.type in _LIST_TRIGGERS
+        return trigger.data_flow.is_list
     if trigger.config.text("per") == "event":
         return trigger.config.text("format") not in _SINGLE_DOCUMENT_FORMATS
     return trigger.config.text("per") == "batch"

@@ -12,8 +12,6 @@ from molecule.definition.process.model import OnError, ProcessDefinition, StepNo
 from molecule.model.effect import Effect
 
 _NEEDS_ESCAPE: Final = re.compile(r"[^\w .,/-]|(?<!\w)_|_(?!\w)")
-_FINAL_TYPES: Final = frozenset({"raise", "return", "stop"})
-_FALLBACK_PATHS: Final = {"decision": "else", "route": "default"}
 
 
 class _Exit(NamedTuple):
@@ -53,17 +51,18 @@ class _Chart:
         return entries
 
     def _step(self, step: StepNode, entries: list[_Exit]) -> list[_Exit]:
-        shape = "[[{}]]" if step.type == "call" else "{{{{{}}}}}" if step.paths else "[{}]"
+        shape = "[[{}]]" if step.spec.calls else "{{{{{}}}}}" if step.paths else "[{}]"
         name = self.node(shape, [step.label or step.id, _details(step)], entries)
         if step.verify is not None:
             self.sequence(step.verify.steps, [_Exit(name, "verify", is_dotted=True)])
         self.sequence(step.undo, [_Exit(name, "undo", is_dotted=True)])
         if step.on_error is OnError.DEAD_LETTER:
             self.node("[({})]", ["dead letter"], [_Exit(name, "on error", is_dotted=True)])
-        if step.type in _FINAL_TYPES and not step.capabilities.copies:
+        declared = step.capabilities
+        if declared.raises_error or (declared.ends_path and not declared.copies):
             return [_Exit(name, "otherwise")] if step.when is not None else []
         # A called process has a graph of its own.
-        if not step.paths or step.type == "call":
+        if not step.paths or step.spec.calls:
             return [_Exit(name)]
         return self._paths(step, name)
 
@@ -75,7 +74,7 @@ class _Chart:
         exits: list[_Exit] = []
         cleanup: Sequence[StepNode] = ()
         for path, steps in step.paths.items():
-            if step.type == "try" and path == "finally":
+            if step.spec.catch_path and path == "finally":
                 cleanup = steps
             elif path.startswith("catch."):
                 errors = step.config.catches[int(path.removeprefix("catch."))]
@@ -83,8 +82,8 @@ class _Chart:
                 exits += self.sequence(steps, [_Exit(name, label, is_dotted=True)])
             else:
                 exits += self.sequence(steps, [_Exit(name, path)])
-        fallback = _FALLBACK_PATHS.get(step.type)
-        if fallback is not None and fallback not in step.paths:
+        fallback = step.capabilities.fallback_path
+        if fallback and fallback not in step.paths:
             exits.append(_Exit(name, fallback))
         if not cleanup:
             return exits
@@ -102,7 +101,7 @@ class _Chart:
 
 def _details(step: StepNode) -> str:
     details = [step.type, *step.connections]
-    if step.type == "call":
+    if step.spec.calls:
         details.append(step.component.process or " or ".join(step.component.processes))
     if step.effect is Effect.ONCE:
         details.append("once")

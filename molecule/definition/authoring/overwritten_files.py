@@ -9,8 +9,10 @@ return one row. A watch of several files also loses data if every execution writ
 import re
 from typing import Final
 
+from molecule.component.data_flow import Extent, Records
 from molecule.component.file_path_conflicts import SAME_PATH, WritesFiles
 from molecule.definition.analysis import step_roles
+from molecule.definition.authoring import new_warnings
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
 from molecule.expression.expression import Expression
@@ -25,14 +27,6 @@ _SAME_IN_ENVIRONMENT: Final = re.compile(r"\s*\$environment(?:\.\w+)*\s*")
 _WILDCARD: Final = re.compile(r"[*?\[]")
 _SINGLE_DOCUMENT_FORMATS: Final = frozenset({"json", "text", "bytes"})
 """Formats in which a file is a single document."""
-FILE_WATCHES: Final = frozenset(
-    {"file.watch", "sftp.watch", "ftp.watch", "smb.watch", "object.watch"}
-)
-_READS: Final = frozenset({"file.read", "sftp.read", "ftp.read", "smb.read", "object.get"})
-_HAVE_ROWS: Final = frozenset(
-    {"sql.query", "file.list", "sftp.list", "ftp.list", "smb.list", "object.list"}
-)
-_MAY_MAKE_ONE: Final = frozenset({"aggregate", "combine", "sql.transform"})
 _OVERWRITE_HINT: Final = f"to keep only the last, set `{SAME_PATH}: overwrite`"
 
 
@@ -40,13 +34,13 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
     """Warn about each step that writes every document of a list to the same file."""
     trigger = definition.trigger
     has_records = (
-        trigger.type in FILE_WATCHES
+        trigger.capabilities.handles_files
         and trigger.config.text("format") not in _SINGLE_DOCUMENT_FORMATS
     )
     is_per_record = has_records and trigger.config.text("per") == "document"
-    pattern = trigger.config.text("pattern") if trigger.type in FILE_WATCHES else ""
+    pattern = trigger.config.text("pattern") if trigger.capabilities.handles_files else ""
     checker = _OverwriteChecker(
-        definition.file,
+        definition,
         findings,
         is_per_record=is_per_record,
         has_many_files=bool(_WILDCARD.search(pattern)),
@@ -56,9 +50,15 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
 
 class _OverwriteChecker:
     def __init__(
-        self, file: str, findings: Findings, *, is_per_record: bool, has_many_files: bool
+        self,
+        definition: ProcessDefinition,
+        findings: Findings,
+        *,
+        is_per_record: bool,
+        has_many_files: bool,
     ) -> None:
-        self._file = file
+        self._file = definition.file
+        self._warn = new_warnings.about_lists(definition, findings)
         self._findings = findings
         self._is_per_record = is_per_record
         self._has_many_files = has_many_files
@@ -83,7 +83,7 @@ class _OverwriteChecker:
         path = step.config.template(operation.path_field)
         if _ends_in_slash(path):
             return  # A move into a folder keeps each file's name.
-        report = self._findings.warn
+        report = self._warn
         if many and _uses_only(path, _SAME_IN_EXECUTION):
             what = "every document is written to the same file, so the step fails if they differ"
             hint = "combine the documents first, or put a document field in the path with ${...}"
@@ -112,7 +112,8 @@ class _OverwriteChecker:
                 return many and not step.config.has("take")
             case "block:each":  # The iterations write one after another.
                 return many or any(ends.values())
-        if step.type in _MAY_MAKE_ONE:
+        flow = step.data_flow
+        if step.kind == "step" and flow.records is Records.MERGES and flow.sets is None:
             return many and step.config.has("by")
         return many or _makes_many(step) or any(ends.values())
 
@@ -120,12 +121,14 @@ class _OverwriteChecker:
 def _makes_many(step: StepNode) -> bool:
     if step.output.mode is not OutputMode.REPLACE:
         return False
-    if step.type in _HAVE_ROWS:
+    is_read = step.spec.reads_outside and bool(step.built_in_type)
+    if is_read and step.config.has("rows"):
         return step.config.text("rows") == "each"
-    if step.type in _READS:
+    if is_read and step.capabilities.handles_files:
         return step.config.text("format") not in _SINGLE_DOCUMENT_FORMATS
+    is_whole_list = is_read and step.data_flow.is_list and step.data_flow.extent is not Extent.PART
     is_paged = "paginate" in step.spec.fields and step.config.has("paginate")
-    return is_paged or step_roles.flattens(step) or step.type in {"split", "http.paginate"}
+    return is_paged or (bool(step.built_in_type) and (step_roles.unpacks(step) or is_whole_list))
 
 
 def _replaces(step: StepNode) -> bool:

@@ -5,9 +5,9 @@ A called process shares its callers' variables and caches, so it is checked as a
 
 from collections.abc import Iterator, Sequence
 
+from molecule.component.purposes import Store
 from molecule.definition.process.model import OnError, ProcessDefinition, StateDefinition, StepNode
 from molecule.definition.process.state_usage import CACHE, VARIABLE, Use, reads, written
-from molecule.definition.process.subprocess_calls import CALLED_TRIGGER
 from molecule.definition.syntax.findings import did_you_mean
 from molecule.model.errors import Finding
 
@@ -17,7 +17,7 @@ _Warning = tuple[StepNode, str, str]
 def warnings(definition: ProcessDefinition) -> Iterator[Finding]:
     """Yield the warnings for a process, including those in the files that it calls."""
     state, steps = definition.state, list(definition.all_steps())
-    if state is None or definition.trigger.type == CALLED_TRIGGER:
+    if state is None or definition.trigger.capabilities.is_called:
         return
     for step, what, hint in (
         *_unknown_variables(state, steps),
@@ -43,7 +43,7 @@ def _unknown_variables(state: StateDefinition, steps: Sequence[StepNode]) -> Ite
             hint = did_you_mean(name, state.names, or_all=False)
             what = f"no step of this execution sets the variable {name}"
             yield step, what, hint or "set it with variable.set, or declare it under `variables`"
-        if step.built_in_type != "variable.set":
+        if step.capabilities.writes_store is not Store.VARIABLES:
             continue
         for name in sorted(written([step], VARIABLE) - used) if not may_read_all else ():
             if hint := did_you_mean(name, used & state.names, or_all=False):
@@ -62,9 +62,10 @@ def _unknown_caches(steps: Sequence[StepNode]) -> Iterator[_Warning]:
             indexes.setdefault(cache, set()).update(step.config.expressions("indexes").items)
     for step in steps:
         uses = [use for use in reads(step) if use.kind == CACHE]
-        if step.built_in_type == "cache.clear":
+        if step.capabilities.clears_store is Store.EXECUTION_CACHE:
             uses.append(Use(CACHE, step.config.text("cache"), step.config.optional_text("index")))
-        if step.type in ("cache.get", "cache.remove") and step.config.text("cache") in indexes:
+        stores = (step.capabilities.reads_store, step.capabilities.clears_store)
+        if Store.WORKER_CACHE in stores and step.config.text("cache") in indexes:
             what = f"{step.type} uses the worker's cache, not the one that cache.add fills"
             yield step, what, "use cache.find or cache.clear"
         for _, name, index in uses:

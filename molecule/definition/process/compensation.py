@@ -9,6 +9,7 @@ without a worker therefore cannot use `undo`.
 
 from collections.abc import Sequence
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.registry import Component
 from molecule.component.spec import Spec
 from molecule.definition.process.model import Options, StepNode
@@ -22,7 +23,10 @@ def check_step(reader: ValueReader, node: YamlNode, where: str, component: Compo
     if not isinstance(spec, Spec):
         return
     has_paths = spec.paths or spec.named_paths or spec.calls
-    ends = spec.returns or component.type == "stop"
+    build = component.build
+    ends = spec.returns or (
+        isinstance(build, type) and issubclass(build, CoreCapabilities) and build.ends_path
+    )
     if has_paths or spec.waits or ends:
         what = (
             f"{component.type} is not allowed inside `undo`, whose steps cannot have nested "

@@ -51,7 +51,8 @@ def check(root: YamlNode, reader: ValueReader, options: Options, steps: Sequence
     for step in _all_steps(steps):
         if step.undo:
             reasons.append(f"the `undo` of step {step.path} would apply to the whole batch")
-        if step.type == "stop" and step.config.text("what") != "path":
+        stops = step.capabilities.ends_path and not step.spec.returns
+        if stops and step.config.text("what") != "path":
             reasons.append(f"step {step.path} would stop the whole batch")
     for reason in reasons:
         reader.report(
@@ -72,7 +73,11 @@ def _may_reorder(steps: Sequence[StepNode]) -> bool:
     loops = [step for step in everything if step.spec.per == "block:each"]
     if any(step.effect is not Effect.PURE for step in _all_steps(loops)):
         return True
-    operations = [step for step in everything if step.kind == "operation" and step.type != "dedup"]
+    operations = [
+        step
+        for step in everything
+        if step.kind == "operation" and not step.capabilities.claims_keys
+    ]
     return any(_may_conflict(*pair) for pair in combinations(operations, 2))
 
 

@@ -7,14 +7,16 @@ checks: it has no unknown fields, and all its expressions compile.
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
-from typing import Any, Final
+from typing import Any
 
 from molecule.component.capabilities import CoreCapabilities, capabilities_of
 from molecule.component.clients.connection_choice import MORE_CONNECTIONS
 from molecule.component.clients.queue_clients import EndSubscription
 from molecule.component.config import Config
 from molecule.component.contract import Request
+from molecule.component.data_flow import DataFlow, Extent, declared_by, implied_by
 from molecule.component.listener_protocols import ListenerApi, ListenerSettings
+from molecule.component.purposes import Purpose
 from molecule.component.spec import Spec
 from molecule.component.writes import UNDECLARED, Writes
 from molecule.definition.process.field_checks import FieldChecks
@@ -27,13 +29,6 @@ from molecule.model.naming.ids import ProcessName, StepId
 from molecule.model.records.tally import StepFacts
 from molecule.model.settings import node_software, optional_extras
 from molecule.model.settings.connection_gate_policy import NO_GATE, GatePolicy
-
-_TYPED_FIELDS: Final = {
-    "http.listen": ("parameters", "responses"),
-    "map": ("types",),
-    "validate": ("fields",),
-}
-"""The fields that declare a shape without being a schema, by component."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,16 +160,19 @@ class StepNode:
     variables_read: frozenset[str] | None = None
     """The variables in the expressions of the step and its nested steps, or None if unknown."""
     capabilities: CoreCapabilities = field(init=False, compare=False, repr=False)
+    data_flow: DataFlow = field(init=False, compare=False, repr=False)
     is_block: bool = field(init=False, compare=False, repr=False)
     """Whether the engine runs nested steps for this one, instead of calling its component."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "capabilities", capabilities_of(self.component))
+        flow = declared_by(self.component) or implied_by(self.type, self.spec, self.config)
+        object.__setattr__(self, "data_flow", flow)
         object.__setattr__(self, "is_block", self.spec.per.startswith("block"))
 
     def may_read(self, variable: str) -> bool:
         """Return whether the step's result may depend on `$variable`."""
-        uses_context = self.built_in_type in ("", "raise", "error.describe")
+        uses_context = self.capabilities.reads_context or not self.built_in_type
         return uses_context or self.variables_read is None or variable in self.variables_read
 
     @property
@@ -219,7 +217,7 @@ class StepNode:
     @property
     def retries_body(self) -> bool:
         """Whether the step is a `try` that may wait and run its body again."""
-        return self.type == "try" and self.component.retries > 0
+        return self.capabilities.retries > 0
 
     @property
     def polls_outcome(self) -> bool:
@@ -246,9 +244,8 @@ class StepNode:
         """Whether an enclosing `try` must not run this step a second time."""
         if self.effect is not Effect.PURE:
             return self.effect is Effect.ONCE or self.spec.inside == "cluster"
-        return self.type in {"await", "approval"} or (
-            self.type == "foreach" and self.component.spread
-        )
+        awaits_answer = self.spec.waits and self.capabilities.purpose is Purpose.LOOK_UP
+        return awaits_answer or (self.is_block and self.capabilities.spread)
 
     @property
     def is_over_http(self) -> bool:
@@ -344,6 +341,17 @@ class TriggerNode:
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "capabilities", capabilities_of(self.component))
+
+    @property
+    def data_flow(self) -> DataFlow:
+        """The trigger's declaration, or else the one that follows from a standard `per` setting."""
+        if declared := declared_by(self.component):
+            return declared
+        per = self.config.anything("per") if "per" in self.config else None
+        # A single message may hold a whole table, whereas a batch ends at an arbitrary message.
+        if self.batches_messages or per == "document":
+            return DataFlow(Extent.PART)
+        return DataFlow(Extent.WHOLE if self.has_messages or per == "event" else Extent.UNKNOWN)
 
     @property
     def keeps_field_order(self) -> bool:
@@ -581,7 +589,7 @@ class ProcessDefinition:
             any(isinstance(value, Schema) for value in part.config.all_values())
             or any(
                 part.config.has(name) and part.config.anything(name)
-                for name in _TYPED_FIELDS.get(part.type, ())
+                for name in part.capabilities.typed_settings
             )
             for part in parts
         )

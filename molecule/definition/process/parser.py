@@ -18,7 +18,6 @@ from molecule.definition.process import (
     compensation,
     fast_failover,
     message_batches,
-    subprocess_calls,
     variables,
 )
 from molecule.definition.process.checks import (
@@ -47,7 +46,7 @@ from molecule.definition.process.replication import row_shape
 from molecule.definition.process.step_parser import StepParser
 from molecule.definition.process.step_scope import StepScope
 from molecule.definition.process.subprocess_calls import ProcessIndex
-from molecule.definition.syntax import type_suggestions
+from molecule.definition.syntax import keywords, type_suggestions
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, load
 from molecule.definition.syntax.value_reader import ValueReader
@@ -152,7 +151,7 @@ class _ProcessParser:
         self._check_language_version()
         name = self._name()
         trigger = self._trigger()
-        is_called = trigger is not None and trigger.type == subprocess_calls.CALLED_TRIGGER
+        is_called = trigger is not None and trigger.capabilities.is_called
         filled = self.steps.defaults.fill(
             self.root, "options", "", () if is_called else OPTION_NAMES
         )
@@ -268,7 +267,8 @@ class _ProcessParser:
         if node is None:
             # A process without a trigger is started manually.
             node = YamlNode("map", self.root.line, self.root.column)
-            node.items["type"] = YamlNode("scalar", node.line, node.column, "manual", "manual")
+            default = keywords.DEFAULT_TRIGGER
+            node.items["type"] = YamlNode("scalar", node.line, node.column, default, default)
         if node.kind != "map":
             self.reader.report(node, "trigger", "must be a map", "for example {type: manual}")
             return None

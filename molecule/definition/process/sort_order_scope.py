@@ -10,7 +10,7 @@ def keeps_order(steps: tuple[StepNode, ...], *, is_last: bool = True) -> bool:
     would otherwise have no effect. `is_last` says that no step follows `steps` in the block.
     """
     for step in reversed(steps):
-        if step.type == "sort":
+        if step.capabilities.sorts_rows:
             keep = step.component.keep_order
             if is_last if keep is None else keep:
                 return True

@@ -5,6 +5,7 @@ from dataclasses import fields, is_dataclass
 from typing import Final, NamedTuple
 
 from molecule.component.config import Config
+from molecule.component.purposes import Store
 from molecule.component.sort_key import SortKey
 from molecule.definition.process.model import StepNode
 from molecule.expression import tokenizer
@@ -26,7 +27,7 @@ class Use(NamedTuple):
 
 def reads(step: StepNode) -> Iterator[Use]:
     """Yield what the step reads."""
-    if step.built_in_type == "cache.find":
+    if step.capabilities.reads_store is Store.EXECUTION_CACHE:
         yield Use(CACHE, step.config.text("cache"), step.config.optional_text("index"))
     conditions = (step.verify.done_if, step.verify.not_done_if) if step.verify else ()
     yield from reads_in((step.when, step.effect_key, step.once_key, step.config, *conditions))
@@ -48,9 +49,15 @@ def reads_in(settings: object) -> Iterator[Use]:
 def written(steps: Iterable[StepNode], kind: str) -> set[str]:
     """Return the names of the variables that the steps set, or of the caches that they fill."""
     if kind == CACHE:
-        return {step.config.text("cache") for step in steps if step.built_in_type == "cache.add"}
+        return {
+            step.config.text("cache")
+            for step in steps
+            if step.capabilities.writes_store is Store.EXECUTION_CACHE
+        }
     mappings = (
-        step.config.expressions("set") for step in steps if step.built_in_type == "variable.set"
+        step.config.expressions("set")
+        for step in steps
+        if step.capabilities.writes_store is Store.VARIABLES
     )
     return {name.removesuffix("[]") for mapping in mappings for name in mapping.items}
 

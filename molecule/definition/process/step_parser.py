@@ -236,7 +236,7 @@ class StepParser:
         catches = self._catches(node, spec, where, nested_scope, fields)
         paths |= (called or {}) | _catch_paths(catches)
         declared = spec.fields
-        if scope.message_batch and component.type == "try":
+        if scope.message_batch and spec.catch_path and "each" in declared:
             declared = {**declared, "each": replace(declared["each"], default=True)}
         config = self.reader.config(
             node,
@@ -262,7 +262,7 @@ class StepParser:
             self._check_common_fields(fields, spec, scope, is_operation=is_operation)
             return None
         self._record_tables(spec, config)
-        if component.type == "try" and instance.retries:
+        if capabilities_of(instance).retries:
             self._check_retried_body(node, where, scope, paths.get("body", ()))
         self._check_scope(node, where, scope, component, effect)
         return StepNode(

@@ -14,11 +14,12 @@ from typing import Any, Final
 from molecule.config import Limits
 from molecule.definition.process.model import StepNode
 from molecule.definition.process.step_scope import ParseSteps, StepScope
+from molecule.definition.syntax import keywords
 from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode, load
 from molecule.definition.syntax.value_reader import ValueReader
 
-CALLED_TRIGGER: Final = "called"
+CALLED_TRIGGER: Final = keywords.CALLED_TRIGGER
 PROCESS: Final = "process"
 RETURNS: Final = "returns"
 
@@ -136,7 +137,7 @@ def _validation_step(
     schema = root.items["trigger"].items.get(name)
     if schema is None or (schema.kind == "scalar" and schema.value is None):
         return ()
-    step = {"id": f"{name}-schema", "type": "validate", "schema": schema}
+    step = {"id": f"{name}-schema", "type": keywords.VALIDATE, "schema": schema}
     return parse_steps(_as_node([step], schema), f"trigger.{name}", scope)
 
 
@@ -150,16 +151,19 @@ def choice_steps(call: YamlNode) -> YamlNode:
     """Return the steps for a call with `by`: a route with an ordinary call in each path."""
     by, names = call.items["by"], dict.fromkeys(item.text for item in listed_processes(call))
     paths = {
-        f"process-{number}": {"is": name, "steps": [{"id": name, "type": "call", "process": name}]}
+        f"process-{number}": {
+            "is": name,
+            "steps": [{"id": name, "type": keywords.CALL, "process": name}],
+        }
         for number, name in enumerate(names, 1)
     }
     unlisted = {
         "id": "unlisted_process",
-        "type": "raise",
+        "type": keywords.RAISE,
         "code": "unlisted_process",
         "message": f"`by` must give one of the listed processes: {', '.join(names)}",
     }
-    route = {"id": "by", "type": "route", "by": by, "paths": paths, "default": [unlisted]}
+    route = {"id": "by", "type": keywords.ROUTE, "by": by, "paths": paths, "default": [unlisted]}
     return _as_node([route], by)
 
 
@@ -183,5 +187,5 @@ def _called_names(root: YamlNode) -> Iterator[str]:
         stack.extend(node.elements)
         stack.extend(node.items.values())
         type_, process = node.items.get("type"), node.items.get("process")
-        if type_ is not None and type_.text == "call":
+        if type_ is not None and type_.text == keywords.CALL:
             yield from (item.text for item in ([process] if process else listed_processes(node)))

@@ -17,7 +17,7 @@ from molecule.definition.process.model import (
 from molecule.definition.process.state_usage import CACHE, VARIABLE
 from molecule.definition.process.step_parser import StepParser
 from molecule.definition.process.step_scope import StepScope
-from molecule.definition.syntax import misread_numbers
+from molecule.definition.syntax import keywords, misread_numbers
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
@@ -27,8 +27,8 @@ from molecule.expression.state.cache_function import CACHES
 FIELD: Final = "variables"
 _ROW: Final = {"table": "variables", "key": "key", "output": "replace"}
 _STORAGE_STEPS: Final = (
-    {"id": "load-variables", "type": "table.get", "missing": "null", **_ROW},
-    {"id": "save-variables", "type": "table.put", "value": "${value}", **_ROW},
+    {"id": "load-variables", "type": keywords.LOAD_VARIABLES, "missing": "null", **_ROW},
+    {"id": "save-variables", "type": keywords.SAVE_VARIABLES, "value": "${value}", **_ROW},
 )
 
 
@@ -53,7 +53,7 @@ def read(
     readers = [
         step
         for step in every
-        if (may_read or step.built_in_type == "cache.find") and any(state_usage.reads(step))
+        if (may_read or step.capabilities.reads_store) and any(state_usage.reads(step))
     ]
     submission = {"options": (options.concurrency_by, options.track), "trigger": trigger.config}
     for name, settings in submission.items():

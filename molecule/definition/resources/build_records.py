@@ -11,7 +11,6 @@ from typing import Final
 import orjson
 
 from molecule.definition.process.model import ProcessDefinition
-from molecule.definition.process.subprocess_calls import CALLED_TRIGGER
 from molecule.definition.resources.build_results import Environment
 from molecule.model.errors import Finding
 
@@ -43,7 +42,7 @@ class BuildRecord:
         trigger = definition.trigger
         return cls(
             definition.name,
-            trigger.type == CALLED_TRIGGER,
+            trigger.capabilities.is_called,
             files,
             definition.connections,
             "more_connections" in trigger.config

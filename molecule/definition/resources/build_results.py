@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Any, Final, cast
+from typing import Any, cast
 
 from molecule.component.clients.queue_clients import EndSubscription
 from molecule.component.config import Config
@@ -28,19 +28,6 @@ from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.records.journal import key_digest
 from molecule.model.runtime import version_traits
 from molecule.model.settings.connection_gate_policy import NO_GATE, GatePolicy
-
-_PURE_STEP_TYPES: Final = frozenset(
-    {
-        *("map", "set", "message", "filter", "lookup", "validate", "assert", "data.hash"),
-        *("split", "sort", "aggregate", "join", "combine"),
-        *("decision", "route", "branch", "parallel", "foreach", "try", "call"),
-        *("raise", "return", "stop"),
-        *("variable.set", "cache.add", "cache.find", "cache.clear"),
-        # Their output becomes visible only through the commit.
-        *("log", "respond"),
-    }
-)
-"""The built-in steps that only compute, and usually do so quickly."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,9 +118,11 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
     reads = rereads.reads if once or rereads.keyed else {}
     track = definition.options.track
     trigger = definition.trigger
-    times = trigger.component.description if trigger.type == "schedule" else ""
+    times = trigger.component.description if trigger.capabilities.is_schedule else ""
     traits = {
-        version_traits.SKIPS_SEEN_INPUT: any(step.type in ("dedup", "diff") for step in steps),
+        version_traits.SKIPS_SEEN_INPUT: any(
+            step.capabilities.claims_keys or step.capabilities.compares_baseline for step in steps
+        ),
         version_traits.UNDOES: any(step.undo for step in steps),
         **{version_traits.ONCE_IN_LOAD + path: True for path in once},
         **{version_traits.NEEDS_READS + path: True for path in rereads.keyed},
@@ -148,8 +137,8 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
         version_traits.DECLARES_API: trigger.api is not None,
         version_traits.DECLARES_RESPONSES: bool(trigger.api and trigger.api.declares_responses),
         version_traits.SCHEDULED + times: bool(times),
-        version_traits.REPLICATES: trigger.type == "sql.replicate",
-        version_traits.READS_LIST: trigger.type == "sql.replicate"
+        version_traits.REPLICATES: trigger.capabilities.replicates,
+        version_traits.READS_LIST: trigger.capabilities.replicates
         or any(rereads.reads.values())
         or any(step.reads_batches for step in steps),
         version_traits.MAY_BLOCK: any(step.spec.may_block for step in steps),
@@ -394,4 +383,6 @@ def _is_plain_read(step: StepNode) -> bool:
 def _is_pure_step(step: StepNode) -> bool:
     starts_children = step.capabilities.spread
     may_wait = starts_children or step.retries_body
-    return step.built_in_type in _PURE_STEP_TYPES and not step.connections and not may_wait
+    # An extension that derives from a built-in step may do anything.
+    is_quick = step.capabilities.is_quick and bool(step.built_in_type)
+    return is_quick and not step.connections and not may_wait

@@ -7,19 +7,20 @@ environment that declares no tables allows every name.
 from collections.abc import Iterator
 from typing import Final
 
+from molecule.component.purposes import Store
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.resources.build_results import Environment
 from molecule.definition.syntax.findings import did_you_mean
 from molecule.model.errors import Finding
 
 FIELD: Final = "key_tables"
-_STEPS: Final = frozenset({"table.get", "table.put", "table.delete"})
 
 
 def uses(definition: ProcessDefinition) -> Iterator[tuple[str, StepNode]]:
     """Yield each step that uses a key table, after the table's name."""
     for step in definition.all_steps():
-        if step.type in _STEPS:
+        declared = step.capabilities
+        if Store.KEY_TABLE in (declared.reads_store, declared.writes_store, declared.clears_store):
             yield step.config.text("table"), step
 
 

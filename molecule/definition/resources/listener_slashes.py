@@ -5,23 +5,17 @@ process gets a slash only if it asks for one.
 """
 
 from dataclasses import replace
-from typing import Final
 
 from molecule.component.listener_protocols import ListenerSettings
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.model.naming import http_path
 
-_WITHOUT_PATHS: Final = frozenset(
-    {"sql", "table", "cache", "data", "dedup", "diff", "notify", "respond"}
-)
-"""The families of steps that reach outside the execution, but never read a value as a path."""
-
 
 def listener_of(definition: ProcessDefinition) -> ListenerSettings | None:
     """Return the process's listener, with its `slash_parameters`."""
     listener, config = definition.trigger.listening, definition.trigger.config
-    if listener is None or definition.trigger.type != "http.listen":
+    if listener is None or not definition.trigger.capabilities.serves_api:
         return listener
     mode, names = config.text("slashes"), http_path.parameter_names(listener.path)
     if mode == "auto" and not any(map(_may_build_path, definition.all_steps())):
@@ -32,7 +26,7 @@ def listener_of(definition: ProcessDefinition) -> ListenerSettings | None:
 
 
 def _may_build_path(step: StepNode) -> bool:
-    if step.built_in_type in ("http.request", "http.paginate"):
-        return not step.config.template("path").fixed
-    reaches_outside = step.kind == "operation" or step_roles.delivers(step)
-    return reaches_outside and step.built_in_type.partition(".")[0] not in _WITHOUT_PATHS
+    names = step.capabilities.path_settings
+    if names is None or not step.built_in_type:
+        return step.kind == "operation" or step_roles.delivers(step)
+    return not all(step.config.template(name).fixed for name in names)

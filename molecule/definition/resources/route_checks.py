@@ -4,16 +4,12 @@ Invariant: every route that a deployed process names exists and has a usable con
 """
 
 from collections.abc import Mapping
-from typing import Final
 
 from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.resources.build_results import Environment
 from molecule.definition.resources.connection_and_environment_files import ConnectionFile
 from molecule.model.alerting import notification_routes
 from molecule.model.errors import Finding
-
-_ROUTE_FIELDS: Final = {"notify": "route", "approval": "notify"}
-"""The field that names a route, by step type."""
 
 
 def check_connections(
@@ -60,7 +56,7 @@ def references_of(definition: ProcessDefinition) -> list[tuple[str, str, int, in
         [("options.deadline.notify", deadline.notify, 1, 1)] if deadline and deadline.notify else []
     )
     for step in definition.all_steps():
-        field = _ROUTE_FIELDS.get(step.type)
+        field = step.capabilities.route_setting
         if field and (name := step.config.optional_text(field)):
             references.append((f"{step.path}.{field}", name, step.place.line, step.place.column))
     return references

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from molecule.component.registry import Registry
 from molecule.config import Limits
+from molecule.definition.syntax import keywords
 from molecule.definition.syntax.findings import Findings
 from molecule.expression import tokenizer
 from molecule.expression.backend import ExpressionError
@@ -99,7 +100,7 @@ def _read_function(
         return None
     if findings.file.endswith(".js"):
         # A sandbox is a process, which this layer cannot start.
-        script: Any = registry.step("script").build
+        script: Any = registry.step(keywords.SCRIPT).build
         code = script.load_function(name, source, limits)
         return _read_javascript(name, source, code, findings)
     source_tokens = list(tokenizer.tokenize(source))

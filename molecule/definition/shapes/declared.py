@@ -7,10 +7,10 @@ component for which that is not so has the attribute `output_shape` or `input_sh
 from typing import Any, Protocol, runtime_checkable
 
 from molecule.component.config import Config
+from molecule.component.purposes import Purpose
 from molecule.component.spec import ValueSchema
 from molecule.data.types.shapes import UNKNOWN, Shape
 from molecule.definition.process.model import StepNode, TriggerNode
-from molecule.definition.process.subprocess_calls import CALLED_TRIGGER
 from molecule.formats.schema_field import record_shape
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.json_schema_reader import from_json_schema
@@ -49,7 +49,7 @@ def output_shape(node: StepNode | TriggerNode) -> Shape:
             return imported_shape(node.spec.output_schema) if _gives_body(config) else UNKNOWN
         if not _is_reader(node):
             return UNKNOWN
-    schema = schema_of(config, "input" if node.type == CALLED_TRIGGER else "schema")
+    schema = schema_of(config, "input" if node.capabilities.is_called else "schema")
     if schema is None:
         return UNKNOWN
     return _record_shape(config, schema)
@@ -77,7 +77,7 @@ def _record_shape(config: Config, schema: Schema) -> Shape:
 
 def _is_reader(step: StepNode) -> bool:
     return bool(step.built_in_type) and (
-        step.spec.reads_outside or step.type in ("split", "edi.receive")
+        step.spec.reads_outside or step.capabilities.purpose is Purpose.UNPACK
     )
 
 

@@ -6,7 +6,9 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from molecule.component.contract import Table
+from molecule.component.purposes import Purpose, Store
 from molecule.data.types.shapes import UNKNOWN, Shape, list_of
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import (
     OnError,
     OutputMode,
@@ -22,14 +24,7 @@ from molecule.definition.shapes.problems import Problem
 from molecule.definition.shapes.settings import Documents, Settings
 from molecule.model.errors import InvalidConfig
 
-_ONE_TO_ONE: Final = step_results.PASSING | {
-    "map",
-    "message",
-    "lookup",
-    "validate",
-    "running_total",
-}
-_KEEPING_PROPERTIES: Final = _ONE_TO_ONE | {"split", "join", "aggregate", "combine"}
+_REGROUPING: Final = (Purpose.UNPACK, Purpose.MATCH, Purpose.SUMMARISE, Purpose.PACK)
 _OK: Final = 200
 
 
@@ -73,7 +68,7 @@ class _Walker:
         self.flow.result = end.value if end else UNKNOWN
         if returns := declared.schema_of(trigger.config, RETURNS):
             settings.fit(self.flow.result, returns.shape, "`returns`", (RETURNS,))
-        responders = (step for step in self.definition.all_steps() if step.type == "respond")
+        responders = (step for step in self.definition.all_steps() if step.capabilities.responds)
         if settings.get("reply") == "result" and all(
             (_status(one) or _OK) >= 300 for one in responders
         ):
@@ -116,15 +111,15 @@ class _Walker:
         return _merge((before, after)) if step.when or may_pass else after
 
     def _output(self, step: StepNode, settings: Settings, result: Shape) -> Documents | None:
-        before, type_, output = settings.documents, step.built_in_type, step.output
-        if type_ == "respond":
+        before, traits, output = settings.documents, step.capabilities, step.output
+        if traits.responds:
             status, has_body = _status(step), step.config.has("body")
             body, keys = (settings.field("body"), ("body",)) if has_body else (before.value, ())
             settings.fit(body, self._response(status), f"the response {status}", keys)
         if step.spec.returns:
             self.returned.append(before)
             return before if settings.get("copy") else None
-        is_single = type_ in _ONE_TO_ONE and not settings.get("flatten")
+        is_single = _is_transparent(step) and not step_roles.flattens(step)
         if step.spec.per == "list" and step.kind == "step":
             output = replace(output, mode=OutputMode.REPLACE)
         if output.mode is OutputMode.KEEP:
@@ -136,13 +131,14 @@ class _Walker:
                     properties=with_field(before.properties, output.into, stored)
                 )
             return before._replace(value=with_field(before.value, output.into, stored))
-        if type_ in ("stop", "raise"):
+        if traits.ends_path or traits.raises_error:
             return None
-        if type_ == "set":
+        if traits.writes_store is Store.PROPERTIES:
             return before._replace(properties=with_fields(before.properties, settings.field("set")))
         is_request = step.connection is not None and step.spec.per != "list"
-        parent = before.value if is_request or type_ == "split" else UNKNOWN
-        properties = before.properties if is_request or type_ in _KEEPING_PROPERTIES else UNKNOWN
+        parent = before.value if is_request or traits.purpose is Purpose.UNPACK else UNKNOWN
+        keeps_properties = is_request or _is_transparent(step) or traits.purpose in _REGROUPING
+        properties = before.properties if keeps_properties else UNKNOWN
         return Documents(result, before.trigger, before.parent if is_single else parent, properties)
 
     def _paths(
@@ -151,7 +147,7 @@ class _Walker:
         """Return the documents that continue after a step that may send some down its paths."""
         if not step.paths:
             return after
-        is_known = step.built_in_type in _ONE_TO_ONE
+        is_known = _is_transparent(step)
         start = before if is_known else Documents(trigger=before.trigger)
         ends = {name: self.sequence(steps, start) for name, steps in step.paths.items()}
         takes_all = is_known and ("default" in ends or ends.keys() >= {"then", "else"})
@@ -190,6 +186,12 @@ class _Walker:
             settings.fit(settings.documents.value, schema.shape, name, ("process",))
         end = _merge((callee.sequence(steps, settings.documents), *callee.returned))
         return end and self.sequence(step.paths.get(RETURNS, ()), end._replace(parent=UNKNOWN))
+
+
+def _is_transparent(step: StepNode) -> bool:
+    """Return whether a step's declarations show what it makes of each document."""
+    extends = step.data_flow.sets is not None and not step_roles.combines(step)
+    return bool(step.built_in_type) and (extends or step.capabilities.purpose is Purpose.TRANSFORM)
 
 
 def _merge(alternatives: Iterable[Documents | None]) -> Documents | None:

@@ -8,8 +8,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from molecule.component.data_flow import Records
+from molecule.component.purposes import Purpose
 from molecule.data.types.shapes import UNKNOWN
-from molecule.definition.analysis.record_flow import FILE_CONNECTORS
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.field_checks import FieldCheck, FieldRead, FieldSource, SourceKind
 from molecule.definition.process.model import (
     OnError,
@@ -20,18 +22,12 @@ from molecule.definition.process.model import (
     WhenEmpty,
 )
 from molecule.definition.process.state_usage import expressions_in
-from molecule.definition.shapes import flow, step_results
+from molecule.definition.shapes import flow
 from molecule.expression.compiled.syntax import DOCUMENT
 from molecule.expression.field_paths import FieldPath, Need, paths_read
 from molecule.model.records.tally import Role
 
 _TABLE_FORMATS: Final = ("csv", "excel", "parquet")
-_TABLE_READERS: Final = ("sql.query", "sql.watch")
-_SELECTING: Final = frozenset(
-    {"filter", "assert", "validate", "dedup", "decision", "route", "return", "stop", "raise"}
-)
-_OWN_SETTINGS: Final = {"lookup": ("by",), "join": ("by",), "repeat": (), "": ()}
-"""The settings that read the document, for the steps whose other settings may not."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +50,7 @@ def plan(definition: ProcessDefinition) -> dict[str, FieldCheck]:
     if definition.options.missing_fields == "allow":
         return {}
     planner, trigger = _Planner(definition), definition.trigger
-    is_load = trigger.type.partition(".")[0] in FILE_CONNECTORS or trigger.type in _TABLE_READERS
+    is_load = trigger.capabilities.handles_files or trigger.capabilities.has_columns
     start = _Position(planner.kind_of(trigger) if is_load else SourceKind.EVENTS)
     planner.walk(definition.steps, start, is_in_loop=False)
     checks = planner.checks.items()
@@ -73,10 +69,10 @@ class _Planner:
     def kind_of(self, reader: StepNode | TriggerNode) -> SourceKind:
         trigger, config = self._definition.trigger, reader.config
         # Timing decides which messages or changes share an execution.
-        if trigger.batches_messages or trigger.type in ("sql.cdc", "sql.replicate"):
+        if trigger.batches_messages or trigger.capabilities.mixes_tables:
             return SourceKind.EVENTS
         has_header = config.has("format") and config.anything("format") in _TABLE_FORMATS
-        is_table = has_header or reader.type in _TABLE_READERS
+        is_table = has_header or reader.capabilities.has_columns
         return SourceKind.TABLE if is_table else SourceKind.RECORDS
 
     def walk(self, steps: Sequence[StepNode], start: _Position, *, is_in_loop: bool) -> _Position:
@@ -134,9 +130,10 @@ class _Planner:
     def _after_block(self, step: StepNode, at: _Position, *, is_in_loop: bool) -> _Position:
         config = step.config
         start = replace(at, check=None) if step.when else at
-        if step.type == "repeat" and step.component.feeds_back:
+        if step.capabilities.feeds_back:
             start = _Position()
-        ends = self._ends(step, start, is_in_loop=is_in_loop or step.type in ("foreach", "repeat"))
+        is_loop = step.spec.per in ("block:each", "block:rounds")
+        ends = self._ends(step, start, is_in_loop=is_in_loop or is_loop)
         if config.has("into"):
             return replace(at, computed=at.computed | {config.text("into")})
         if step.spec.per == "block:paths" and not step.component.take:
@@ -146,19 +143,19 @@ class _Planner:
         return _mixed(ends[0]) if len(step.paths) > 1 and not ends[0].source else ends[0]
 
     def _after(self, step: StepNode, at: _Position) -> _Position:
-        type_, output = step.built_in_type, step.output
-        if type_ in _SELECTING:
+        passes, output = step_roles.keeps_fields(step), step.output
+        if step.data_flow.records is Records.FILTERS and (passes or step.capabilities.claims_keys):
             return replace(at, check=None)
-        if type_ in step_results.PASSING or output.mode is OutputMode.KEEP or output.is_property:
+        if passes or output.mode is OutputMode.KEEP or output.is_property:
             return at
         if added := _added_fields(step):
-            selects = type_ in ("lookup", "join")
+            selects = step.capabilities.purpose is Purpose.MATCH
             return replace(at, computed=at.computed | added, check=None if selects else at.check)
         if self._definition.flow.steps[step.path].facts.role == Role.SOURCE:
             read = _Position(self.kind_of(step))
             may_pass = step.on_error is OnError.CONTINUE or step.when_empty is WhenEmpty.HAND_ON
             return _mixed(read) if step.when or may_pass else read
-        if type_ == "diff" and not at.computed:
+        if step.capabilities.compares_baseline and not at.computed:
             return _mixed(_Position(at.kind, envelope="value"))
         return _mixed(_Position(at.kind)) if _unwraps(step, at) else _Position()
 
@@ -178,20 +175,16 @@ def _merged(at: _Position, ends: Sequence[_Position]) -> _Position:
 
 def _added_fields(step: StepNode) -> set[str]:
     """Return the fields that a step sets, if it keeps the others."""
-    type_, config = step.built_in_type, step.config
     if step.output.mode is OutputMode.INTO:
         return {step.output.into}
-    if type_ == "running_total":
-        return {config.text("into")}
-    merges = type_ == "map" and config.boolean("merge") and not config.is_one_expression("to")
-    if not merges and type_ not in ("lookup", "join"):
-        return set()
-    return {name.removesuffix("[]") for name in config.expressions("to" if merges else "set").items}
+    if step_roles.flattens(step) and step.config.boolean("merge"):
+        return {name.removesuffix("[]") for name in step_roles.assignments(step)}
+    return set(step.data_flow.sets or ())
 
 
 def _unwraps(step: StepNode, at: _Position) -> bool:
     """Return whether a step outputs an unchanged part of the source's document."""
-    name = {"split": "path", "map": "to"}.get(step.built_in_type)
+    name = step.capabilities.result_setting
     if not name or step.when or at.computed or not step.config.is_one_expression(name):
         return False
     copied = step.config.expression(name).usage.copied
@@ -200,13 +193,11 @@ def _unwraps(step: StepNode, at: _Position) -> bool:
 
 def _settings(step: StepNode) -> list[object]:
     """Return the settings that a step evaluates against its input, other than `when`."""
-    type_, config = step.built_in_type, step.config
-    if type_ in ("validate", "assert"):
+    config = step.config
+    if step.capabilities.purpose is Purpose.CHECK and not step.capabilities.raises_error:
         return []  # The process has its own handling for the documents that these reject.
-    names = _OWN_SETTINGS.get(type_, tuple(step.spec.fields))
-    if type_ == "sql.lookup" and config.has("each"):
-        names = ("each",)
-    own = (name for name in names if config.has(name) and not step.spec.fields[name].of_answer)
+    is_known = bool(step.built_in_type) or step.data_flow.reads is not None
+    own = step_roles.input_settings(step) if is_known else []
     # Only the first condition of a `route` sees every document.
     return [
         step.effect_key,

@@ -4,8 +4,10 @@ from collections.abc import Mapping
 from typing import Final
 
 from molecule.component.contract import Table
+from molecule.component.purposes import Purpose
 from molecule.data.types.field_types import Family
 from molecule.data.types.shapes import UNKNOWN, Kind, Shape, list_of
+from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import StepNode
 from molecule.definition.shapes import declared, inferred, map_step
 from molecule.definition.shapes.inferred import item_of, record, sequence, union, with_fields
@@ -14,42 +16,40 @@ from molecule.definition.shapes.settings import Settings
 from molecule.expression.template import StringTemplate
 from molecule.formats.schemas import field_lists
 
-PASSING: Final = frozenset(
-    {
-        *("set", "log", "respond", "filter", "assert", "wait", "sort", "distinct", "decision"),
-        *("route", "return", "variable.set", "cache.add", "cache.clear"),
-    }
-)
-"""The steps whose result is their input."""
 _CONTENT_FIELDS: Final = ("content", "body")
 
 
 def result(step: StepNode, settings: Settings, tables: Mapping[str, Table]) -> Shape:
     """Return the shape of one result of the step."""
-    value = settings.documents.value
-    match step.built_in_type:
-        case "map":
+    match step.capabilities.purpose if step.built_in_type else None:
+        case Purpose.TRANSFORM if step.capabilities.maps_fields:
             types = step.component.output_types.shapes if settings.get("types") else {}
             return map_step.output(settings, types)
-        case "lookup" | "join":
+        case Purpose.MATCH:
             return _matched(settings, tables)
-        case "aggregate":
+        case Purpose.SUMMARISE:
             return _aggregated(settings)
-        case "validate":
+        case Purpose.CHECK if step.capabilities.typed_settings:
             return _validated(settings)
     fields = _fields(step, settings)
     _check_content(step, settings, fields)
-    match step.built_in_type:
-        case "message":
-            return fields["value"]
-        case "split" if "path" in fields:
-            return item_of(fields["path"])
-        case "combine" if "format" not in fields:
-            return list_of(value)
-        case "running_total":
-            total = inferred.SINGLE if "of" in fields else inferred.INTEGER
-            return inferred.with_field(value, settings.get("into"), total)
-    return value if step.built_in_type in PASSING else declared.output_shape(step)
+    if not step.built_in_type:
+        return declared.output_shape(step)
+    return _computed(step, settings.documents.value, fields)
+
+
+def _computed(step: StepNode, value: Shape, fields: Mapping[str, Shape]) -> Shape:
+    """Return the result of a built-in step, given the shapes of its input and its settings."""
+    if name := step.capabilities.result_setting:
+        return item_of(fields[name]) if step_roles.unpacks(step) else fields[name]
+    if step.capabilities.packs_rows and "format" not in fields:
+        return list_of(value)
+    if step.data_flow.sets is None:
+        return declared.output_shape(step)
+    for name in step.data_flow.sets:  # A total, or without `of`, a count.
+        total = inferred.SINGLE if "of" in fields else inferred.INTEGER
+        value = inferred.with_field(value, name, total)
+    return value
 
 
 def _fields(step: StepNode, settings: Settings) -> dict[str, Shape]:
@@ -67,10 +67,9 @@ def _fields(step: StepNode, settings: Settings) -> dict[str, Shape]:
         context = UNKNOWN if field.of_answer else value
         if name == "values":
             context = item_of(context)
-        elif step.type == "assert" and name == "together":
-            context = list_of(value)
-        elif step.type == "sql.lookup" and step.config.has("each") and name != "each":
-            context = item_of(settings.field("each"))
+        elif (reads := step.data_flow.reads) and name not in reads and step.built_in_type:
+            is_list = step.spec.per == "list"
+            context = list_of(value) if is_list else item_of(settings.field(reads[0]))
         results[name] = settings.field(name, context)
         if field.value_schema is not None and not settings.get(name).fixed:
             target = declared.imported_shape(field.value_schema)

@@ -5,7 +5,6 @@ from typing import Any
 
 from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.contract import Receipt, Reply
-from molecule.definition.analysis.record_flow import FILE_CONNECTORS
 from molecule.definition.process.model import StepFlow
 from molecule.engine.accounting import entries
 from molecule.engine.flow import selection, step_accounting
@@ -45,7 +44,7 @@ def on_reply(run: Run, frame: Effects, reply: Reply) -> None:
         return
     body: Any = frame.request.body if frame.request is not None else None
     fields = body if isinstance(body, dict) else {}
-    is_file = frame.node.type.partition(".")[0] in FILE_CONNECTORS
+    is_file = frame.node.capabilities.handles_files
     file = str(fields.get("path") or fields.get("key") or "") if is_file else ""
     if flow.facts.role == Role.SOURCE:
         if frame.pages is None:

@@ -4,6 +4,7 @@ from typing import Final
 
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import PASSES
 from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
@@ -44,6 +45,8 @@ OUTPUT_FIELDS: Final = {
 class Branch(CoreCapabilities):
     """Runs its paths in sequence. A failure in one path ends the step."""
 
+    data_flow = PASSES
+    is_quick = True
     at_once = 1
 
     def __init__(self, config: Config) -> None:

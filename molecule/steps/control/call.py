@@ -2,6 +2,7 @@
 
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import PASSES
 from molecule.component.field_changes import FieldChanges
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
@@ -60,6 +61,8 @@ class Call(CoreCapabilities):
     the caller is deployed.
     """
 
+    data_flow = PASSES
+    is_quick = True
     keeps_values = True
 
     def __init__(self, config: Config) -> None:

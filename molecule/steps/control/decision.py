@@ -3,7 +3,9 @@
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import FILTERS
 from molecule.component.field_changes import FieldChanges
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import RowsOutcome
@@ -39,6 +41,10 @@ from molecule.model.document import Document
 class Decision(CoreCapabilities):
     """Routes documents by a condition. Without `else`, non-matching documents pass unchanged."""
 
+    data_flow = FILTERS
+    purpose = Purpose.SELECT
+    is_quick = True
+    fallback_path = "else"
     only_routes = True
     keeps_values = True
     field_changes = FieldChanges(selects=True)

@@ -62,6 +62,7 @@ class Dispatch(CoreCapabilities):
     The request is idempotent, so its outcome is never in doubt.
     """
 
+    starts_process = True
     hands_over = True
     writes = SENDS
     effect = Effect.IDEMPOTENT

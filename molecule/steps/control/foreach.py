@@ -4,6 +4,7 @@ from typing import Final
 
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import PASSES
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.errors import InvalidConfig
@@ -57,6 +58,8 @@ _AT_ONCE_MAX: Final = 1_000
 class Foreach(CoreCapabilities):
     """Holds the settings of a `foreach`. The engine runs and checkpoints each iteration."""
 
+    data_flow = PASSES
+    is_quick = True
     keeps_values = True
 
     def __init__(self, config: Config) -> None:

@@ -2,6 +2,7 @@
 
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import PASSES
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.model.effect import ErrorClass
@@ -58,6 +59,7 @@ from molecule.model.settings.connection_gate_policy import AT_ONCE_MAX
 class Guard(CoreCapabilities):
     """Limits the requests of its body with the same gate that connections use."""
 
+    data_flow = PASSES
     keeps_values = True
 
     def __init__(self, config: Config) -> None:

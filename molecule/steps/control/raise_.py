@@ -6,6 +6,8 @@ from typing import Final, NoReturn
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
+from molecule.component.data_flow import FILTERS
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
@@ -44,6 +46,10 @@ _CODE: Final = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,63}")
 class Raise(CoreCapabilities):
     """Fails every document that reaches it."""
 
+    data_flow = FILTERS
+    purpose = Purpose.CHECK
+    is_quick = True
+    reads_context = True
     raises_error = True
     keeps_values = True
 

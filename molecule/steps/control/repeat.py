@@ -4,6 +4,7 @@ from typing import Final
 
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import PASSES
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.errors import InvalidConfig
@@ -77,6 +78,8 @@ _DOUBLINGS_MAX: Final = 30
 )
 class Repeat(CoreCapabilities):
     """Holds the settings of a `repeat`. The engine counts iterations and waits between them."""
+
+    data_flow = PASSES
 
     def __init__(self, config: Config) -> None:
         self.until = config.optional_expression("until")

@@ -3,6 +3,7 @@
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import FILTERS
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
@@ -38,6 +39,8 @@ class Return(CoreCapabilities):
     Outside a called process, the returned documents become results of the execution.
     """
 
+    data_flow = FILTERS
+    is_quick = True
     ends_path = True
 
     def __init__(self, config: Config) -> None:

@@ -6,7 +6,9 @@ from fnmatch import fnmatchcase
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import FILTERS
 from molecule.component.field_changes import FieldChanges
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import RowsOutcome
@@ -72,6 +74,10 @@ _Matcher = Expression | Callable[[str], bool]
 class Route(CoreCapabilities):
     """Routes documents to named paths. Without `default`, unmatched documents pass unchanged."""
 
+    data_flow = FILTERS
+    purpose = Purpose.SELECT
+    is_quick = True
+    fallback_path = "default"
     only_routes = True
     keeps_values = True
     field_changes = FieldChanges(selects=True)

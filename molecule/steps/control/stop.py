@@ -3,6 +3,7 @@
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emitted, EndExecution, StepContext
+from molecule.component.data_flow import FILTERS
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import RowsOutcome
@@ -34,6 +35,8 @@ from molecule.model.document import Document
 class Stop(CoreCapabilities):
     """Drops documents. Unless `what` is `path`, it also drops those in progress elsewhere."""
 
+    data_flow = FILTERS
+    is_quick = True
     ends_path = True
     keeps_values = True
 

@@ -4,6 +4,7 @@ from typing import Final
 
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import PASSES
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.effect import ErrorClass
@@ -51,6 +52,8 @@ _RETRIES_MAX: Final = 10
 class Try(CoreCapabilities):
     """Selects the `catch` for an error. The engine runs it, and runs `finally` in either case."""
 
+    data_flow = PASSES
+    is_quick = True
     keeps_values = True
 
     def __init__(self, config: Config) -> None:

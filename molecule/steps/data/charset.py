@@ -1,8 +1,10 @@
 """The `data.charset` step: convert between strings and bytes, or between charsets."""
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import CONVERTS
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.formats.text_encoding import CHARSETS, decode_text, encode_text, transcode
@@ -52,9 +54,11 @@ from molecule.steps.data.stored_content import chunks_of, gathered, loads_stored
         ),
     ),
 )
-class DataCharset(Capabilities):
+class DataCharset(CoreCapabilities):
     """Converts charsets. The output is bytes if `write` is set, and otherwise a string."""
 
+    data_flow = CONVERTS
+    purpose = Purpose.CONVERT
     uses_parts = True
 
     def __init__(self, config: Config) -> None:

@@ -7,9 +7,11 @@ import zlib
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import CONVERTS
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
@@ -55,12 +57,14 @@ _ZIP_EPOCH: Final = (1980, 1, 1, 0, 0, 0)
         ),
     ),
 )
-class DataCompress(Capabilities):
+class DataCompress(CoreCapabilities):
     """Compresses content. Strings are encoded as UTF-8.
 
     The output contains no current timestamp, so a retry produces the same bytes.
     """
 
+    data_flow = CONVERTS
+    purpose = Purpose.CONVERT
     uses_parts = True
 
     def __init__(self, config: Config) -> None:

@@ -8,9 +8,11 @@ from collections.abc import Callable
 from typing import Final
 from urllib.parse import unquote_to_bytes
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import CONVERTS
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
@@ -106,9 +108,11 @@ _TO_TEXT: Final[dict[str, Callable[[str], str]]] = {"html": html.unescape, "xml"
         ),
     ),
 )
-class DataDecode(Capabilities):
+class DataDecode(CoreCapabilities):
     """Decodes content. Malformed input is rejected instead of being decoded in part."""
 
+    data_flow = CONVERTS
+    purpose = Purpose.CONVERT
     uses_parts = True
 
     def __init__(self, config: Config) -> None:

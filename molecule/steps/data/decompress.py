@@ -8,9 +8,11 @@ from contextlib import ExitStack
 from functools import partial
 from typing import Final
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import DataFlow, Extent, Records
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
@@ -95,9 +97,11 @@ _SUPPORTED_ZIP_METHODS: Final = (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
         ),
     ),
 )
-class DataDecompress(Capabilities):
+class DataDecompress(CoreCapabilities):
     """Decompresses content. Corrupt input produces no partial output."""
 
+    data_flow = DataFlow(Extent.AS_INPUT, Records.SPLITS)
+    purpose = Purpose.CONVERT
     uses_parts = True
 
     def __init__(self, config: Config) -> None:

@@ -5,8 +5,11 @@ from typing import Any
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import CONVERTS
+from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.formats.text_encoding import CHARSETS, decode_text
@@ -60,9 +63,12 @@ from molecule.steps.data.stored_content import input_content, load, size_of, unl
         ),
     ),
 )
-class DataDecrypt:
+class DataDecrypt(CoreCapabilities):
     """Decrypts input that consists of a 12-byte nonce, the ciphertext and a 16-byte tag."""
 
+    data_flow = CONVERTS
+    purpose = Purpose.CONVERT
+    path_settings = ()
     effect = Effect.PURE
     default_output = "replace"
 

@@ -6,8 +6,11 @@ from typing import Any, Final
 
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import CONVERTS
+from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
@@ -66,9 +69,12 @@ _NONCE_LABEL: Final = b"molecule: nonces of data.encrypt"
         ),
     ),
 )
-class DataEncrypt:
+class DataEncrypt(CoreCapabilities):
     """Encrypts content to a 12-byte nonce, the ciphertext and a 16-byte authentication tag."""
 
+    data_flow = CONVERTS
+    purpose = Purpose.CONVERT
+    path_settings = ()
     effect = Effect.PURE
     default_output = "replace"
 

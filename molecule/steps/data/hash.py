@@ -4,9 +4,11 @@ import base64
 import hashlib
 from typing import Final
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import CONVERTS
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
@@ -45,12 +47,15 @@ _ALGORITHMS: Final = {"sha256": "sha256", "sha512": "sha512", "md5_checksum": "m
         ),
     ),
 )
-class DataHash(Capabilities):
+class DataHash(CoreCapabilities):
     """Hashes content, with strings encoded as UTF-8.
 
     The hash is unkeyed, so it is not suitable for secrets.
     """
 
+    data_flow = CONVERTS
+    purpose = Purpose.CONVERT
+    is_quick = True
     uses_parts = True
 
     def __init__(self, config: Config) -> None:

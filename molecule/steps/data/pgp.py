@@ -3,8 +3,11 @@
 from collections.abc import Mapping
 from typing import Any, Final, Protocol
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import CONVERTS
+from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.formats.text_encoding import CHARSETS, decode_text
@@ -51,9 +54,11 @@ class Pgp(Protocol):
         ...
 
 
-class _PgpOperation:
+class _PgpOperation(CoreCapabilities):
     """Sends the input and the step's options to the connection, and outputs the result."""
 
+    data_flow = CONVERTS
+    purpose = Purpose.CONVERT
     effect = Effect.PURE
     default_output = "replace"
 

@@ -5,8 +5,11 @@ from typing import Final
 
 import orjson
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import CONVERTS
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.config import Limits
@@ -58,8 +61,11 @@ _IN_CLASS: Final = "/([{})"
         ),
     ),
 )
-class DataReplace:
+class DataReplace(CoreCapabilities):
     """Replaces text. A pattern always runs within the limits that apply to expressions."""
+
+    data_flow = CONVERTS
+    purpose = Purpose.CONVERT
 
     def __init__(self, config: Config) -> None:
         texts = config.text_map("texts")

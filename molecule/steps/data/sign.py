@@ -3,8 +3,11 @@
 import hashlib
 import hmac
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import CONVERTS
+from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Spec
 from molecule.model.document import Document
@@ -48,9 +51,12 @@ from molecule.steps.data.stored_content import load, size_of
         ),
     ),
 )
-class DataSign:
+class DataSign(CoreCapabilities):
     """Outputs the signature as a string. Input strings are encoded as UTF-8."""
 
+    data_flow = CONVERTS
+    purpose = Purpose.CONVERT
+    path_settings = ()
     effect = Effect.PURE
     default_output = "replace"
 

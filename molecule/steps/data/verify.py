@@ -5,8 +5,11 @@ import hmac
 
 from cryptography.exceptions import InvalidSignature
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import CONVERTS
+from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
@@ -55,9 +58,12 @@ from molecule.steps.data.stored_content import load, size_of
         ),
     ),
 )
-class DataVerify:
+class DataVerify(CoreCapabilities):
     """Verifies a signature and leaves the document unchanged. A malformed signature is invalid."""
 
+    data_flow = CONVERTS
+    purpose = Purpose.CONVERT
+    path_settings = ()
     effect = Effect.PURE
     default_output = "keep"
 

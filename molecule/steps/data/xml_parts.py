@@ -3,8 +3,11 @@
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import MERGES, DataFlow, Extent, Records
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
@@ -48,8 +51,11 @@ _ERRORS: Final = "`data`: a document is not well-formed XML, or has another root
         ),
     ),
 )
-class XmlSplit:
+class XmlSplit(CoreCapabilities):
     """Outputs strings. Of a repeating ancestor, a part has only the occurrences that it needs."""
+
+    data_flow = DataFlow(Extent.AS_INPUT, Records.SPLITS, is_list=True)
+    purpose = Purpose.UNPACK
 
     def __init__(self, config: Config) -> None:
         self._path = _read_path(config)
@@ -115,8 +121,11 @@ class XmlSplit:
         ),
     ),
 )
-class XmlCombine:
+class XmlCombine(CoreCapabilities):
     """Outputs one string, with the id and properties of the first document."""
+
+    data_flow = MERGES
+    purpose = Purpose.PACK
 
     def __init__(self, config: Config) -> None:
         self._path = _read_path(config)

@@ -4,10 +4,12 @@ import re
 from importlib.util import find_spec
 from typing import Any, Final
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import CONVERTS
 from molecule.component.exact_numbers import decimal_of
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
@@ -71,9 +73,11 @@ _EXTERNAL_DTD: Final = re.compile(
         ),
     ),
 )
-class XmlTransform(Capabilities):
+class XmlTransform(CoreCapabilities):
     """Runs a stylesheet in a process without files, network or environment variables."""
 
+    data_flow = CONVERTS
+    purpose = Purpose.CONVERT
     uses_parts = True
 
     def __init__(self, config: Config) -> None:

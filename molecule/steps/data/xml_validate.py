@@ -5,9 +5,11 @@ from dataclasses import asdict
 from typing import Final
 from weakref import WeakKeyDictionary
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import CONVERTS
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.formats.xml.schema import XmlSchema
@@ -54,9 +56,11 @@ _LOCKS: Final[WeakKeyDictionary[XmlSchema, threading.Lock]] = WeakKeyDictionary(
         ),
     ),
 )
-class XmlValidate(Capabilities):
+class XmlValidate(CoreCapabilities):
     """Passes on valid documents unchanged, and fails invalid ones."""
 
+    data_flow = CONVERTS
+    purpose = Purpose.CONVERT
     uses_parts = True
 
     def __init__(self, config: Config) -> None:

@@ -6,7 +6,10 @@ from itertools import pairwise
 from operator import sub
 from typing import Any
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import MERGES
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import LongList
@@ -125,13 +128,17 @@ from molecule.support.pipelining import packing, pipelined
         ),
     ),
 )
-class Aggregate(BatchListStep):
+class Aggregate(BatchListStep, CoreCapabilities):
     """Computes aggregates per group.
 
     Groups are ordered by their first document, whose id and properties they keep. Sums, averages
     and comparisons ignore null and missing values. An empty sum is 0; any other aggregate without
     values is omitted.
     """
+
+    data_flow = MERGES
+    purpose = Purpose.SUMMARISE
+    is_quick = True
 
     def __init__(self, config: Config) -> None:
         self._by = config.expressions("by")

@@ -4,6 +4,7 @@ from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.queue_clients import CollectedDocument, Collector
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import MERGES
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import APPENDS
@@ -84,6 +85,7 @@ PROPERTY = "collected"
 class Collect(CoreCapabilities):
     """Moves a document out of its execution and into the one that receives the whole list."""
 
+    data_flow = MERGES
     hands_over = True
     gathers_executions = True
     writes = APPENDS

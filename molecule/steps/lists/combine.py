@@ -8,6 +8,8 @@ from typing import Any, Final
 
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import MERGES
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import LongList
@@ -84,6 +86,9 @@ _TRIED_PARTS: Final = 16
 class Combine(BatchListStep, CoreCapabilities):
     """Combines documents. The result keeps the id and properties of the first one."""
 
+    data_flow = MERGES
+    purpose = Purpose.PACK
+    is_quick = True
     packs_rows = True
 
     def __init__(self, config: Config) -> None:

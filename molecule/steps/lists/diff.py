@@ -12,6 +12,8 @@ from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.queue_clients import ComparedList, Comparer
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import DataFlow, Extent, Records
+from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import LongList
@@ -99,6 +101,9 @@ _REMOVED_IN_MEMORY_MAX: Final = 100_000
 class Diff(CoreCapabilities):
     """Outputs each change as `{change, key, value, before}`, where `change` is its kind."""
 
+    data_flow = DataFlow(Extent.CHANGES, Records.MERGES, is_list=True)
+    purpose = Purpose.HOUSEKEEPING
+    path_settings = ()
     compares_baseline = True
     effect = Effect.IDEMPOTENT
     default_output = "replace"

@@ -6,6 +6,7 @@ from operator import itemgetter
 
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import FILTERS
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import LongList
@@ -36,6 +37,7 @@ from molecule.data.rows.row_batches import Rows
 class Distinct(BatchListStep, CoreCapabilities):
     """Preserves the list's order. Keys compare as strings, so 7 is a duplicate of "7"."""
 
+    data_flow = FILTERS
     keeps_values = True
 
     def __init__(self, config: Config) -> None:

@@ -8,6 +8,8 @@ from typing import Any, Final
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import StepContext, Table
+from molecule.component.data_flow import DataFlow, Extent, Records
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.data.batches.contract import LongList
@@ -117,6 +119,8 @@ class Join(BatchListStep, CoreCapabilities):
     one match. A match therefore keeps its effect keys when another match is added after it.
     """
 
+    purpose = Purpose.MATCH
+    is_quick = True
     drops_unmatched = True
 
     def __init__(self, config: Config) -> None:
@@ -138,6 +142,14 @@ class Join(BatchListStep, CoreCapabilities):
             raise InvalidConfig("join needs exactly one of table and others")
         if self._keeps_others and self._others is None:
             raise InvalidConfig("unmatched_others: keep needs others; it does not apply to a table")
+        records = Records.SPLITS if self._rows == "each" else Records.FILTERS
+        self.data_flow = DataFlow(
+            Extent.AS_INPUT,
+            Records.MERGES if self._others else records,
+            reads=("by",),
+            reads_document=self._others is not None,
+            sets=tuple(name.removesuffix("[]") for name in self._set.items),
+        )
 
     def process_long_list(self, source: LongList) -> Iterator[Rows | Document]:
         """Join the documents in order, after finding their matches if those are in the list."""

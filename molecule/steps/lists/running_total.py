@@ -5,9 +5,11 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.exact_numbers import decimal_of, document_value, exact_sum
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import LongList
@@ -85,9 +87,10 @@ def _digest(value: Any) -> str:
         ),
     ),
 )
-class RunningTotal(BatchListStep, Capabilities):
+class RunningTotal(BatchListStep, CoreCapabilities):
     """Adds up in list order."""
 
+    purpose = Purpose.TRANSFORM
     carries_state = True
 
     def __init__(self, config: Config) -> None:
@@ -96,6 +99,9 @@ class RunningTotal(BatchListStep, Capabilities):
         self._of = config.optional_expression("of")
         self._by = config.optional_expression("by")
         self._reset = config.optional_expression("reset")
+        self.data_flow = DataFlow(
+            Extent.AS_INPUT, Records.KEEPS, reads_document=False, sets=(self._into,)
+        )
 
     def process_long_list(self, source: LongList) -> Iterator[Rows | Document]:
         """Yield each document with its total."""

@@ -8,7 +8,9 @@ from typing import Any, Final
 
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import PASSES
 from molecule.component.exact_numbers import decimal_of
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.sort_key import SortKey
 from molecule.component.spec import Example, Field, FieldKind, Spec
@@ -85,6 +87,9 @@ _INVERTED: Final = bytes(max(0xFE - byte, 0) for byte in range(256))
 class Sort(BatchListStep, CoreCapabilities):
     """Reorders documents without changing them."""
 
+    data_flow = PASSES
+    purpose = Purpose.TRANSFORM
+    is_quick = True
     sorts_rows = True
     keeps_values = True
 

@@ -6,10 +6,12 @@ from dataclasses import replace
 from itertools import islice
 from typing import Any, Final
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, FailedRecord, StepContext
+from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.failed_records import BAD_RECORD
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.types.field_types import (
@@ -127,8 +129,11 @@ _Part = tuple[Any, FieldTypes]
         ),
     ),
 )
-class Split(Capabilities):
+class Split(CoreCapabilities):
     """Splits a document into parts. Later steps see the original as `$parent`."""
+
+    purpose = Purpose.UNPACK
+    is_quick = True
 
     def __init__(self, config: Config) -> None:
         self._by_value = config.keeps_by_value
@@ -157,6 +162,10 @@ class Split(Capabilities):
             raise InvalidConfig("split needs exactly one of path and format")
         if self._path is not None and (self._from or self._files):
             raise InvalidConfig("from and files require format instead of path")
+        self.data_flow = DataFlow(
+            Extent.AS_INPUT, Records.SPLITS, reads_document=self._path is None, is_list=True
+        )
+        self.result_setting = "path" if self._path else ""
 
     def process(self, document: Document, context: StepContext) -> list[Emit]:
         """Emit the parts in order."""

@@ -3,7 +3,9 @@
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import PASSES
 from molecule.component.field_changes import FieldChanges
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
@@ -35,6 +37,9 @@ from molecule.model.document import Document
 class Log(CoreCapabilities):
     """Logs one line per document. The engine limits the number and length of lines."""
 
+    data_flow = PASSES
+    purpose = Purpose.REPORT
+    is_quick = True
     keeps_values = only_logs = True
     field_changes = FieldChanges()
 

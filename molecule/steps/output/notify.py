@@ -1,8 +1,10 @@
 """The `notify` step: send a notification through a route of the environment."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.notification_client import NotificationClient
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
@@ -64,12 +66,15 @@ _TITLE_MAX = 200
         ),
     ),
 )
-class Notify:
+class Notify(CoreCapabilities):
     """Sends a notification and leaves the document unchanged.
 
     The step completes when a majority of voters has stored the notification.
     """
 
+    purpose = Purpose.REPORT
+    path_settings = ()
+    route_setting = "route"
     effect = Effect.IDEMPOTENT
     default_output = "keep"
 

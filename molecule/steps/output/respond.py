@@ -2,8 +2,10 @@
 
 from typing import Any, Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import PASSES
 from molecule.component.http_response import Answer
 from molecule.component.listener_protocols import HEADER_LENGTH_MAX, HEADER_NAME, RESERVED_HEADERS
 from molecule.component.registry import step
@@ -51,13 +53,17 @@ _WITHOUT_BODY: Final = (204, 304)
         ),
     ),
 )
-class Respond:
+class Respond(CoreCapabilities):
     """Sends an HTTP response and passes documents on unchanged.
 
     Only the first response of an execution is sent. Without a caller, the step has no effect. A
     string is sent as `text/plain`, bytes as `application/octet-stream` and anything else as JSON,
     unless `headers` sets `content-type`.
     """
+
+    data_flow = PASSES
+    is_quick = True
+    responds = True
 
     def __init__(self, config: Config) -> None:
         self._status = config.template("status")

@@ -1,7 +1,10 @@
 """The `cache.get` step: read a value from this worker's cache."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Cache, CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import READS_ONE
+from molecule.component.purposes import Purpose, Store
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
@@ -31,12 +34,16 @@ from molecule.model.effect import Effect
         ),
     ),
 )
-class CacheGet:
+class CacheGet(CoreCapabilities):
     """Reads a cache entry, or null if it was never written, has expired or was evicted.
 
     Use `output: {into: ...}` to keep the rest of the document.
     """
 
+    data_flow = READS_ONE
+    purpose = Purpose.LOOK_UP
+    reads_store = Store.WORKER_CACHE
+    path_settings = ()
     effect = Effect.PURE
     default_output = "replace"
 

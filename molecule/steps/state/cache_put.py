@@ -1,7 +1,9 @@
 """The `cache.put` step: write a value to this worker's cache."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Cache, CallContext, Reply, Request, StepContext
+from molecule.component.purposes import Purpose, Store
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.types.typed_values import tagged
@@ -42,12 +44,15 @@ from molecule.model.effect import Effect
         ),
     ),
 )
-class CachePut:
+class CachePut(CoreCapabilities):
     """Writes a cache entry and leaves the document unchanged.
 
     A full cache evicts its least recently used entries.
     """
 
+    purpose = Purpose.HOUSEKEEPING
+    writes_store = Store.WORKER_CACHE
+    path_settings = ()
     effect = Effect.PURE
     default_output = "keep"
 

@@ -1,7 +1,9 @@
 """The `cache.remove` step: remove an entry from this worker's cache."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Cache, CallContext, Reply, Request, StepContext
+from molecule.component.purposes import Purpose, Store
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
@@ -29,9 +31,12 @@ from molecule.model.effect import Effect
         ),
     ),
 )
-class CacheRemove:
+class CacheRemove(CoreCapabilities):
     """Removes a cache entry if it exists, and leaves the document unchanged."""
 
+    purpose = Purpose.HOUSEKEEPING
+    clears_store = Store.WORKER_CACHE
+    path_settings = ()
     effect = Effect.PURE
     default_output = "keep"
 

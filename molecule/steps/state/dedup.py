@@ -3,6 +3,8 @@
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, ClusterKeys, Reply, Request, StepContext
+from molecule.component.data_flow import DataFlow, Extent, Records
+from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
@@ -76,6 +78,8 @@ class Dedup(CoreCapabilities):
     The window starts when the execution completes. If it does not complete, the key is released.
     """
 
+    purpose = Purpose.HOUSEKEEPING
+    path_settings = ()
     claims_keys = True
     effect = Effect.IDEMPOTENT
     takes_own_properties = True
@@ -87,6 +91,11 @@ class Dedup(CoreCapabilities):
         self.passes_duplicates = config.text("duplicate") == "report"
         self.waits = config.text("in_progress") == "fail"
         self.default_output = "keep"
+        self.data_flow = DataFlow(
+            Extent.AS_INPUT if self.passes_duplicates else Extent.CHANGES,
+            Records.FILTERS,
+            reads_document=False,
+        )
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build a request that claims the key in its scope."""

@@ -3,8 +3,11 @@
 from dataclasses import replace
 from typing import Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import PASSES, DataFlow, Extent, Records
+from molecule.component.purposes import Store
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import NOTHING, Expression, data_error
@@ -52,8 +55,12 @@ _FAILOVER: Final = "The cache is part of the checkpoint, so no document is lost 
         ),
     ),
 )
-class CacheAdd:
+class CacheAdd(CoreCapabilities):
     """Adds each document with its properties. Several documents may have the same key."""
+
+    data_flow = DataFlow(Extent.AS_INPUT, Records.KEEPS, sets=())
+    writes_store = Store.EXECUTION_CACHE
+    is_quick = True
 
     def __init__(self, config: Config) -> None:
         self._cache, self._limits = config.text("cache"), config.limits
@@ -90,8 +97,12 @@ class _SelectingStep:
         example=Example(config="{type: cache.find, cache: customers, index: id, key: customer}"),
     ),
 )
-class CacheFind(_SelectingStep):
+class CacheFind(_SelectingStep, CoreCapabilities):
     """Outputs the matching documents with their own properties, oldest first."""
+
+    data_flow = DataFlow(Extent.AS_INPUT, Records.SPLITS, reads_document=False)
+    reads_store = Store.EXECUTION_CACHE
+    is_quick = True
 
     def process(self, document: Document, context: StepContext) -> list[Emit]:
         """Emit each match as a child of the document."""
@@ -125,8 +136,12 @@ class CacheFind(_SelectingStep):
         ),
     ),
 )
-class CacheClear(_SelectingStep):
+class CacheClear(_SelectingStep, CoreCapabilities):
     """Removes the matching documents from every index."""
+
+    data_flow = PASSES
+    clears_store = Store.EXECUTION_CACHE
+    is_quick = True
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Remove the matches, and emit the document unchanged."""

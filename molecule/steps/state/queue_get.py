@@ -6,6 +6,7 @@ from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.queue_clients import Queues, TakenItems
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Request, StepContext
+from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
@@ -53,6 +54,7 @@ from molecule.steps.state.queue_put import validate_queue_name
 class QueueGet(CoreCapabilities):
     """Takes items from a queue. An empty queue outputs no documents and does not block."""
 
+    data_flow = DataFlow(Extent.PART, Records.SPLITS, reads_document=False, is_list=True)
     leases_items = True
     effect = Effect.IDEMPOTENT
     overlap_hazard = "takes items with the same key in order"

@@ -3,6 +3,7 @@
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, ClusterKeys, Reply, Request, StepContext
+from molecule.component.purposes import Store
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import Writes, named_by
@@ -62,6 +63,8 @@ from molecule.steps.state.table_put import apply_change, canonical_json
 class TableDelete(CoreCapabilities):
     """Deletes a row. Without a condition, deleting a missing row succeeds."""
 
+    clears_store = Store.KEY_TABLE
+    path_settings = ()
     effect = Effect.IDEMPOTENT
     default_output = "keep"
     writes_ahead = True

@@ -3,7 +3,7 @@
 from itertools import takewhile
 from typing import Any
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import (
     CallContext,
@@ -14,6 +14,8 @@ from molecule.component.contract import (
     StepContext,
     TableChange,
 )
+from molecule.component.data_flow import READS_ONE
+from molecule.component.purposes import Purpose, Store
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.codec import shared_values
@@ -62,9 +64,13 @@ from molecule.model.effect import Effect
         ),
     ),
 )
-class TableGet(Capabilities):
+class TableGet(CoreCapabilities):
     """Reads a row. The read sees every write that was acknowledged before it started."""
 
+    data_flow = READS_ONE
+    purpose = Purpose.LOOK_UP
+    reads_store = Store.KEY_TABLE
+    path_settings = ()
     effect = Effect.PURE
     default_output = "replace"
     reads_ahead = True

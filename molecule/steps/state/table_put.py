@@ -12,6 +12,7 @@ from molecule.component.contract import (
     StepContext,
     TableChange,
 )
+from molecule.component.purposes import Store
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import Writes, named_by
@@ -97,6 +98,8 @@ class TablePut(CoreCapabilities):
     A majority of voters commits the write before the step completes.
     """
 
+    writes_store = Store.KEY_TABLE
+    path_settings = ()
     effect = Effect.IDEMPOTENT
     default_output = "keep"
     writes_ahead = True

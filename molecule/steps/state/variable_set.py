@@ -6,6 +6,8 @@ from typing import Any
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import PASSES
+from molecule.component.purposes import Store
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import NOTHING, Expressions
@@ -45,6 +47,9 @@ from molecule.model.document import Document
 class VariableSet(CoreCapabilities):
     """Sets variables and leaves the document unchanged."""
 
+    data_flow = PASSES
+    writes_store = Store.VARIABLES
+    is_quick = True
     keeps_values = True
 
     def __init__(self, config: Config) -> None:

@@ -5,6 +5,8 @@ from typing import Any
 
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import DataFlow, Extent, Records
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import LongList
@@ -58,6 +60,9 @@ _CODE = "assert"
 class Assert(BatchListStep, CoreCapabilities):
     """Checks conditions on the list, and passes the documents on unchanged if they hold."""
 
+    data_flow = DataFlow(Extent.AS_INPUT, Records.FILTERS, reads=("that",), sets=())
+    purpose = Purpose.CHECK
+    is_quick = True
     keeps_values = True
 
     def __init__(self, config: Config) -> None:

@@ -7,6 +7,8 @@ from typing import Any, Final
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import CONVERTS
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.types import typed_objects
@@ -57,6 +59,9 @@ _NAMED_COLUMN: Final = re.compile(r"""^(?:to\.|values\.)?([^:]+): |\b[Cc]olumn [
 class DescribeError(CoreCapabilities):
     """Outputs one row per document, with all of its errors."""
 
+    data_flow = CONVERTS
+    purpose = Purpose.CONVERT
+    reads_context = True
     discards_documents = True
 
     def __init__(self, config: Config) -> None:

@@ -5,7 +5,9 @@ from collections.abc import Sequence
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import FILTERS
 from molecule.component.field_changes import FieldChanges
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import RowsOutcome
@@ -39,6 +41,9 @@ from molecule.model.errors import StepError
 class Filter(CoreCapabilities):
     """Filters the list and preserves its order."""
 
+    data_flow = FILTERS
+    purpose = Purpose.SELECT
+    is_quick = True
     discards_documents = True
     keeps_values = True
     field_changes = FieldChanges(selects=True)

@@ -1,8 +1,11 @@
 """The `lookup` step: enrich documents from a lookup table in the repository."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.field_changes import FieldChanges
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.types.field_types import NO_TYPES
@@ -40,14 +43,24 @@ from molecule.model.errors import invariant
         ),
     ),
 )
-class Lookup:
+class Lookup(CoreCapabilities):
     """Enriches documents from a table. A missing key fails the document unless `missing: keep`."""
+
+    purpose = Purpose.MATCH
+    is_quick = True
 
     def __init__(self, config: Config) -> None:
         self._table = config.text("table")
         self._by = config.expression("by")
         self._set = config.expressions("set")
         self._keep = config.text("missing") == "keep"
+        self.data_flow = DataFlow(
+            Extent.AS_INPUT,
+            Records.KEEPS,
+            reads=("by",),
+            reads_document=False,
+            sets=tuple(name.removesuffix("[]") for name in self._set.items),
+        )
 
     @property
     def field_changes(self) -> FieldChanges | None:

@@ -7,7 +7,9 @@ from typing import Any, Final
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.field_changes import FieldChanges
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import RowsOutcome
@@ -89,6 +91,9 @@ _FLAT_ROWS_MAX: Final = 100_000
 class Map(CoreCapabilities):
     """Replaces the value of each document, and keeps its id and properties."""
 
+    purpose = Purpose.TRANSFORM
+    is_quick = True
+    typed_settings = ("types",)
     maps_fields = True
     runs_scripts_ahead = True
 
@@ -120,6 +125,15 @@ class Map(CoreCapabilities):
         self.fails_alone = self._conforms = self._schema is not None or bool(types)
         self.row_mapping = self._fields
         self._reshapes = bool(self._nesting or self._flatten)
+        changes = self.field_changes
+        records = Records.FILTERS if self._nesting else Records.KEEPS
+        self.result_setting = "to" if is_single_expression else ""
+        self.data_flow = DataFlow(
+            Extent.AS_INPUT,
+            Records.SPLITS if self._flatten else records,
+            reads_document=self._merge or self._reshapes,
+            sets=tuple(changes.sets) if changes and self._merge else None,
+        )
 
     @property
     def field_changes(self) -> FieldChanges | None:

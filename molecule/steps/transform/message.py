@@ -2,8 +2,11 @@
 
 from dataclasses import replace
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import DataFlow, Extent, Records
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.types.field_types import own_types
@@ -39,8 +42,13 @@ from molecule.model.document import Document
         ),
     ),
 )
-class Message:
+class Message(CoreCapabilities):
     """Renders a template as the document's value, and keeps its id and properties."""
+
+    data_flow = DataFlow(Extent.AS_INPUT, Records.KEEPS, reads_document=False)
+    purpose = Purpose.TRANSFORM
+    is_quick = True
+    result_setting = "value"
 
     def __init__(self, config: Config) -> None:
         self._value = config.template("value")

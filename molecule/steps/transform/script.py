@@ -5,9 +5,11 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import DataFlow, Extent, Records
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.config import Limits
@@ -79,8 +81,11 @@ _SHRINKING: Final = 8
         ),
     ),
 )
-class Script(Capabilities):
+class Script(CoreCapabilities):
     """Runs code in a process without files, network, environment, real clock or randomness."""
+
+    data_flow = DataFlow(Extent.AS_INPUT, Records.UNKNOWN)
+    purpose = Purpose.CONVERT
 
     def __init__(self, config: Config) -> None:
         code, limits = config.text("code"), config.limits

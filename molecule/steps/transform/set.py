@@ -6,7 +6,9 @@ from itertools import repeat
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import PASSES
 from molecule.component.field_changes import FieldChanges
+from molecule.component.purposes import Purpose, Store
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TRIGGER_PROPERTY
@@ -45,6 +47,10 @@ from molecule.model.naming.ids import DocumentId
 class Set(CoreCapabilities):
     """Writes properties, which later steps read as `$properties.NAME`."""
 
+    data_flow = PASSES
+    purpose = Purpose.TRANSFORM
+    writes_store = Store.PROPERTIES
+    is_quick = True
     keeps_values = True
     field_changes = FieldChanges()
 

@@ -12,8 +12,11 @@ from operator import itemgetter
 from typing import Any, Final
 
 from molecule.component import time_limit
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
+from molecule.component.data_flow import MERGES
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.component.sql_columns import (
@@ -125,13 +128,16 @@ _TIME_MS_MAX: Final = 600_000
         ),
     ),
 )
-class SqlTransform(BatchListStep):
+class SqlTransform(BatchListStep, CoreCapabilities):
     """Turns each result row into a document.
 
     Each row gets a child id and the properties of the first input document. Every list starts a new
     process, which costs about 0.2 seconds of CPU time, so avoid running this step on one document
     at a time.
     """
+
+    data_flow = MERGES
+    purpose = Purpose.CONVERT
 
     def __init__(self, config: Config) -> None:
         self._statement = config.text("statement")

@@ -6,7 +6,9 @@ from typing import Any, NamedTuple
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.field_changes import FieldChanges
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.batches.contract import RowsOutcome
@@ -84,6 +86,10 @@ class Validate(CoreCapabilities):
     Rejected documents carry the property `error`. The output of the `rejected` path is discarded.
     """
 
+    data_flow = DataFlow(Extent.AS_INPUT, Records.FILTERS, sets=())
+    purpose = Purpose.CHECK
+    is_quick = True
+    typed_settings = ("fields",)
     keeps_values = True
 
     def __init__(self, config: Config) -> None:

@@ -8,6 +8,8 @@ from molecule.component.approval_pause import SUBMITTER, Question
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
+from molecule.component.data_flow import READS_ONE
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.codec import lossless_json
@@ -89,6 +91,10 @@ _SUBJECT_KINDS: Final = ("user", "group", "token", "certificate")
 )
 class Approval(CoreCapabilities):
     """Defines the approval request. The cluster stores the decision and the engine applies it."""
+
+    data_flow = READS_ONE
+    purpose = Purpose.LOOK_UP
+    route_setting = "notify"
 
     def __init__(self, config: Config) -> None:
         self._show = config.expressions("show")

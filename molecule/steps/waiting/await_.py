@@ -3,6 +3,8 @@
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Pause, StepContext
+from molecule.component.data_flow import READS_ONE
+from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
@@ -56,6 +58,8 @@ from molecule.model.naming.signal_names import CORRELATION_LENGTH_MAX, is_signal
 class Await(CoreCapabilities):
     """Names the signal to wait for. The engine consumes it and applies `output` to its payload."""
 
+    data_flow = READS_ONE
+    purpose = Purpose.LOOK_UP
     awaits_signal = True
 
     def __init__(self, config: Config) -> None:

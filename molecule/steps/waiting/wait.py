@@ -4,6 +4,7 @@ from typing import Final
 
 from molecule.component.config import Config
 from molecule.component.contract import Pause, StepContext
+from molecule.component.data_flow import PASSES
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error, format_value
@@ -50,6 +51,8 @@ _COMPUTED_MS_MAX: Final = 10**12
 )
 class Wait:
     """Computes how long to wait. The engine does the waiting, in the worker if it is short."""
+
+    data_flow = PASSES
 
     def __init__(self, config: Config) -> None:
         self._for_ms = config.duration_ms("for") if config.has("for") else None

@@ -1,6 +1,8 @@
 """The `called` trigger: mark a process as one that runs inside its callers."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
@@ -27,11 +29,14 @@ from molecule.component.triggering import TriggerContext
         across_failover="The called process resumes as part of the calling execution.",
     ),
 )
-class Called:
+class Called(CoreCapabilities):
     """Marks a callable process.
 
     The trigger never runs, and its process has no version of its own.
     """
+
+    data_flow = DataFlow(Extent.WHOLE, is_list=True)
+    is_called = True
 
     def __init__(self, config: Config) -> None:
         self.input = config.anything("input")

@@ -1,6 +1,8 @@
 """The `manual` trigger: executions are submitted through the API, CLI or designer."""
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Spec
 from molecule.component.triggering import TriggerContext
@@ -17,8 +19,11 @@ from molecule.component.triggering import TriggerContext
         across_failover="The trigger does not run on any node, so nothing moves.",
     ),
 )
-class Manual:
+class Manual(CoreCapabilities):
     """Marks a process that starts only on request. The trigger never runs."""
+
+    data_flow = DataFlow(Extent.WHOLE, is_list=True)
+    only_starts = True
 
     def __init__(self, config: Config) -> None:
         """Accept the configuration, which has no fields."""

@@ -2,7 +2,9 @@
 
 from typing import Any, Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
@@ -39,8 +41,11 @@ _NO_ARGUMENTS: Final = {"type": "object", "additionalProperties": False}
         ),
     ),
 )
-class McpTool:
+class McpTool(CoreCapabilities):
     """Holds the tool's definition, which the gateways serve. The trigger never runs."""
+
+    data_flow = DataFlow(Extent.WHOLE)
+    serves_tool = True
 
     def __init__(self, config: Config) -> None:
         declared: Schema | None = config.anything("schema")

@@ -10,6 +10,7 @@ from typing import Any, Final
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.queue_clients import EndSubscription, QueuedItem
 from molecule.component.config import Config
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
@@ -55,6 +56,7 @@ _STATES: Final = {state.value.lower(): state.value for state in sorted(TERMINAL)
 class Process(ItemTrigger, CoreCapabilities):
     """Consumes the completion events of another process. Each event becomes a document."""
 
+    data_flow = DataFlow(Extent.WHOLE, is_list=True)
     polls_cluster_queue = True
 
     def __init__(self, config: Config) -> None:

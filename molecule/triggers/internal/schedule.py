@@ -19,6 +19,7 @@ import structlog
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Table
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import (
@@ -110,6 +111,8 @@ day. It covers more than a year of a daily schedule.
 class Schedule(CoreCapabilities):
     """Fires a schedule on one node, sleeping until each nominal time."""
 
+    data_flow = DataFlow(Extent.WHOLE)
+    only_starts = True
     is_schedule = True
 
     def __init__(self, config: Config) -> None:

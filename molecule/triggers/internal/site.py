@@ -7,6 +7,7 @@ from typing import Any, Final
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.queue_clients import QueuedItem
 from molecule.component.config import Config
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
@@ -47,6 +48,8 @@ _SENDER: Final = re.compile(r"[a-z0-9*?_-]+(/[A-Za-z0-9*?_.-]+)?")
 class Site(ItemTrigger, CoreCapabilities):
     """Consumes the process's inbox. The leader checks `from` before an event enters the inbox."""
 
+    data_flow = DataFlow(Extent.WHOLE)
+    receives_from_sites = True
     polls_cluster_queue = True
     overlap_hazard = "runs events with the same key in order"
 

@@ -21,7 +21,7 @@ from functools import partial
 from itertools import islice
 from typing import Any, ClassVar, Final
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.spec import Field
 from molecule.component.triggering import (
@@ -190,9 +190,10 @@ class _Watch:
     """The digests of the duplicates in progress that may have been meant to undo a later file."""
 
 
-class FileTrigger(Capabilities, ABC):
+class FileTrigger(CoreCapabilities, ABC):
     """Watches a folder on one node. Many files may be in progress, but one is read at a time."""
 
+    handles_files = True
     name: ClassVar[str]
     """The trigger's type name, such as `file.watch`."""
     paths = PathStyle()

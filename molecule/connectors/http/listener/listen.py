@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.listener_protocols import ListenerSettings, ProcessBodies, RawRequest
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
@@ -130,6 +131,10 @@ _DEFAULT_LIMITS: Final = Limits()
 )
 class HttpListen(CoreCapabilities):
     """Describes the requests that the gateway of every node accepts for this process."""
+
+    data_flow = DataFlow(Extent.WHOLE)
+    typed_settings = ("parameters", "responses")
+    serves_api = True
 
     def __init__(self, config: Config) -> None:
         """Validate the configuration. Raises `InvalidConfig` for unsupported settings."""

@@ -3,8 +3,9 @@
 import re
 from typing import Final
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
@@ -86,9 +87,11 @@ _SLOT_NAME: Final = re.compile(r"[a-z0-9_]{1,63}")
         ),
     ),
 )
-class SqlCdc(Capabilities):
+class SqlCdc(CoreCapabilities):
     """Reads a replication slot or a binary log on one node."""
 
+    data_flow = DataFlow(Extent.CHANGES, is_list=True)
+    mixes_tables = True
     delivers_rows_once = True
     overlap_hazard = "runs changes in commit order"
 

@@ -6,9 +6,10 @@ import uuid
 from collections.abc import Mapping
 from typing import Any, Final
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Spec
 from molecule.connectors.sql.bulk.reading import read_all
@@ -62,9 +63,12 @@ _EXAMPLE: Final = {"table": "orders", "state": "replication/offload/orders", "nu
         ),
     ),
 )
-class SqlExtract(Capabilities):
+class SqlExtract(CoreCapabilities):
     """Takes the table and its columns from the trigger's state, and never from a document."""
 
+    data_flow = DataFlow(Extent.AS_INPUT)
+    path_settings = ()
+    replicates = True
     effect = Effect.PURE
     default_output = "replace"
     reads_batches = True

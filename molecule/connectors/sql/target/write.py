@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request
 from molecule.component.registry import operation
@@ -37,8 +38,10 @@ from molecule.model.errors import InvalidConfig
         },
     ),
 )
-class SqlWrite(Write):
+class SqlWrite(Write, CoreCapabilities):
     """Writes all documents of a step to PostgreSQL, MySQL, MariaDB or SQLite."""
+
+    path_settings = ()
 
     def __init__(self, config: Config) -> None:
         super().__init__(config)

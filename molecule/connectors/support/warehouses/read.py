@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from molecule.component.capabilities import Capabilities
 from molecule.component.contract import CallContext, Reply, Request, StepContext
+from molecule.component.data_flow import READS_MANY
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.support.target_errors import refused
 from molecule.connectors.support.warehouses.step import BlockingWork, TableStep
@@ -67,6 +68,7 @@ def _collect(
 class Read(TableStep, Capabilities):
     """Outputs one document for each row of a table."""
 
+    data_flow = READS_MANY
     effect = Effect.PURE
     default_output = "replace"
     reads_batches = True

@@ -2,13 +2,14 @@
 
 from collections.abc import Iterator, Sequence
 
+from molecule.component.data_flow import Records
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode, WhenEmpty
 from molecule.definition.syntax.findings import Findings
 
 
 def warn(definition: ProcessDefinition, findings: Findings) -> None:
     """Warn about each `respond` step with status 404 that an empty read would skip."""
-    if definition.trigger.type != "http.listen":
+    if not definition.trigger.capabilities.serves_api:
         return
     api = definition.trigger.component.api
     for respond, skipped, read in _skipped_responses(definition.steps):
@@ -39,13 +40,13 @@ def _skipped_responses(steps: Sequence[StepNode]) -> Iterator[tuple[StepNode, St
         else:
             for path in step.paths.values():
                 yield from _skipped_responses(path)
-        last = step.paths["body"][-1] if step.type == "try" and step.paths["body"] else step
+        last = step.paths["body"][-1] if step.spec.catch_path and step.paths.get("body") else step
         if _may_find_nothing(last):
             read = last
 
 
 def _is_not_found(step: StepNode) -> bool:
-    return step.type == "respond" and step.component.fixed_status == 404
+    return step.capabilities.responds and step.component.fixed_status == 404
 
 
 def _may_find_nothing(step: StepNode) -> bool:
@@ -54,4 +55,8 @@ def _may_find_nothing(step: StepNode) -> bool:
         return False
     if "rows" in step.spec.fields:
         return bool(step.config.anything("rows") == "each")
-    return step.type.endswith((".query", ".search", ".find", ".paginate"))
+    return (
+        step.spec.reads_outside
+        and step.data_flow.records is Records.SPLITS
+        and not step.capabilities.handles_files
+    )

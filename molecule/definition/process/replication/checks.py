@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from molecule.definition.process.model import OnError, Options, OutputMode, StepNode, TriggerNode
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
-from molecule.model.runtime.replicated_tables import SQL_EXTRACT, SQL_REPLICATE
+from molecule.model.runtime.replicated_tables import SQL_EXTRACT
 
 
 def check(
@@ -17,9 +17,9 @@ def check(
     steps: Sequence[StepNode],
 ) -> None:
     """Report the settings with which a table's rows would be lost or written out of order."""
-    if trigger is not None and trigger.type == SQL_REPLICATE:
+    if trigger is not None and trigger.capabilities.replicates:
         for problem, hint in _problems(options, trigger, steps):
-            reader.report(root.items["trigger"], "trigger", f"{SQL_REPLICATE} {problem}", hint)
+            reader.report(root.items["trigger"], "trigger", f"{trigger.type} {problem}", hint)
 
 
 def _problems(
@@ -35,7 +35,9 @@ def _problems(
     for step in (step for top in steps for step in top.all_steps()):
         if not any(inner.connections for inner in step.all_steps()):
             continue
-        if step.type == "sql.replace":
+        if step.capabilities.needs_all_rows or (
+            step.joins_rows and step.capabilities.reapplies_writes
+        ):
             yield (
                 f"may give step {step.path} only some rows of a table",
                 "use a `schedule` with `sql.query` instead",
@@ -44,8 +46,8 @@ def _problems(
             for name in ("mode", "key", "changes"):
                 if name in step.config and step.config.anything(name):
                     yield f"chooses whether step {step.path} replaces or merges", f"remove `{name}`"
-        if step.type == "try" or not (step.on_error is OnError.FAIL or step.handles_only_data):
-            handler = "the `try`" if step.type == "try" else "`on_error`"
+        if step.spec.catch_path or not (step.on_error is OnError.FAIL or step.handles_only_data):
+            handler = "the `try`" if step.spec.catch_path else "`on_error`"
             yield (
                 f"would lose the rows for which step {step.path} fails",
                 f"remove {handler}; the trigger reads a table again after a failed execution",
@@ -54,4 +56,4 @@ def _problems(
 
 def _extracts(step: StepNode, trigger: TriggerNode) -> bool:
     is_plain = step.when is None and step.output.mode is OutputMode.REPLACE
-    return is_plain and (step.type, step.connection) == (SQL_EXTRACT, trigger.connection)
+    return is_plain and step.capabilities.replicates and step.connection == trigger.connection

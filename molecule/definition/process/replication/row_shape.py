@@ -21,7 +21,6 @@ from molecule.definition.process.replication.expression_facts import is_same_for
 from molecule.definition.process.replication.obstacles import Obstacle, writes_in
 from molecule.definition.process.step_parser import StepParser
 from molecule.expression.expression import compile_one
-from molecule.model.runtime.replicated_tables import SQL_EXTRACT, SQL_REPLICATE
 
 _IS_DELETE: Final = '$trigger.op = "delete"'
 _AS_EVENTS: Final = "set `shape: events` on the trigger if the steps handle changes themselves"
@@ -32,7 +31,7 @@ def apply(
     trigger: TriggerNode, steps: _Steps, parser: StepParser
 ) -> tuple[_Steps, RowShape | None]:
     """Return the steps to execute, and their shape unless they get change events."""
-    if trigger.type != SQL_REPLICATE or not steps or steps[0].type != SQL_EXTRACT:
+    if not (trigger.capabilities.replicates and steps and steps[0].capabilities.replicates):
         return steps, None
     method, shape = trigger.config.text("method"), trigger.config.text("shape")
     engine, body = parser.reader.engine, steps[1:]

@@ -13,9 +13,10 @@ _SHARED_FIELDS = ("table", "new_columns", "rounding", "ambiguous_dates", "time_o
 
 def as_write(step: StepNode, parser: StepParser) -> StepNode:
     """Return the equivalent write, or else the step itself."""
-    if step.built_in_type != "sql.upsert" or step.config.has("values"):
+    merging_type = step.capabilities.merging_type
+    if not merging_type or step.config.has("values"):
         return step
-    place, component = (step.place.line, step.place.column), parser.registry.step("sql.write")
+    place, component = (step.place.line, step.place.column), parser.registry.step(merging_type)
 
     def scalar(text: str) -> YamlNode:
         return YamlNode("scalar", *place, text, text)

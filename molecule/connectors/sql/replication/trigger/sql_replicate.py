@@ -1,7 +1,8 @@
 """The `sql.replicate` trigger: start the executions that keep copies of many tables current."""
 
-from molecule.component.capabilities import Capabilities
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
@@ -100,14 +101,19 @@ from molecule.model.runtime.replicated_tables import SQL_REPLICATE
         ),
     ),
 )
-class SqlReplicate(Capabilities):
+class SqlReplicate(CoreCapabilities):
     """Submits one work order at a time for each table."""
 
+    mixes_tables = True
+    replicates = True
     overlap_hazard = "writes the changes of a table in order"
     keeps_field_order = True
 
     def __init__(self, config: Config) -> None:
         self._settings = Settings(config)
+        self.data_flow = DataFlow(
+            Extent.WHOLE if config.text("method") == "full" else Extent.CHANGES
+        )
 
     async def run(self, context: TriggerContext) -> None:
         """Replicate until cancelled."""
