@@ -30,6 +30,8 @@ class Rules:
     layers: tuple[Layer, ...]
     libraries: dict[str, tuple[str, ...]] = field(default_factory=dict)
     sub_packages: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    peers: frozenset[tuple[str, str, str]] = frozenset()
+    """Each package with two of its sub-packages that may import each other."""
 
     def place(self, module: str) -> tuple[Layer, str] | None:
         """Return a module's layer and the longest package name that matches it."""
@@ -65,7 +67,12 @@ def read(page: str) -> Rules:
         for library in _names(row[0])
     }
     sub_packages = {_names(row[0])[0]: tuple(_names(row[1])) for row in _table(page, "package", 2)}
-    return Rules(tuple(layers), libraries, sub_packages)
+    peers = frozenset(
+        (_names(row[0])[0], *pair)
+        for row in _table(page, "package", 2)
+        for pair in re.findall(r"`(\w+)`\+`(\w+)`", row[1])
+    )
+    return Rules(tuple(layers), libraries, sub_packages, peers)
 
 
 def _table(page: str, first_heading: str, columns: int) -> list[list[str]]:
@@ -109,6 +116,8 @@ def _sub_package(parts: list[str]) -> tuple[str, str]:
 
 def _order_violation(rules: Rules, package: str, folder: str, imported: str) -> str | None:
     other_package, other_folder = _sub_package(imported.split("."))
+    if (package, folder, other_folder) in rules.peers:
+        return None
     order = rules.sub_packages.get(package, ())
     if folder and other_package == package and other_folder in order[order.index(folder) + 1 :]:
         return f"{package}.{folder} is below {package}.{other_folder}"

@@ -158,7 +158,7 @@ class Lineage:
     def _store(self, step: StepNode, at: _Documents, used: Origin) -> _Documents:
         declared = step.capabilities
         if Store.EXECUTION_CACHE in (declared.writes_store, declared.clears_store):
-            self._cached = computed([self._cached], used | at.condition)
+            self._cached = computed((self._cached, at.properties), used | at.condition)
         if declared.writes_store not in (Store.PROPERTIES, Store.VARIABLES):
             return at
         values = self._assigned(step, at)
@@ -256,7 +256,8 @@ def _replaced(step: StepNode, at: _Documents, result: Value, used: Origin) -> _D
     flow = step.data_flow
     if step.kind == "operation" or step.capabilities.purpose is Purpose.UNPACK:
         return at._replace(value=result, parent=at.value)
-    if flow.records is Records.UNKNOWN:
+    # A cached document brings its own properties.
+    if flow.records is Records.UNKNOWN or step.capabilities.reads_store:
         return at.mixed(used)
     if flow.records is Records.SPLITS or flow.extent is not Extent.AS_INPUT:
         return at._replace(value=result, parent=computed((at.value, at.parent)))
