@@ -147,6 +147,9 @@ class WorkingNode:
         self._bulks._not_before_s.clear()
         await self._bulks.tick()
 
+    async def close_covered_failures(self):
+        await self._bulks.covered.tick()
+
     async def settle(self):
         """Run all executions. The newest goes first, unless a concurrency key orders them.
 

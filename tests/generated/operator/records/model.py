@@ -21,14 +21,19 @@ def check_no_repeats(target, rows, key):
     assert not repeated, f"repeated: {target} has these values of {key} so often: {repeated}"
 
 
-def check_effects(target, rows, changes, key):
-    arrived, wanted = ({row[key] for row in side} for side in (rows, changes))
+def check_effects(target, rows, changes, by_hand, *, key):
+    """Check that each key has arrived, unless a person took over one of its changes."""
+    excused = {changes[version][key] for version in by_hand}
+    arrived, wanted = ({row[key] for row in side} - excused for side in (rows, changes))
     assert arrived == wanted, f"lost: {target} has {key} {sorted(arrived)} of {sorted(wanted)}"
 
 
-def check_states(target, rows, changes):
+def check_states(target, rows, changes, by_hand):
+    """Check that each record has its newest values, unless a person took over one of those."""
+    newest = {(one["id"], name): one["version"] for one in changes for name in one}
+    excused = {id_ for (id_, _), version in newest.items() if version in by_hand}
     held, right = (
-        {row["id"]: tuple(map(row.get, _VALUES)) for row in side}
+        {row["id"]: tuple(map(row.get, _VALUES)) for row in side if row["id"] not in excused}
         for side in (rows, newest_states(changes).values())
     )
     kind = "lost" if right.keys() - held.keys() else "outdated"

@@ -1,6 +1,7 @@
 """Play the history of a job, and check by business key what its targets hold."""
 
 import contextlib
+import re
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
@@ -43,7 +44,7 @@ class Player(Commands):
         self._revision, self._is_mistaken = 0, False
         self.questions = []
         self._by_hand = set()
-        """The records that a person has taken over, because the planner asked."""
+        """The versions of the changes that a person has taken over, because the planner asked."""
         node.was_performed = systems.performed_keys.__contains__
 
     async def play(self, event, argument):
@@ -62,6 +63,8 @@ class Player(Commands):
             await self.node.settle()
             index = self.node.node.state.index
             await self.node.tick_bulks()
+            if self.job.seed % 2:  # In the other histories, the operator is faster than the leader.
+                await self.node.close_covered_failures()
             is_idle = index == self.node.node.state.index
             if self.job.feed == "queue":  # An item waits in the queue for its predecessor.
                 await self.source.poll()
@@ -161,11 +164,13 @@ class Player(Commands):
         raise AssertionError(f"stuck: repairs do not end: {items}")
 
     async def _take_over(self, item):
-        """Leave an item's records to a person. They may be missing or old, but never repeated."""
+        """Leave an item's changes to a person. They may be missing, but never repeated."""
         self.questions.append(item["detail"])
         name = item["item"]
         shown = await self.node.read("deadletter" if "." in name else "documents", name)
-        self._by_hand |= self._records_in(str(shown["documents"])) or self.source.ids
+        versions = re.findall(r"'version': (\d+)", str(shown["documents"]))
+        # The input of a poll has no rows, so the person must check them all.
+        self._by_hand.update(map(int, versions or range(len(self.source.changes))))
 
     async def _dismiss(self, name):
         if "." in name:
@@ -183,16 +188,16 @@ class Player(Commands):
 
     async def _check_targets(self):
         await self._check_no_repeats()
-        changes = [row for row in self.source.changes if row["id"] not in self._by_hand]
+        changes, by_hand = self.source.changes, self._by_hand
         for name in self.job.writes + ("source",) * (self.job.poll == "unpaid"):
             rows = await self.systems.rows(name, self.node, self.source.ids)
-            rows = [row for row in rows if row["id"] not in self._by_hand]
             if name == "source":
-                model.check_effects("paid", [row for row in rows if row["paid"]], changes, "id")
+                paid = [row for row in rows if row["paid"]]
+                model.check_effects("paid", paid, changes, by_hand, key="id")
             elif key := WRITES[name].counted_by:
-                model.check_effects(name, rows, changes, key)
+                model.check_effects(name, rows, changes, by_hand, key=key)
             else:
-                model.check_states(name, rows, changes)
+                model.check_states(name, rows, changes, by_hand)
 
 
 @cache
