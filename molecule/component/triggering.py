@@ -17,7 +17,7 @@ from molecule.component.spec import Field
 from molecule.model.document import Document, DocumentRef
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import DocumentId
-from molecule.model.runtime.replicated_tables import Destination, TableState
+from molecule.model.runtime.replicated_tables import ColumnUse, Destination, TableState
 
 BAD_RECORDS = "bad_records"
 """The field of `$trigger` in which a file's first document counts the unreadable records."""
@@ -220,6 +220,8 @@ class TriggerContext(Protocol):
     """The type, `url` and `table` of each step that writes through a connection."""
     destinations_of: Callable[[TableState], list[Destination]] | None = None
     """Returns the writes that take a replicated table, if the process's steps see rows."""
+    column_uses_of: Callable[[TableState], list[ColumnUse]] | None = None
+    """Returns the columns of a replicated table on which the process's steps rely."""
     connection_key: Hashable = None
     """Equal for triggers whose connections have the same environment, name, settings and
     credentials. None if the trigger must share nothing with others.

@@ -72,6 +72,20 @@ def lags_ms(
     }
 
 
+def missing_columns(state: ClusterState, name: DeploymentName) -> dict[str, str]:
+    """Return each `TABLE.COLUMN` whose loss has stopped its table, with its likely new name."""
+    deployment = state.deployments[name]
+    version = state.versions.get((deployment.process, deployment.version))
+    if deployment.is_deleted or version is None or version_traits.REPLICATES not in version.traits:
+        return {}
+    return {
+        f"{table}.{column}": new_name
+        for table, group, _ in _groups(state, name)
+        if _phase(group.name) == Phase.FAILING
+        for column, new_name in TableState.decode(group.name).missing_columns.items()
+    }
+
+
 def _tables(state: ClusterState, name: DeploymentName) -> dict[str, TableProgress]:
     return {
         table: TableProgress(TableState.decode(group.name), group, at_ms)

@@ -71,6 +71,10 @@ class TableState(_Record):
     held: list[str] = field(default_factory=list)
     dropped_protected: list[str] = field(default_factory=list)
     """The columns that were excluded or hashed when the table lost them."""
+    lost_columns: dict[str, list[str]] = field(default_factory=dict)
+    """The columns that were replicated and no longer arrive, each with its possible new names."""
+    missing_columns: dict[str, str] = field(default_factory=dict)
+    """The lost columns that have stopped the table, each with its likely new name or ""."""
     protected_inputs: dict[str, list[str]] = field(default_factory=dict)
     """For each generated column, the protected columns from which it is computed."""
     is_new: bool = False
@@ -157,6 +161,17 @@ class Destination:
     has_steps: bool
     definition: list[str]
     """Changes whenever the same source rows may give other rows, or go elsewhere."""
+
+
+@dataclass(frozen=True, slots=True)
+class ColumnUse:
+    """The columns of one source table on which a step relies."""
+
+    step: str
+    named: frozenset[str]
+    """The columns that it reads or overwrites, and would miss under another name."""
+    needed: frozenset[str]
+    """Those that it would also miss if they were dropped."""
 
 
 @dataclass(frozen=True, slots=True)

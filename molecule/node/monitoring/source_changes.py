@@ -1,4 +1,4 @@
-"""Follow the missing fields of finished executions, for the alert `SourceFieldMissing`.
+"""Follow the missing fields of executions and replications, for the alert `SourceFieldMissing`.
 
 Every voter does so, because the leader may die before it is scraped.
 """
@@ -12,6 +12,7 @@ import structlog
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import HistoryRow
+from molecule.cluster.views import replication_views
 from molecule.model.alerting.field_history import FieldHistory
 from molecule.model.errors import MoleculeError
 from molecule.model.records import tally
@@ -62,6 +63,11 @@ def publish(metrics: NodeMetrics, state: ClusterState) -> None:
         (*deployment, one.field, one.new_name or "unknown")
         for deployment, history in histories.items()
         for one in history.lost.values()
+    ]
+    series += [
+        (*deployment, column, new_name or "unknown")
+        for deployment in state.deployments
+        for column, new_name in replication_views.missing_columns(state, deployment).items()
     ]
     metrics.source_field_missing.replace(dict.fromkeys(sorted(series)[:_SERIES_MAX], 1))
 

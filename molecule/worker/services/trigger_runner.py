@@ -176,6 +176,7 @@ class TriggerRunner(TriggerContext):
             self.tables = opened.process.tables
             destinations = Destinations(opened.process)
             self.destinations = destinations.addresses()
+            self.column_uses_of = destinations.column_uses
             if opened.process.definition.row_shape and self._replicates_rows:
                 self.destinations_of = destinations.of_table
             self.connection_key = _connection_key(opened, node.connection)

@@ -3,6 +3,7 @@
 import pytest
 import pytest_asyncio
 
+from molecule.cluster.views import replication_views
 from tests.generated.replication import systems
 from tests.generated.replication.stage import staged
 
@@ -190,3 +191,72 @@ async def test_a_computed_number_may_start_whole_or_null(stage, target):
     await stage.catch_up()
     await stage.catch_up("UPDATE pay SET at = 2 WHERE id = 2")
     assert await copy(stage, target=target) == [(1, 1, None), (2, 0.5, 0.25)]
+
+
+def masked(column, source='"*" & $length(%s)', **fields):
+    return mapped(**{column: source.replace("%s", column)}) | {"merge": True, **fields}
+
+
+async def stopped_by(stage, *statements):
+    """Run the statements, and return the columns whose loss has stopped a table."""
+    await stage.source.run(*statements, "UPDATE pay SET at = at + 1")
+    for _ in range(3):
+        await stage.poll()
+        await stage.node.settle()
+    return replication_views.missing_columns(stage.node.node.state, ("dev", "job"))
+
+
+@pytest.mark.parametrize("language", [1, 2])
+@pytest.mark.parametrize(
+    "method", [{"method": "cdc"}, {"method": "cursor", "cursor": "at"}, {"method": "full"}], ids=str
+)
+async def test_a_lost_column_stops_its_table_until_the_step_is_corrected(stage, method, language):
+    async def deploy(*steps):
+        await stage.deploy(
+            [*steps, stage.write("replica")], language=language, every="10s", **method
+        )
+
+    await deploy(DOMESTIC, masked("card"))
+    await stage.catch_up()
+    assert await stopped_by(stage, "ALTER TABLE pay RENAME card TO pan") == {"pay.card": "pan"}
+    await stage.stop()
+    assert await stopped_by(stage) == {"pay.card": "pan"}
+    assert "step shape uses the column `card`" in stage.tables["pay"].table.error
+    assert await copy(stage, target="replica") == [(1, "US", "*1", 1)]
+    await deploy(DOMESTIC, masked("pan"))
+    await stage.catch_up()
+    assert await stopped_by(stage, "ALTER TABLE pay DROP country") == {"pay.country": ""}
+    assert await copy(stage, "id", "pan", "at", target="replica") == [(1, "*1", 3)]
+    await stage.catch_up("ALTER TABLE pay ADD country text DEFAULT 'US'")
+    assert await copy(stage, "id", "pan", target="replica") == [(1, "*1"), (2, "*1")]
+
+
+@pytest.mark.parametrize(
+    ("mask", "trigger"),
+    [
+        (masked("card", '"*"'), {}),
+        (masked("card", '%s ? "*" : null'), {}),
+        ({"id": "m", "type": "map", "to": '$ ~> |$|{"card": "*"}|'}, {"method": "full"}),
+        ({"id": "m", "type": "map", "to": '$ ~> |(row ?? $)|{"card": "*"}|'}, {"shape": "events"}),
+    ],
+)
+async def test_any_kind_of_mask_stops_every_copy_after_a_rename(stage, mask, trigger):
+    await stage.deploy([mask, stage.write("replica"), stage.write("delta")], every="10s", **trigger)
+    await stage.catch_up()
+    assert await stopped_by(stage, "ALTER TABLE pay RENAME card TO pan") == {"pay.card": "pan"}
+    assert await stopped_by(stage, "ALTER TABLE pay RENAME pan TO pin") == {"pay.card": "pin"}
+    assert {one.table.phase for one in stage.tables.values()} == {"failing"}
+    for target in ("replica", "delta"):
+        assert await copy(stage, "card", "at", target=target) == [("*", 1), ("*", 1)]
+
+
+async def test_a_table_continues_without_columns_that_its_steps_do_not_need(stage):
+    others = masked("card", id="others", when='$trigger.table = "other"')
+    either = DOMESTIC | {"if": '(land ?? country) = "US"'}
+    await stage.deploy([others, either, masked("at", "%s ?? 0"), stage.write("delta")])
+    await stage.catch_up()
+    await stage.catch_up(
+        "ALTER TABLE pay RENAME card TO pan", "ALTER TABLE pay RENAME country TO land"
+    )
+    await stage.catch_up("ALTER TABLE pay DROP at")
+    assert await copy(stage, "id", "land", "pan", "at") == [(1, "US", "a", 0)]

@@ -7,12 +7,12 @@ from functools import cached_property
 from molecule.component.config import Config
 from molecule.connectors.support.warehouses.target import match_column
 from molecule.data.codec.payload import encode_value
-from molecule.definition.analysis import step_roles
+from molecule.definition.analysis import column_uses, step_roles
 from molecule.definition.process.model import RowShape, StepNode
 from molecule.definition.process.state_usage import expressions_in
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.expression.template import StringTemplate, Template
-from molecule.model.runtime.replicated_tables import Destination, TableState
+from molecule.model.runtime.replicated_tables import ColumnUse, Destination, TableState
 from molecule.worker.services.replication.table_routes import Route, TableRoutes
 
 
@@ -44,6 +44,12 @@ class Destinations:
             )
             for write, route in routes.writes
         ]
+
+    def column_uses(self, table: TableState) -> list[ColumnUse]:
+        """Return the columns of a table on which each step relies. Raises `StepError`."""
+        definition = self._process.definition
+        steps = TableRoutes(self._process, table).reachable(definition.written_steps[1:])
+        return list(column_uses.find(definition, tuple(steps)))
 
     def _addresses(self, step: StepNode) -> Iterator[str]:
         for connection in filter(None, map(self._process.connections.get, step.connections)):

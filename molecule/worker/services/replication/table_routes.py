@@ -6,11 +6,16 @@ from typing import NamedTuple
 
 from molecule.component.contract import Emit, StepContext
 from molecule.component.field_changes import FieldChanges, field_changes_of
+from molecule.component.purposes import Purpose
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable
 from molecule.connectors.support.warehouses.target import WriteMode
 from molecule.definition.process.model import RowShape, StepNode
-from molecule.definition.process.replication.expression_facts import is_same_for_table, is_volatile
+from molecule.definition.process.replication.expression_facts import (
+    is_same_for_table,
+    is_volatile,
+    volatile_names,
+)
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.flow import selection
 from molecule.expression.names import Names
@@ -61,6 +66,21 @@ class TableRoutes:
     def table_name(self, write: StepNode) -> str:
         """Return the table to which a step writes the rows."""
         return str(write.component.table_name(self.sample, self._context.names))
+
+    def reachable(self, steps: Sequence[StepNode]) -> Iterator[StepNode]:
+        """Yield the steps, without those steps and paths that only serve other tables."""
+        volatile = self._shape.volatile or volatile_names(())
+        for step in steps:
+            is_certain = is_same_for_table(step.when, volatile)
+            if is_certain and not selection.holds(step, self.sample, self._context.names):
+                continue
+            paths = step.paths
+            selects = step.capabilities.purpose is Purpose.SELECT
+            if is_certain and selects and is_same_for_table(step.config, volatile):
+                if (emit := self._run(step, self.sample)) is None:
+                    return
+                paths = {name: path for name, path in paths.items() if name == emit.path}
+            yield replace(step, paths={at: tuple(self.reachable(one)) for at, one in paths.items()})
 
     def transform(self, steps: Sequence[StepNode], row: Document) -> Document | None:
         """Return what the steps of a route make of a row, or None if they drop it."""

@@ -10,7 +10,7 @@ from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.replication.catalog import SourceTable, read_tables
 from molecule.connectors.sql.replication.catalog_fingerprint import read_fingerprint
 from molecule.connectors.sql.replication.hashing import Hasher
-from molecule.connectors.sql.replication.trigger import plans
+from molecule.connectors.sql.replication.trigger import lost_columns, plans
 from molecule.connectors.sql.replication.trigger.plans import Plan
 from molecule.connectors.sql.replication.trigger.publication import Publication
 from molecule.connectors.sql.replication.trigger.settings import Method, Settings
@@ -106,7 +106,11 @@ class TableSet:
         planned = self._choose_plans(await self._select(found))
         chosen = [copy for plan in planned for copy in await self._copies(plan)]
         for table in {one for one in self if one.state.origin} - {one for one, _ in chosen}:
-            table.stop(Phase.DROPPED)
+            first = self._tables.get(table.state.origin, table).state
+            if first.missing_columns and first.phase == Phase.FAILING:
+                table.stop(Phase.FAILING, first.error)
+            else:
+                table.stop(Phase.DROPPED)
             table.abandon_executions()
         chosen = list(_with_own_places(chosen))
         captured = {one.source.name: one.source for _, one in chosen if one.method is Method.CDC}
@@ -127,9 +131,10 @@ class TableSet:
     async def _copies(self, plan: Plan) -> list[tuple[Table, Plan]]:
         """Return the copies of one source table, each with its plan."""
         first = self._tables[plan.source.name]
-        if self._context.destinations_of is None:
-            return [(first, plan)]
         try:
+            self._require_columns(first)
+            if self._context.destinations_of is None:
+                return [(first, plan)]
             destinations = self._context.destinations_of(first.state)
         except StepError as error:
             first.stop(Phase.FAILING, error.message)
@@ -147,6 +152,18 @@ class TableSet:
             table.state = table.state.as_copy_of(first.state)
             copies.append((table, plans.for_destination(plan, destination)))
         return copies
+
+    def _require_columns(self, table: Table) -> None:
+        """Raise `StepError` if the table has lost a column on which a step relies."""
+        state, uses_of = table.state, self._context.column_uses_of
+        if not state.lost_columns or uses_of is None:
+            return
+        if missing := list(lost_columns.in_use(state, uses_of(state))):
+            table.state = replace(
+                state, missing_columns={one.name: one.new_name for one in missing}
+            )
+            fix = "change the step or restore the column, and the table is loaded again"
+            raise setup_error(f"{missing[0]}; {fix}", "missing_field")
 
     async def _select(self, found: dict[str, SourceTable]) -> dict[str, SourceTable]:
         """Classify the columns of each table, and return the tables that are not skipped."""
@@ -188,6 +205,8 @@ class TableSet:
         columns = state.columns
         table.state = replace(
             state,
+            lost_columns=lost_columns.remember(before, state),
+            missing_columns={},
             source=source.source,
             key=source.key if columns.keys() >= set(source.key) else [],
             hashed=[name for name in state.hashed if name in columns],
