@@ -5,6 +5,7 @@ Invariant: a state is committed only after all records that the tap printed befo
 
 import time
 import uuid
+from collections import Counter
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
 from typing import Any, Final
@@ -15,6 +16,7 @@ from molecule.connectors.singer.schemas import declared_types
 from molecule.sdk import programs
 
 _BUFFER_BYTES_MAX: Final = 4 * 1024 * 1024
+_WHOLE_RECORDS_MAX: Final = 10_000
 _BUFFER_S_MAX: Final = 2.0
 _STATE_BYTES_MAX: Final = 1024 * 1024
 """A state must fit into a log entry together with submissions."""
@@ -55,13 +57,16 @@ class Bookmark:
 
 
 class Sync:
-    """Buffers at most one batch of records, so that frequent states do not make batches small."""
+    """Buffers at most one batch of records, so that frequent states do not make batches small.
+
+    Without a batch size, it submits each stream as a whole once the tap has succeeded.
+    """
 
     def __init__(
         self,
         context: sdk.TriggerContext,
         bookmark: Bookmark,
-        batch_size: int,
+        batch_size: int | None,
         fields: Mapping[str, Mapping[str, bool]],
     ) -> None:
         # Some taps ignore the selection of fields.
@@ -75,6 +80,7 @@ class Sync:
         self._schemas: dict[str, Any] = {}
         self._submitted: set[str] = set()
         self._count = self._size_bytes = 0
+        self._stream_bytes = Counter[str]()
         self._flushed_s = time.monotonic()
         self.streams: set[str] = set()
         """The streams for which the tap has printed a schema or a record."""
@@ -96,17 +102,32 @@ class Sync:
                     name = message["stream"]
                     if (stream := ids.get(name, name if others else None)) is None:
                         continue
-                    if self._count >= self._batch_size or self._size_bytes >= _BUFFER_BYTES_MAX:
+                    if self._is_full(stream, len(line), output):
                         await self._flush()
                     self._add(stream, message["record"], len(line))
-                if time.monotonic() - self._flushed_s >= _BUFFER_S_MAX:
+                if self._batch_size and time.monotonic() - self._flushed_s >= _BUFFER_S_MAX:
                     await self._flush()
         except sdk.StepError:
             # Without a new state, the next run prints the buffered records again.
-            if self._state != self._bookmark.position.state:
+            if self._batch_size and self._state != self._bookmark.position.state:
                 await self._flush()
             raise
         await self._flush()
+
+    def _is_full(self, stream: str, size_bytes: int, output: Output) -> bool:
+        """Return whether the next record starts a new batch. Raises `StepError` if it must not."""
+        if self._batch_size is not None:
+            return self._count >= self._batch_size or self._size_bytes >= _BUFFER_BYTES_MAX
+        count = len(self._records.get(stream, ()))
+        if count >= _WHOLE_RECORDS_MAX or self._stream_bytes[stream] >= _BUFFER_BYTES_MAX:
+            raise output.error(
+                f"printed over {_WHOLE_RECORDS_MAX:,} records or {_BUFFER_BYTES_MAX >> 20} MiB "
+                f"for {stream}, but the process replaces a table and needs them in one execution; "
+                "use `sql.upsert` or `mode: merge` instead",
+                "singer_stream",
+            )
+        self._stream_bytes[stream] += size_bytes
+        return False
 
     def _add(self, stream: str, record: dict[str, Any], size_bytes: int) -> None:
         for name in self._excluded.get(stream, ()):
@@ -142,6 +163,7 @@ class Sync:
                 list(self._records.items()),
                 to_submission=self._submission,
                 to_dead_letters=_dead_letters,
+                per_commit=None if self._batch_size else 1,
             )
         self._submitted.update(self._records)
         self._records, self._count, self._size_bytes = {}, 0, 0

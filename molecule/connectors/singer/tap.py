@@ -9,6 +9,7 @@ from molecule.connectors.singer.connector import Singer
 from molecule.connectors.singer.sync import Bookmark, Position, Sync
 from molecule.sdk import programs
 
+_FULL: Final = "FULL_TABLE"
 _BACKOFF_S: Final = (0, 15, 60, 300, 900)
 
 
@@ -63,10 +64,19 @@ class Tap(sdk.Capabilities):
     def __init__(self, config: sdk.Config) -> None:
         self._selection = _read_selection(config)
         self._fields = _read_fields(config)
-        self._batch_size = config.integer("batch")
+        self._batch_size: int | None = config.integer("batch")
+        self._resumes = True
         self._every_s = config.duration_ms("every") / 1000
         if self._every_s <= 0:
             raise sdk.InvalidConfig("every: must be greater than 0")
+
+    def deliver_whole_lists(self, *, from_start: bool) -> bool:
+        """Start one execution per stream and sync, unless a stream is set to be incremental."""
+        methods = (one.get("replication-method", _FULL) for one in self._selection.values())
+        if any(method != _FULL for method in methods):
+            return False
+        self._batch_size, self._resumes = None, not from_start
+        return True
 
     async def run(self, context: sdk.TriggerContext) -> None:
         """Sync until cancelled."""
@@ -105,7 +115,7 @@ class Tap(sdk.Capabilities):
                 catalog.select_fields(catalog.find(streams, name), fields)
             ids = catalog.ids_by_name(streams)
             arguments += [f"--{client.selection}", programs.dumps({"streams": streams})]
-        if bookmark.position.state is not None:
+        if self._resumes and bookmark.position.state is not None:
             arguments += ["--state", programs.dumps(bookmark.position.state)]
         sync = Sync(context, bookmark, self._batch_size, self._fields)
         async with client.run("tap", arguments) as output:

@@ -23,15 +23,6 @@ def _mistakes(definition: ProcessDefinition, step: StepNode) -> Iterator[tuple[s
                 "this bookmark is stored before its rows are written, so a failure would skip them",
                 "move the step after the write, or use a persistent variable",
             )
-    if step_roles.needs_all_rows(step):
-        for source in reversed(list(step_roles.before(steps, step.path))):
-            if step_roles.saves_progress(source):
-                yield (
-                    f"step {source.path} outputs only new rows, so the others would be deleted",
-                    "use `sql.upsert`, or `children` if each document is a parent",
-                )
-            if step_roles.may_split(source):
-                break
 
 
 def _writes_outside(step: StepNode) -> bool:

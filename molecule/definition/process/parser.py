@@ -23,6 +23,7 @@ from molecule.definition.process import (
 from molecule.definition.process.checks import (
     batch_obstacles,
     not_found_checks,
+    partial_replacements,
     replacement_checks,
     spread_checks,
     volatile_checks,
@@ -109,6 +110,7 @@ def parse_process(
             steps = StepParser(reader, registry, file, connections, defaults, index)
             definition = _ProcessParser(root, reader, steps, auto_batches).read()
         if definition is not None and not findings.errors:
+            partial_replacements.check(definition, findings)
             replacement_checks.check_blocks(definition, findings)
         errors = findings.in_order()
         if definition is not None and not errors:
@@ -190,7 +192,6 @@ class _ProcessParser:
         )
         if trigger is None:
             return None
-        replacement_checks.check(filled, self.reader, trigger, steps)
         steps, shape = row_shape.apply(trigger, steps, self.steps)
         row_reports.connect(trigger, steps)
         definition = ProcessDefinition(
