@@ -63,6 +63,8 @@ class _Walker:
 
     def _after(self, step: StepNode, at: Coverage) -> Coverage:
         flow, declared = step.data_flow, step.capabilities
+        if declared.gathers_executions:
+            return at._replace(is_certain=False)
         if step.output.mode is not OutputMode.REPLACE and not declared.claims_keys:
             return at
         if flow.extent in _INCOMPLETE:
