@@ -20,6 +20,7 @@ class Skip(StrEnum):
     NEEDS_EVENT = "needs_event"
     TRIGGER_CHANGED = "trigger_changed"
     NOT_REPRODUCED = "not_reproduced"
+    UNKNOWN_STATE = "unknown_state"
 
 
 EXPLANATIONS: Final[Mapping[Skip, str]] = {
@@ -38,6 +39,10 @@ EXPLANATIONS: Final[Mapping[Skip, str]] = {
     Skip.NEEDS_EVENT: "The process needs a signal, an approval or the items of a queue.",
     Skip.TRIGGER_CHANGED: "The trigger has changed, and only what the old one read is stored.",
     Skip.NOT_REPRODUCED: "Neither version gets as far with today's data as the execution did.",
+    Skip.UNKNOWN_STATE: (
+        "The effect of the change may depend on stored state that is no longer known. Cover it "
+        "with a test case."
+    ),
 }
 
 

@@ -62,6 +62,11 @@ class InMemoryCluster:
         self.calls = self._start()
 
     def _start(self) -> ClusterOperations:
+        self._set_up()
+        self._submit(self._execution)
+        return self.next_owner()
+
+    def _set_up(self) -> None:
         environment, self._machine = self._environment, StateMachine()
         claim = c.ClaimLeadership(node=_NODE, rules_version=RULES_VERSION)
         self._must_apply(claim_leadership=claim)
@@ -82,8 +87,6 @@ class InMemoryCluster:
             value=orjson.dumps(site_event_streams.UNRESTRICTED),
         )
         self._must_apply(change_access=c.ChangeAccess(changes=[anywhere]))
-        self._submit(self._execution)
-        return self.next_owner()
 
     def _submit(self, execution: str) -> None:
         submission = c.SubmitExecution(
@@ -233,7 +236,10 @@ class InMemoryCluster:
                 unique=row["unique"],
                 tags=row.get("tags", ""),
             )
-            self._must_apply(edit_table=c.EditTable(environment=self._environment, change=put))
+            self._put_copy(c.EditTable(environment=self._environment, change=put))
+
+    def _put_copy(self, edit: c.EditTable) -> None:
+        self._must_apply(edit_table=edit)
 
     def _must_apply(self, **kind: Any) -> Applied:
         outcome = self._apply(c.Command(version=1, **kind))

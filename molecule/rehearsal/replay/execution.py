@@ -4,9 +4,9 @@ Invariant: a write is only recorded. Key tables, claims and queues are copies in
 """
 
 import asyncio
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from molecule.component.contract import JointRows, Receipt, Reply, Request
 from molecule.component.triggering import TRIGGER_PROPERTY
@@ -37,10 +37,12 @@ from molecule.rehearsal.in_memory_cluster import InMemoryCluster
 from molecule.rehearsal.mock_approvers import MockApprovers
 from molecule.rehearsal.mock_targets import MissingAnswer, MockTargets
 from molecule.rehearsal.replay.reads import SharedReads
+from molecule.rehearsal.replay.stored_state import COMMANDS, StateUse, StoredState
 from molecule.rehearsal.replay.versions import Version
 from molecule.rehearsal.simulated_execution import EndlessExecution, RunResult, SimulatedExecution
 from molecule.rehearsal.simulation_dependencies import Surroundings
 from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client.cluster_operations import ClusterOperations
 from molecule.worker.steps.extension_calls import adapted
 from molecule.worker.steps.long_lists import LongLists
@@ -73,6 +75,7 @@ class Replayed:
     """The document with which the execution failed, if it is known."""
     replies: Sequence[tuple[StepNode, Reply]] = ()
     """The responses that steps used, in order."""
+    state: StateUse = field(default_factory=StateUse)
 
     @property
     def has_failed(self) -> bool:
@@ -84,15 +87,11 @@ class Replayed:
 class _Cluster(InMemoryCluster):
     """Shares stored content between the versions, and starts only for a process that needs it."""
 
-    def __init__(self, version: Version, facts: ExecutionFacts, reads: SharedReads) -> None:
-        self._is_used, self._reads = version.uses_cluster, reads
-
-        async def read_row(table: str, by: str, key: str) -> Mapping[str, Any] | None:
-            # Today's watermark would select none of the rows that past executions loaded.
-            return None if table in version.variable_tables else await reads.row(table, by, key)
-
-        at_ms = facts.submitted_at_ms
-        super().__init__(facts.execution, reads.environment, at_ms=at_ms, read_row=read_row)
+    def __init__(
+        self, version: Version, facts: ExecutionFacts, reads: SharedReads, state: StoredState | None
+    ) -> None:
+        self._is_used, self._reads, self._state = version.uses_cluster, reads, state
+        super().__init__(facts.execution, reads.environment, at_ms=facts.submitted_at_ms)
 
     def _start(self) -> ClusterOperations:
         if self._is_used:
@@ -102,10 +101,19 @@ class _Cluster(InMemoryCluster):
     def confirm(self, confirmations: tuple[Confirmed, ...]) -> None:
         if self._is_used:
             super().confirm(confirmations)
+        if self._state is not None:
+            self._state.confirm(confirmations)
 
     def checkpoint(self, sequence: int) -> None:
         if self._is_used:
             super().checkpoint(sequence)
+        if self._state is not None:
+            self._state.checkpoint(sequence)
+
+    async def ask(self, command: c.Command) -> w.WordOutcome:
+        if self._state is not None and command.WhichOneof("kind") in COMMANDS:
+            return await self._state.ask(command)
+        return await super().ask(command)
 
     async def put(self, content: bytes) -> c.DocumentRef:
         return await self._reads.put(content)
@@ -124,6 +132,7 @@ class ReplayedExecution(SimulatedExecution):
         inputs: tuple[Document, ...],
         reads: SharedReads,
         *,
+        state: StoredState | None,
         has_new_trigger: bool,
     ) -> None:
         services = reads.services
@@ -131,19 +140,24 @@ class ReplayedExecution(SimulatedExecution):
         world = Surroundings(
             MockTargets({}),
             MockApprovers({}, {}, {}),
-            _Cluster(version, facts, reads),
+            _Cluster(version, facts, reads, state),
             services.step_executor,
             LongLists,
         )
         super().__init__(version.process, case, services.limits, world=world)
         self._version, self._facts, self._inputs, self._reads = version, facts, inputs, reads
         self._has_new_trigger = has_new_trigger
+        self._use = state.use if state else StateUse()
+        self._caches = state.caches if state else self._caches
         self._writes: list[Write] = []
         self._failing: dict[str, Document] = {}
         self._replies: list[tuple[StepNode, Reply]] = []
 
     async def replay(self) -> Replayed:
         """Run the execution as far as it can go without sending a write."""
+        return replace(await self._replay(), state=self._use)
+
+    async def _replay(self) -> Replayed:
         try:
             result = await self.run()
             name = failed_steps.sample_name(result.failure.step) if result.failure else ""
@@ -220,8 +234,13 @@ class ReplayedExecution(SimulatedExecution):
         if step.spec.reads_outside:
             raise NotReplayable(Skip.NEEDS_EVENT)
         is_lasting = step.effect is not Effect.PURE and step.spec.inside == "cluster"
-        if is_lasting and not step_roles.saves_progress(step):
+        if step_roles.saves_progress(step):
+            self._use.filters.append(len(self._writes))  # It protects only the later writes.
+        elif is_lasting:
             self._record(step, item.effect_key, [item.request])
+        # Nothing shows what a cache held, or which keys were claimed before the first execution.
+        if step.spec.inside == "worker" or step.capabilities.claims_keys:
+            self._use.is_guessed |= step.output.mode is not OutputMode.KEEP
         return await super()._perform(item)
 
     async def _read(self, item: PerformRequest, batch: PreparedWrite | None) -> Reply | Failure:

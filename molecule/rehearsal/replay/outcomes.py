@@ -1,6 +1,7 @@
 """Decide the outcome of one replayed execution, and describe it as an example.
 
-Invariant: an execution is `same` only if both versions ran to their end.
+Invariant: an execution is `same` only if both versions ran to their end, and no guess about
+stored state could hide a difference.
 """
 
 import zlib
@@ -74,6 +75,17 @@ class BothRuns:
         return skipped(reason) if (reason := self._doubt()) else {"outcome": "same"}
 
     @property
+    def may_have_dropped_too_much(self) -> bool:
+        """Whether the edit could matter for a duplicate that the real execution let pass.
+
+        A real claim from before the replay's first execution expires earlier than its copy.
+        """
+        old, new = self.before, self.after
+        is_confirmed = not old.writes and len(old.result.steps) == self.execution["steps"]
+        is_edited = old.version.behaviour != new.version.behaviour
+        return old.state.has_duplicates and is_edited and not is_confirmed
+
+    @property
     def _had_completed(self) -> bool:
         return bool(self.execution["state"] == ExecutionState.COMPLETED)
 
@@ -131,13 +143,25 @@ class BothRuns:
         old = self.before.version
         if old.source != self.after.version.source:
             return Skip.TRIGGER_CHANGED
+        if self._depends_on_unknown_state():
+            return Skip.UNKNOWN_STATE
         if not self._had_completed:
             return None
         is_idle = old.deliveries and old.deliveries.isdisjoint(w.step for w in self.before.writes)
         is_active = self.execution["version"] == old.process.version
         if self.before.has_failed and (is_active or self.reads.is_current):
             return Skip.NOT_REPRODUCED
-        return Skip.NOT_REPRODUCED if is_idle and self.reads.is_current else None
+        state = self.before.state
+        is_explained = state.has_duplicates or state.has_baseline or not self.reads.is_current
+        return Skip.NOT_REPRODUCED if is_idle and not is_explained else None
+
+    def _depends_on_unknown_state(self) -> bool:
+        old, new = self.before, self.after
+        # Claims and cursors start empty, so all documents that the real ones passed are compared.
+        if (old.version.filters, old.state.filters) != (new.version.filters, new.state.filters):
+            return True
+        is_guessed = any(run.state.is_guessed or run.state.lacks_baseline for run in (old, new))
+        return is_guessed and old.version.behaviour != new.version.behaviour
 
     def _changed(
         self, outcome: ChangedOutcome, changes: Differences, failure: Failure | None

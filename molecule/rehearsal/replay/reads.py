@@ -56,7 +56,9 @@ class SharedReads:
     """Whether a step has seen today's data instead of the execution's."""
     quoted: dict[str, str] = field(default_factory=dict)
     held_bytes: int = 0
-    _contents: dict[str, bytes] = field(default_factory=dict)
+    contents: dict[str, bytes] = field(default_factory=dict)
+    hidden_rows: set[tuple[str, str, str]] = field(default_factory=set)
+    """The lookups that were not answered with today's row."""
     _rows: dict[tuple[str, str, str], Mapping[str, Any] | None] = field(default_factory=dict)
     _asked: Counter[bytes] = field(default_factory=Counter)
     _answers: dict[tuple[bytes, int], Reply | Failure] = field(default_factory=dict)
@@ -70,9 +72,9 @@ class SharedReads:
     async def keep(self, content: bytes) -> DocumentRef:
         """Hold content in memory, where an execution would store it in the cluster."""
         digest = Digest(hashlib.sha256(content).hexdigest())
-        if digest not in self._contents:
+        if digest not in self.contents:
             self.reserve(len(content))
-            self._contents[digest] = content
+            self.contents[digest] = content
         return DocumentRef(digest, len(content))
 
     async def put(self, content: bytes) -> c.DocumentRef:
@@ -82,7 +84,7 @@ class SharedReads:
 
     async def fetch(self, part: DocumentRef | c.DocumentRef) -> bytes:
         """Return content that was kept here, or that the cluster stores."""
-        if (content := self._contents.get(part.digest)) is not None:
+        if (content := self.contents.get(part.digest)) is not None:
             return content
         request = w.DocumentGet(reference=c.DocumentRef(digest=part.digest))
         answer = await self.services.calls.call(w.FromWorker(document_get=request))
@@ -95,14 +97,14 @@ class SharedReads:
         name = (table, by, key)
         if name not in self._rows:
             rows = dry_run.ClusterRows(self.environment, self.services)
-            self._rows[name], self.is_current = await rows.read(*name), True
+            self._rows[name] = await rows.read(*name)
         return self._rows[name]
 
     def tables(self) -> dict[str, dict[str, Any]]:
         """Return the key table rows that were read, as a test case lists them."""
         tables: dict[str, dict[str, Any]] = {}
-        for (table, _, _), row in self._rows.items():
-            if row is not None:
+        for (table, by, key), row in self._rows.items():
+            if row is not None and (table, by, key) not in self.hidden_rows:
                 tables.setdefault(table, {})[row["key"]] = row["value"]
         return tables
 

@@ -12,11 +12,12 @@ from molecule.data.batches.contract import BatchOperation
 from molecule.definition import package
 from molecule.definition.analysis import step_roles
 from molecule.definition.process import state_usage
-from molecule.definition.process.model import StepNode
+from molecule.definition.process.model import OutputMode, StepNode
 from molecule.definition.shapes.declared import record_schema_of
 from molecule.expression.expression import Expression, Expressions
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.effect import Effect
+from molecule.rehearsal.replay import behaviour
 
 _IN_REQUEST: Final = frozenset(
     {FieldKind.EXPRESSION, FieldKind.MAPPING, FieldKind.TEMPLATE, FieldKind.SCHEMA}
@@ -53,6 +54,29 @@ class Version:
             step.path: self._describe(step) for step in steps if step.kind == "operation"
         }
         self.uses_cluster = any(step.spec.inside == "cluster" for step in steps)
+        self.uses_state = any(map(_uses_state, steps))
+        writes = [
+            step
+            for step in steps
+            if _uses_state(step)
+            and step.effect is not Effect.PURE
+            and "table" in step.config
+            and step.spec.inside
+        ]
+        self.written_tables = {step.config.text("table") for step in writes}
+        self.uses_write_results = any(step.output.mode is not OutputMode.KEEP for step in writes)
+        self.filters = (
+            [
+                self.operations[step.path].identity
+                for step in steps
+                if step_roles.saves_progress(step)
+            ],
+            sorted(plan.name for plan in definition.progress.baselines.values()),
+        )
+        """The settings that decide which documents are skipped because of earlier executions."""
+        self.behaviour = (
+            behaviour.describe(self.process, files, limits) if self.uses_state else None
+        )
         self.deliveries = {
             step.path for step in steps if step_roles.delivers(step) and step.connections
         }
@@ -88,6 +112,12 @@ class Version:
         settings = _settings(connection.config, connection.spec.fields, _NOT_ADDRESSES)
         settings.pop("pool", None)
         return {f"connection {name}": settings | {"credentials": connection.credentials}}
+
+
+def _uses_state(step: StepNode) -> bool:
+    """Return whether the step may read what an earlier execution stored."""
+    only_sends = step.capabilities.hands_over or step.capabilities.notifies_people
+    return step.spec.inside in ("cluster", "worker") and not only_sends
 
 
 def _settings(

@@ -1,12 +1,13 @@
-"""Replay past executions in a worker, one page at a time and newest first.
+"""Replay past executions in a worker, one page at a time.
 
-Invariant: a replay commits nothing, and keeps no payload after a page has been returned.
+Invariant: a replay commits nothing, and this process keeps no payload between pages.
 """
 
 import asyncio
 import contextlib
+import secrets
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 import orjson
@@ -26,6 +27,7 @@ from molecule.node.design.replay.progress import Progress
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.storage import sql_queries
+from molecule.storage.history.history_search import Order
 from molecule.storage.row_types import HistoryQuery, HistoryRow
 from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import worker_pb2 as w
@@ -34,7 +36,11 @@ WINDOW_MS: Final = 7 * 86_400_000
 LIMIT: Final = 10_000
 _PAGE_SIZE_MAX: Final = 200
 _PAGE_BYTES_MAX: Final = 2 * 1024 * 1024
-_FACTS: Final = ("id", "origin", "state", "version", "accepted_at_ms", "begins_at", "track")
+_OLDEST_FIRST: Final = Order("accepted", descending=False)
+_FACTS: Final = (
+    *("id", "origin", "state", "version", "accepted_at_ms", "begins_at", "track"),
+    *("steps", "dead_letters", "caught_errors", "documents_failed"),
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,9 +75,7 @@ class Replays:
             progress = Progress.of_cursor(cursor)
         else:
             window_ms, limit = fields.get("window_ms", WINDOW_MS), fields.get("limit", LIMIT)
-            progress = await self._start(comparison, window_ms, limit)
-            if only := fields.get("execution"):
-                progress.only, progress.total = frozenset([only]), 1
+            progress = await self._start(comparison, window_ms, limit, fields.get("execution"))
         if progress.digest != comparison.digest:
             raise Conflict("one of the two versions changed during the replay: start it again")
         # The summary and the cursor name fields, and no response filter can remove them there.
@@ -90,24 +94,53 @@ class Replays:
         row = await self.store.history_one(name)
         if row is None or (row.environment, row.process) != (comparison.environment, call.name):
             raise NotFound(f"{call.name} has no finished execution {name} in this environment")
-        executions, files = await self._inputs([row], await self._sampled_steps(comparison))
+        sampled, _ = await self._describe(comparison)
+        executions, files = await self._inputs([row], sampled)
         if reason := executions[0].get("skip"):
             raise NotFound(f"{name} cannot become a test case. {EXPLANATIONS[reason]}")
         arguments = {"executions": executions, "expect": call.arguments.get("expect", "baseline")}
         return await self._run(Task.REPLAY_TEST_CASE, comparison, arguments, files)
 
-    async def _start(self, comparison: Comparison, window_ms: int, limit: int) -> Progress:
+    async def _start(
+        self, comparison: Comparison, window_ms: int, limit: int, only: str | None = None
+    ) -> Progress:
         until_ms = self.now_ms() + 1
         progress = Progress(
             digest=comparison.digest, since_ms=max(until_ms - window_ms, 0), until_ms=until_ms
         )
-        progress.total = await self.store.reports.count(_query(comparison, progress), limit)
-        progress.sampled = await self._sampled_steps(comparison)
+        progress.sampled, progress.carries_state = await self._describe(comparison)
+        if only:
+            progress.only, progress.total = frozenset([only]), 1
+            return progress
+        query = _query(comparison, progress)
+        progress.total = await self.store.reports.count(query, limit)
+        if progress.carries_state and progress.total == limit:
+            progress.first_ended_ms = await self._end_of_oldest(query, limit)
         return progress
 
-    async def _sampled_steps(self, comparison: Comparison) -> list[str]:
+    async def _describe(self, comparison: Comparison) -> tuple[list[str], bool]:
         reply = await self._run(Task.REPLAY, comparison, {"executions": []}, {})
-        return list(reply["sampled"])
+        return reply["sampled"], reply["carries_state"]
+
+    async def _end_of_oldest(self, query: HistoryQuery, count: int) -> int:
+        """Return when the oldest of the `count` newest executions ended."""
+        cursor, size = "", self.store.page_size_max
+        while True:
+            page = await self.store.history(query, cursor=cursor, limit=min(size, count))
+            cursor, count = page.cursor, count - len(page.rows)
+            if not (cursor and count):
+                return page.rows[-1].ended_at_ms if cursor else 0
+
+    async def _next_rows(
+        self, query: HistoryQuery, progress: Progress, size: int
+    ) -> tuple[Sequence[HistoryRow], bool]:
+        """Return the executions of the next page, and whether more follow."""
+        if progress.carries_state:
+            order = replace(_OLDEST_FIRST, after=progress.after)
+            rows = await self.store.reports.sorted_rows(query, order, size + 1)
+            return rows[:size], len(rows) > size
+        page = await self.store.history(query, cursor=progress.position, limit=size)
+        return page.rows, bool(page.cursor)
 
     async def _advance(
         self, comparison: Comparison, progress: Progress, *, has_details: bool
@@ -116,9 +149,23 @@ class Replays:
         size = min(progress.page_size, progress.total - progress.done, _PAGE_SIZE_MAX)
         size = max(1, min(size, self.store.page_size_max))
         query = _query(comparison, progress)
-        page = await self.store.history(query, cursor=progress.position, limit=size)
-        executions, files = await self._inputs(page.rows, progress.sampled)
-        arguments = {"executions": executions, "reads": progress.reads}
+        rows, has_more = await self._next_rows(query, progress, size)
+        executions, files = await self._inputs(rows, progress.sampled)
+        state = secrets.token_hex(16)
+        arguments = {
+            "executions": executions,
+            "reads": progress.reads,
+            "remaining": progress.total - progress.done,
+            "state": comparison.digest + progress.state,
+            "next_state": comparison.digest + state,
+        }
+        if progress.carries_state and progress.only and rows:
+            order = Order(_OLDEST_FIRST.field, descending=True, after=_OLDEST_FIRST.key(rows[0]))
+            before = await self.store.reports.sorted_rows(
+                replace(query, only=None), order, _PAGE_SIZE_MAX
+            )
+            earlier, inputs = await self._inputs(before, progress.sampled)
+            arguments["earlier"], files = earlier[::-1], files | inputs
         reply = await self._run(Task.REPLAY, comparison, arguments, files)
         results, examples = reply["results"], []
         for execution, result in zip(executions, results, strict=False):
@@ -128,10 +175,12 @@ class Replays:
             if has_details and "example" in result and progress.add_details(result):
                 examples.append(result["example"])
         progress.reads, progress.page_size = reply["reads"], 2 * len(results) + 1
-        if len(results) == len(page.rows) and not page.cursor:
+        if len(results) == len(rows) and not has_more:
             progress.total = progress.done
+        elif progress.carries_state:
+            progress.after, progress.state = _OLDEST_FIRST.key(rows[len(results) - 1]), state
         else:
-            progress.position = sql_queries.history_cursor(page.rows[len(results) - 1])
+            progress.position = sql_queries.history_cursor(rows[len(results) - 1])
         return examples
 
     async def _inputs(
@@ -181,7 +230,7 @@ def _query(comparison: Comparison, progress: Progress) -> HistoryQuery:
     return HistoryQuery(
         process=comparison.process,
         environment=comparison.environment,
-        ended_from_ms=progress.since_ms,
+        ended_from_ms=max(progress.since_ms, progress.first_ended_ms),
         ended_to_ms=progress.until_ms,
         only=progress.only,
     )

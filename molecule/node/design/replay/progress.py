@@ -1,4 +1,4 @@
-"""Add up the pages of a replay. The totals travel in the cursor, so no node keeps any state.
+"""Add up the pages of a replay. The totals travel in the cursor, so any node can continue.
 
 A caller can alter its cursor. A decision must therefore rest on `Replays.verdict`, not on a page.
 """
@@ -6,7 +6,7 @@ A caller can alter its cursor. A decision must therefore rest on `Replays.verdic
 import base64
 from collections import Counter
 from collections.abc import Mapping
-from typing import Any, Final, Self
+from typing import Annotated, Any, Final, Self
 
 from pydantic import BaseModel, Field, NonNegativeInt
 
@@ -18,6 +18,7 @@ _FIELDS_MAX: Final = 50
 _NAMED_FIELDS_MAX: Final = 3
 _EXAMPLES_PER_KIND: Final = 3
 _KINDS_PER_OUTCOME: Final = 7
+_Time = Annotated[int, Field(ge=0, lt=2**53)]
 
 
 class Progress(BaseModel):
@@ -25,10 +26,18 @@ class Progress(BaseModel):
 
     digest: str
     only: frozenset[str] | None = Field(None, max_length=1)
-    since_ms: int = Field(ge=0, lt=2**53)
-    until_ms: int = Field(ge=0, lt=2**53)
+    since_ms: _Time
+    until_ms: _Time
     total: NonNegativeInt = 0
     position: str = ""
+    carries_state: bool = False
+    """Whether the executions run in the order of their acceptance, instead of newest first."""
+    after: tuple[_Time, str] | None = None
+    """The position in that order."""
+    first_ended_ms: _Time = 0
+    """In that order, the time from which the executions are within the limit."""
+    state: str = Field("", max_length=64)
+    """The secret name under which a worker holds the stored state that the last page left."""
     sampled: list[str] = Field(default_factory=list, max_length=1_000)
     """The steps whose recorded outputs hold responses."""
     page_size: int = Field(50, ge=1)
