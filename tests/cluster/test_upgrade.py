@@ -180,7 +180,12 @@ async def old_software_stops(cluster: MixedVersionCluster, node: str, release: s
 
     async def look() -> bool | None:
         logged = cluster.log(node)[written:]
-        refusals = ("does not know", "the snapshot follows rules", "unsupported rules version")
+        refusals = (
+            "does not know",
+            "the snapshot follows rules",
+            "unsupported rules version",
+            "the snapshot contains the unknown table",
+        )
         return any(refusal in logged for refusal in refusals) or None
 
     await wait_for(look, "the old node to stop", 120, lambda: cluster.log(node)[written:])
