@@ -20,7 +20,7 @@ from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import CommonOptions, checked_filters, confirm, parse_time_ms
 from molecule.cli.client.polling import pause
 from molecule.client import routes
-from molecule.model.runtime.bulk_actions import DEAD_LETTER_ACTIONS, ITEMS_MAX, REPAIR
+from molecule.model.runtime.bulk_actions import DEAD_LETTER_ACTIONS, ITEMS_MAX, REPAIR, RESENDING
 
 if TYPE_CHECKING:
     from molecule.model.responses.bulk_actions import BulkShape
@@ -134,6 +134,8 @@ def run_bulk_action(
             f"plan bulk {action}", body={**body, "plan": True}
         )
         planned = cluster.request(plan_request).value
+        if action == REPAIR and not planned["items"]:
+            output.print_status(f"no failure is open; {RESENDING}")
         if bulk_options.plan:
             _show_plan(planned, shared)
             return ExitCode.DONE
@@ -142,6 +144,10 @@ def run_bulk_action(
             return ExitCode.DONE
         for effect in planned["effects"]:
             output.print_status(f"- {effect}")
+        if records := dict.fromkeys(
+            filter(None, (s.get("record") for s in planned.get("samples", ())))
+        ):
+            output.print_status(f"the records include: {'; '.join(records)}")
         total = _total(action, planned, bulk_options)
         count = output.pluralize(total or planned["matching"], "item")
         confirm(
@@ -263,5 +269,5 @@ def _show_plan(planned: "BulkShape", shared: CommonOptions) -> None:
     output.print_table(planned["kinds"], kinds)
     print()
     output.print_table(
-        planned["samples"], ("id", "process", "state", "step", "error", "reason", "track")
+        planned["samples"], ("id", "record", "process", "state", "step", "error", "reason", "track")
     )

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 from molecule.component.field_changes import FieldChanges, field_changes_of
 from molecule.definition.analysis import step_roles
 from molecule.definition.process import state_usage
-from molecule.definition.process.model import OutputMode, StepNode
+from molecule.definition.process.model import OutputMode, StepNode, WhenEmpty
 from molecule.model.effect import Effect, WriteKind
 
 _NAME: Final = re.compile(r"\w+")
@@ -57,7 +57,7 @@ def _lookups(steps: Sequence[StepNode], every: list[StepNode], write: StepNode) 
     changed = {one.connection for one in later if step_roles.delivers(one)}
     for at, read in enumerate(earlier):
         is_lookup = read.kind == "operation" and read.effect is Effect.PURE
-        if not is_lookup or read.connection not in changed or not _keeps_record(read):
+        if not is_lookup or read.connection not in changed or not _keeps_record(read, every):
             continue
         between = earlier[at + 1 :]
         conditions = (
@@ -73,11 +73,12 @@ def _lookups(steps: Sequence[StepNode], every: list[StepNode], write: StepNode) 
             yield read.path
 
 
-def _keeps_record(read: StepNode) -> bool:
+def _keeps_record(read: StepNode, every: list[StepNode]) -> bool:
     """Return whether a read answers a question about its document, unlike a source of rows."""
     if read.output.mode is OutputMode.REPLACE:
-        expressions = state_usage.expressions_in(read.config)
-        return any(not one.is_constant for one in expressions)
+        has_question = any(not one.is_constant for one in state_usage.expressions_in(read.config))
+        is_kept = any({"parent", "properties"} & (one.variables_read or set()) for one in every)
+        return has_question and (is_kept or read.when_empty is WhenEmpty.HAND_ON)
     return read.output.mode is OutputMode.INTO
 
 

@@ -26,6 +26,7 @@ from molecule.engine.flow import (
     dead_letter_parents,
     error_catching,
     located_rows,
+    record_names,
     set_aside_rows,
     undelivered_rows,
 )
@@ -178,11 +179,12 @@ def apply_on_error(
             if error_catching.catch_document(run, sequence, document, failure):
                 failure_accounting.on_diverted(run, sequence, document)
                 return []
-            run.fail_step(sequence, failure)
+            run.fail_step(sequence, record_names.named(run, node, document, failure))
             return None
         case OnError.FAIL_DOCUMENT | OnError.DEAD_LETTER:
             counts = node.on_error is OnError.FAIL_DOCUMENT
             letter = dead_letter_parents.attach(run, sequence, document)
+            failure = record_names.named(run, node, document, failure)
             run.dead_letter(letter, failure, stood_at=node.path, counts=counts)
             body_retries.on_dead_letter(sequence, document)
             mark_lost(sequence, document)

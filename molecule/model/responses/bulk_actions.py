@@ -37,6 +37,7 @@ class BulkSample(TypedDict):
     error_code: ErrorCode[str | None]
     error: ErrorText[str | None]
     reason: ReasonOrNote[str | None]
+    record: NotRequired[ErrorText[str]]
     track: BusinessKey[dict[str, str] | None]
 
 

@@ -24,7 +24,7 @@ class DeadLetterHead(TypedDict):
     document, and `step` is the step that failed, which may be nested in it.
 
     `state` is `open`, `redriven` (as the execution `redriven_as`) or `discarded`. `settled_by` is
-    the user who redrove or discarded it.
+    the user who redrove or discarded it. `record` is the business key of an open one, if known.
     """
 
     id: Metadata[str]
@@ -43,6 +43,7 @@ class DeadLetterHead(TypedDict):
     settled_at_ms: NotRequired[Metadata[int | None]]
     settled_by: NotRequired[Metadata[str | None]]
     reason: NotRequired[Note[str | None]]
+    record: NotRequired[ErrorText[str]]
     next_step: NotRequired[NextStep | None]
 
 

@@ -33,5 +33,9 @@ NONE: Final = "-"
 
 DONE: Final = "done"
 """The prefix of a successful item's outcome. Any other outcome is a rejection."""
+RESENDING: Final = (
+    "to send completed work again after correcting the process, use `molecule execution retry` "
+    "with its ID, or with --process NAME --state COMPLETED"
+)
 ITEMS_MAX: Final = 10_000
 """The maximum number of items in one bulk action. Further items need a follow-up action."""

@@ -18,6 +18,8 @@ NAMES: Final = ("table", "key_table", "key", "file", "file_line", "column", "exp
 or a cell reference. `expression` is the source of an expression that failed. `cause` is a
 `FailureCause`.
 """
+RECORD_NAME: Final = "record_name"
+"""The detail with the business key of the failed document, such as `invoice 4711`."""
 SAMPLE_NAME: Final = "/error"
 """The sample that holds the details of the error that ended an execution. No step has this path."""
 FIELD: Final = "error_details"

@@ -13,7 +13,7 @@ _RETRY: Final = (
     "the step's `retry` setting repeats it; if the error persists, check the target system"
 )
 _FIX_DOCUMENT: Final = (
-    "fix the document at its source or fix the process, then resubmit the document"
+    "fix the document or the process, then use `molecule repair`, which repeats no finished write"
 )
 _RAISE_LIMIT: Final = "reduce the size of the work, or raise the limit named in the message"
 _FIX_HL7: Final = (
@@ -562,7 +562,7 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "bad_record": (
         "a record in a file cannot be parsed",
-        "fix the file, or correct the dead letter and redrive it",
+        "correct the dead letter and redrive it; a new file must not repeat the delivered rows",
     ),
     "schema_mismatch": (
         "a value does not fit its schema",

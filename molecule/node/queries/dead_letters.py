@@ -27,6 +27,7 @@ from molecule.node.access import visibility
 from molecule.node.documents.dead_letter_reader import DeadLetterReader
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
+from molecule.node.queries import record_names
 from molecule.node.queries.executions import search as execution_search
 from molecule.node.queries.next_steps import NextSteps
 from molecule.storage import sql_queries
@@ -161,7 +162,8 @@ class DeadLetterQueries:
     async def _with_next_step(self, summary: dict[str, Any], row: DeadLetterRow) -> dict[str, Any]:
         if summary["state"] != "open":
             return summary
-        return {**summary, "next_step": await self._next_steps.of_dead_letter(row)}
+        next_step = await self._next_steps.of_dead_letter(row)
+        return {**summary, "record": record_names.of_dead_letter(row), "next_step": next_step}
 
     def _summary(self, row: DeadLetterRow) -> dict[str, Any]:
         name = f"{row.log_index}.{row.position}"

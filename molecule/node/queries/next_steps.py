@@ -76,7 +76,7 @@ class NextSteps:
             return await self.of_dead_letter(row)
         if not code or view.get("repaired"):
             return None
-        details = await self._details(view["id"], step) if has_failed else {}
+        details = await self.details(view["id"], step) if has_failed else {}
         failure = FailedStep(view["environment"], view["process"], step, code, details)
         return await self._derive(failure, view["version"])
 
@@ -98,7 +98,8 @@ class NextSteps:
                 return row
         return None
 
-    async def _details(self, execution: str, step: str) -> Details:
+    async def details(self, execution: str, step: str) -> Details:
+        """Return the details of the error with which an execution has failed at a step."""
         stored = await self._sample(execution, error_details.SAMPLE_NAME)
         details: Details = orjson.loads(stored or b"{}")
         if failed := await self._sample(execution, failed_steps.sample_name(step)):
@@ -119,7 +120,9 @@ class NextSteps:
             )
             connection, credentials = by_step.get(failure.step, ("", ()))
             failure = replace(failure, connection=connection, credentials=credentials)
-        return next_steps.next_step(failure)
+        advice = next_steps.next_step(failure)
+        is_row = failure.details.keys() & {"file", "record", "place"}
+        return next_steps.after_writes(advice) if is_row else advice
 
     async def _connections(
         self, environment: str, process: ProcessName, version: str

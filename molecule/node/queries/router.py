@@ -38,6 +38,7 @@ from molecule.node.queries.list_pages import page_of
 from molecule.node.queries.next_steps import NextSteps
 from molecule.node.queries.partners import PartnerQueries
 from molecule.node.queries.queues import QueueQueries
+from molecule.node.queries.record_names import RecordNames
 from molecule.node.queries.records.rejections import Rejections
 from molecule.node.queries.records.search import RecordSearch
 from molecule.node.queries.records.tracer import TraceSources
@@ -104,6 +105,7 @@ class QueryRouter:
             execution=self.executions.get,
             page_size_max=page_size_max,
         )
+        self.record_names = RecordNames(self.executions.get, self.dead_letters.row, next_steps)
         self.approvals = ApprovalQueries(
             state=state, store=store, payloads=payloads, page_size_max=page_size_max
         )
@@ -141,6 +143,7 @@ class QueryRouter:
             PartnerQueries(state=state, page_size_max=page_size_max),
             QueueQueries(state=state, page_size_max=page_size_max),
             OperatorControlQueries(
+                record_name=self.record_names.of_item,
                 state=state,
                 locator=self.locator,
                 processes=deployments.with_trigger,

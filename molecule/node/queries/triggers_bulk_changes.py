@@ -47,11 +47,13 @@ class OperatorControlQueries:
         state: Callable[[], ClusterState],
         locator: ResourceLocator,
         processes: Read,
+        record_name: Callable[[str], Awaitable[str]],
         page_size_max: int,
     ) -> None:
         self._state = state
         self._locator = locator
         self._processes = processes
+        self._record_name = record_name
         self._page_size_max = page_size_max
 
     @handles_read(LIST_TRIGGERS)
@@ -107,6 +109,10 @@ class OperatorControlQueries:
         )
         limit = execution_search.page_size(query, default=100, maximum=self._page_size_max)
         page, following = override_views.list_bulk_items(bulk, after=after, limit=limit)
+        for item in page:
+            is_refused = item["detail"] and item["outcome"] != "done"
+            if is_refused and (record := await self._record_name(item["item"])):
+                item["detail"] = f"{record}: {item['detail']}"
         return {"items": page, "next": following}
 
     @handles_read(LIST_CHANGES)

@@ -13,7 +13,7 @@ from urllib.parse import quote, urlencode
 from molecule.model.naming import credential_references
 from molecule.model.responses.next_steps import NextStep, NextStepKind
 from molecule.model.runtime import failure_codes
-from molecule.model.runtime.error_details import Details
+from molecule.model.runtime.error_details import RECORD_NAME, Details
 from molecule.scheduler.explanations.fixes import FIXES
 
 _SIGN_IN: Final = frozenset({"http_401", "credential", "smtp_535", "bad_key"})
@@ -63,7 +63,10 @@ class FailedStep:
     def location(self) -> str:
         """The position of the data that failed."""
         labels, details = _LOCATION_LABELS.items(), self.details
-        return ", ".join(f"{label} {details[name]}" for name, label in labels if name in details)
+        parts = {name: f"{label} {details[name]}" for name, label in labels if name in details}
+        if RECORD_NAME in details:
+            parts["record"] = details[RECORD_NAME]
+        return ", ".join(parts.values())
 
 
 def concerns_connection(failure: FailedStep) -> bool:
@@ -102,6 +105,17 @@ def next_step(failure: FailedStep) -> NextStep:
             _at_connection(failure, text) if failure.connection else _at_step(failure, "step", text)
         )
     return _for_credential(failure) or _for_connection(failure) or _for_document(failure)
+
+
+def after_writes(advice: NextStep) -> NextStep:
+    """Add to the advice about a bad value that the other rows of its input may be delivered."""
+    if advice["kind"] != "value":
+        return advice
+    text = (
+        "Other rows of this input may already be written, and a new delivery writes them again. "
+        "Use `molecule repair`, or deliver only the missing rows."
+    )
+    return advice | {"text": f"{advice['text']} {text}"}
 
 
 def _for_credential(failure: FailedStep) -> NextStep | None:

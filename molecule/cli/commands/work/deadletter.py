@@ -28,7 +28,7 @@ app = App(
 )
 
 _COLUMNS: Final = (
-    *("id", "state", "process", "execution", "step", "error_class", "error", "at_ms"),
+    *("id", "state", "process", "execution", "record", "step", "error_class", "error", "at_ms"),
 )
 
 

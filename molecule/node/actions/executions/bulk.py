@@ -103,9 +103,12 @@ class BulkActions:
             names = selection.items if is_bounded else selection.items + selection.later_items
             arguments = (self._repairs, action, options, names, selection.causes)
             plans = await bulk_plans.describe(*arguments) if action in WAYS else []
-            return "", {**planned, "effects": [*plans, *planned["effects"]]}
+            record_name = self._repairs.sources.reads.record_names.of_item
+            samples = [{**one, "record": await record_name(one["id"])} for one in selection.samples]
+            return "", {**planned, "samples": samples, "effects": [*plans, *planned["effects"]]}
         if not selection.items:
-            raise NotFound(f"the filter matches nothing that {action} applies to")
+            advice = f"; {bulk_actions.RESENDING}" if action == bulk_actions.REPAIR else ""
+            raise NotFound(f"the filter matches nothing that {action} applies to{advice}")
         command = c.BeginBulk(
             bulk=name,
             action=action,

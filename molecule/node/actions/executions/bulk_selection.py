@@ -207,6 +207,8 @@ def _state_filter(action: str, requested: str) -> str:
     wrong = sorted(wanted - {state.value for state in allowed})
     if wrong:
         valid = ", ".join(sorted(allowed))
+        if action == bulk_actions.REPAIR and "COMPLETED" in wrong:
+            valid += f"; {bulk_actions.RESENDING}"
         raise InvalidInput(
             f"{action} does not apply to state {wrong[0]}; valid states: {valid}", field="state"
         )

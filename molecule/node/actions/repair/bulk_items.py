@@ -73,7 +73,11 @@ class BulkItems:
             if error.retryable or error.facts.get("field") == "skip":
                 raise
             # The message may quote a document, which the caller need not be able to read.
-            return error.code, f"for a person to decide, such as {name} ({error.code})"
+            command = "deadletter show" if dead_letter_resolution.is_id(name) else "why"
+            line = (
+                f"that cannot be repaired in their present state; see `molecule {command} {name}`"
+            )
+            return error.code, line
         if (
             subject
             and plan.way is Way.ASK
@@ -85,7 +89,8 @@ class BulkItems:
             self._finishing.add(plan.execution)
         if plan.way is Way.ASK:
             kind = tuple((one.risk, one.steps) for one in plan.objections)
-            return kind, f"for a person to decide, such as {name}: {planner.explain(plan)}"
+            noun = "dead letter" if dead_letter_resolution.is_id(name) else "execution"
+            return kind, f"for a person to decide. For {noun} {name}, {planner.explain(plan)}"
         line = planner.summary(plan)
         if subject and plan.way is Way.NOTHING and not plan.execution and subject.case.has_letters:
             line = "to close when their dead letters are repaired"

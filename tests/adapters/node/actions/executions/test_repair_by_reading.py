@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from molecule.model.errors import Conflict, InvalidInput
+from molecule.model.errors import Conflict, InvalidInput, NotFound
 from tests.fakes.billing import open_billing
 
 pytestmark = pytest.mark.slow
@@ -196,7 +196,9 @@ async def test_only_the_record_that_a_newer_input_has_created_needs_a_person(bil
         await billing.run({"id": id_, "price": 5}, refused=ALL)
     await billing.run({"id": 1, "price": 6})
     (question,) = await billing.repair()
-    assert "may have created the record" in question
+    assert question.startswith("customer 1: ")
+    (letter,) = (await billing.node.read("deadletters", state="open"))["items"]
+    assert letter["record"] == (await billing.plan())["samples"][0]["record"] == "customer 1"
     assert billing.records == [{"id": 1, "price": 6}, {"id": 2, "price": 5}]
 
 
@@ -226,6 +228,8 @@ async def test_completed_executions_are_corrected_by_a_retry(billing, repeat):
     for id_, price in ((1, 5), (2, 6), (1, 7)):
         await billing.run({"id": id_, "price": price})
     await billing.deploy(priced("price"), KEEP)
+    with pytest.raises(NotFound, match="--state COMPLETED"):
+        await billing.repair()
     await billing.node.bulk("retry", {"process": "job", "state": "COMPLETED"}, repeat=repeat)
     assert billing.rows("prices") == [(1, 7), (2, 6)]
 

@@ -1,0 +1,38 @@
+"""Name the record of a failed document by its business key, for lists and refusals."""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from molecule.definition.process.model import StepNode
+from molecule.engine.accounting import business_keys
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.state.run_state import Run
+from molecule.model.document import Document
+from molecule.model.runtime.error_details import RECORD_NAME
+
+
+def named(run: Run, node: StepNode, document: Document, failure: Failure) -> Failure:
+    """Return the failure with the first kind of key that its document has, if any."""
+    for keys in _candidates(run, node, document) if document.fields else ():
+        parts = [
+            f"{name} {text}"
+            for name, key in keys.items()
+            for text in business_keys.keys_of(run, key, [document])[1]
+        ]
+        if parts:
+            details = {**(failure.details or {}), RECORD_NAME: ", ".join(parts)}
+            return replace(failure, details=details)
+    return failure
+
+
+def _candidates(
+    run: Run, node: StepNode, document: Document
+) -> Iterator[Mapping[str, business_keys.Key]]:
+    definition = run.process.definition
+    if definition.options.track:
+        yield definition.options.track.items
+    if node.once_per is not None:
+        yield {node.once_per.name: node.once_per.key}
+    yield {name: name for name in node.writes.key}
+    if definition.progress.baselines and "change" in (document.fields or ()):
+        yield {"key": "key"}

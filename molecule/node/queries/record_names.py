@@ -1,0 +1,41 @@
+"""Look up the record that a failure concerns.
+
+Invariant: a name is stored only with its document, so it is purged and erased with that.
+"""
+
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
+
+from molecule.cluster.rules.executions import dead_letter_resolution
+from molecule.model.errors import MoleculeError
+from molecule.model.runtime import error_details
+from molecule.node.operation_handlers import View
+from molecule.node.queries.next_steps import NextSteps
+from molecule.storage.row_types import DeadLetterRow
+
+
+def of_dead_letter(row: DeadLetterRow) -> str:
+    """Return the business key of a dead letter, or an empty string."""
+    details = error_details.of_dead_letter(row.inline or b"", row.error_code)
+    return details.get(error_details.RECORD_NAME, "")
+
+
+@dataclass(frozen=True, slots=True)
+class RecordNames:
+    """Names the items of bulk actions."""
+
+    execution: Callable[[str, Mapping[str, str]], Awaitable[View]]
+    dead_letter: Callable[[str], Awaitable[DeadLetterRow]]
+    next_steps: NextSteps
+
+    async def of_item(self, name: str) -> str:
+        """Return the business key of a dead letter or an execution, or an empty string."""
+        try:
+            if dead_letter_resolution.is_id(name):
+                return of_dead_letter(await self.dead_letter(name))
+            view = await self.execution(name, {})
+            details = await self.next_steps.details(name, view.get("step") or "")
+        except MoleculeError:
+            return ""
+        keys = ", ".join(f"{key} {value}" for key, value in view.get("track", {}).items())
+        return details.get(error_details.RECORD_NAME, keys)
