@@ -166,6 +166,8 @@ class Case:
     """An attempt at the same documents that has not finished."""
     skipped: tuple[str, ...] = ()
     """The writes that the execution has left out."""
+    guarded: frozenset[str] = frozenset()
+    """The steps for which the cluster still knows each record that the attempts have sent."""
     past: PastEffects = field(default_factory=PastEffects)
     newer: NewerWork = field(default_factory=NewerWork)
     others: OtherRuns = field(default_factory=OtherRuns)

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 
 from molecule.model.runtime.repair_profile import StepProfile
 from molecule.repair.facts import Case, Objection, RepairRequest, Risk, Way
+from molecule.repair.other_runs import has_performed
 
 
 def comes_again(case: Case) -> bool:
@@ -37,7 +38,12 @@ def has_moved_bookmark(case: Case) -> bool:
 
 def should_read_again(case: Case) -> bool:
     """Return whether a new read is right. A run that has sent rows must finish them instead."""
-    return comes_again(case) and not case.others.own.sent
+    former, past = case.former_profile or case.profile, case.past
+    if former.source is None or not comes_again(case) or case.others.own.sent:
+        return False
+    recognised = case.guarded | (frozenset() if case.version else past.recorded)
+    unknown = (path for path in former.source.adding if path not in recognised)
+    return not any(has_performed(former, past, path) for path in unknown)
 
 
 def successor(case: Case, request: RepairRequest) -> str:

@@ -61,18 +61,27 @@ def find(definition: ProcessDefinition) -> SourceProfile | None:
         and all(_resends(definition, one) for one in every if step_roles.saves_progress(one)),
         mark=mark,
         early_marks=tuple(one.path for one in changing if one is not writes[-1]),
+        adding=tuple(
+            one.path
+            for one in filter(step_roles.delivers, every)
+            if _adds(one) and not (_has_own_key(one) or one.path in plan.refreshed)
+        ),
         unrepeatable=tuple(unrepeatable),
     )
 
 
 def is_guarded(definition: ProcessDefinition, write: StepNode) -> bool:
     """Return whether a write recognises a record that another execution has sent."""
-    if write.effect is Effect.IDEMPOTENT and write.effect_key is not None:
+    if write.once_per is not None or _has_own_key(write):
         return True
-    return any(
-        one.capabilities.claims_keys or one.capabilities.compares_baseline
-        for one in step_roles.before(definition.steps, write.path)
+    earlier = step_roles.before(definition.steps, write.path)
+    return write.path in definition.progress.receivers or any(
+        one.capabilities.claims_keys for one in earlier
     )
+
+
+def _has_own_key(write: StepNode) -> bool:
+    return write.effect is Effect.IDEMPOTENT and write.effect_key is not None
 
 
 def traits(definition: ProcessDefinition) -> dict[str, bool]:

@@ -83,6 +83,7 @@ class _Analysis:
         is_write = path in self._writes
         decided_by, updates = self._decisions.get(path, ("", ()))
         stores_bookmark = any(path in one.puts for one in self._bookmarks.values())
+        once_key, once_for_ms = self._once_key(node)
         return StepProfile(
             path=path,
             index=index,
@@ -115,6 +116,8 @@ class _Analysis:
             shares_intents=isinstance(node.component, BatchOperation | JointOperation),
             skips_sent_changes=path in self._definition.progress.receivers,
             is_loop=node.spec.per == "block:rounds",
+            once_key=once_key,
+            once_for_ms=once_for_ms,
             is_rewritable=path in plan.rewritable,
             decided_by=decided_by,
             updates=updates,
@@ -128,6 +131,11 @@ class _Analysis:
             undoable=tuple(one.path for one in earlier if one.undo),
             undoable_in_try=tuple(_undoable_in_try(places, earlier)),
         )
+
+    def _once_key(self, node: StepNode) -> tuple[str, int]:
+        if (own := node.once_per) is not None:
+            return f"{own.name} {own.key.source}", own.keep_ms
+        return "", 0
 
     def _rewinds_to(self, earlier: list[StepNode]) -> int:
         changing = {

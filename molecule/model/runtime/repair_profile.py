@@ -57,6 +57,9 @@ class StepProfile:
     skips_sent_changes: bool = False
     """Whether it leaves out the changes from `diff` that a failed execution has sent."""
     is_loop: bool = False
+    once_key: str = ""
+    """The name and the source of the key under which it sends each record once, if any."""
+    once_for_ms: int = 0
     is_rewritable: bool = False
     """Whether a rerun on another version writes its records again."""
     decided_by: str = ""

@@ -26,5 +26,7 @@ class SourceProfile:
     """The write that may take delivered rows out of the source, if any."""
     early_marks: tuple[str, ...]
     """The writes that may do so before a later write has delivered the rows."""
+    adding: tuple[str, ...]
+    """The writes that take effect again under a new effect key."""
     unrepeatable: tuple[str, ...]
-    """The writes that take effect again for each run that has the row."""
+    """Those that deliver rows, and recognise none that another run has sent."""

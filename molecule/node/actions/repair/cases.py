@@ -24,6 +24,7 @@ from molecule.node.operation_handlers import View
 from molecule.repair import reruns
 from molecule.repair.facts import Case, DeadLetter, NewerWork, SavedPosition
 from molecule.repair.families import Family
+from molecule.repair.other_runs import has_performed
 from molecule.repair.past_effects import PastEffects
 from molecule.storage.row_types import DeadLetterRow
 from molecule.wire.v1 import commands_pb2 as c
@@ -182,6 +183,7 @@ class CaseReader:
             skipped=tuple(view.get("skipped", ())),
             past=past,
         )
+        case = replace(case, guarded=await self._guarded(case, attempts))
         case = replace(case, others=await self.history.find(case, view))
         if case.is_part:
             return replace(
@@ -190,6 +192,24 @@ class CaseReader:
                 has_unclear_rerun=await self._may_have_met_again(case, family),
             )
         return case
+
+    async def _guarded(self, case: Case, attempts: list[str]) -> frozenset[str]:
+        """Return the steps whose earlier requests all had the key that the repair would check."""
+        guarded = {one.path for one in case.profile.steps.values() if one.once_key}
+        if not guarded or len(attempts) > _ATTEMPTS_MAX:
+            return frozenset()
+        for view, past in (self._pasts[name] for name in attempts):
+            former = view and await self._sources.former_profile(owner_of(view), view["version"])
+            if not (view and former):
+                return frozenset()
+            age_ms = self._sources.state().time_ms - view["accepted_at_ms"]
+            guarded -= {
+                path
+                for path, one in former.steps.items()
+                if path in guarded and has_performed(former, past, path)
+                if one.once_key != case.profile.steps[path].once_key or age_ms >= one.once_for_ms
+            }
+        return frozenset(guarded)
 
     async def _rerun_after(self, case: Case, family: Family) -> str | None:
         """Return a later rerun that has met the documents of the case again."""
