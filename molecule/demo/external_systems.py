@@ -7,6 +7,7 @@ so it would accept any duplicate.
 import contextlib
 import csv
 import gzip
+import io
 import json
 import shutil
 import sqlite3
@@ -24,6 +25,8 @@ from molecule.demo.reconciliation import Counts, LateFlight
 
 ENVIRONMENT: Final = "demo"
 FLIGHTS_FILE: Final = "flights-2013-01.csv.gz"
+RESENT_FILE: Final = "flights-resent.csv.gz"
+_RESENT_EVERY: Final = 20
 _PACKAGE: Final = resources.files("molecule.demo")
 
 _CREATE_TABLE: Final = (
@@ -73,15 +76,27 @@ class ExternalSystems:
 
     def deliver(self) -> None:
         """Place the flight data file in the inbox atomically."""
-        arriving = self.inbox / f".{FLIGHTS_FILE}.part"
-        arriving.write_bytes((_PACKAGE / "data" / FLIGHTS_FILE).read_bytes())
-        arriving.rename(self.inbox / FLIGHTS_FILE)
+        self._place(FLIGHTS_FILE, (_PACKAGE / "data" / FLIGHTS_FILE).read_bytes())
 
-    def is_input_archived(self) -> bool:
+    def resend(self) -> int:
+        """Deliver late flights from the whole month again in another file, and count them."""
+        rows, text = list(filter(reconciliation.is_late, flights()))[::_RESENT_EVERY], io.StringIO()
+        writer = csv.DictWriter(text, rows[0])
+        writer.writeheader()
+        writer.writerows(rows)
+        self._place(RESENT_FILE, gzip.compress(text.getvalue().encode()))
+        return len(rows)
+
+    def _place(self, name: str, content: bytes) -> None:
+        arriving = self.inbox / f".{name}.part"
+        arriving.write_bytes(content)
+        arriving.rename(self.inbox / name)
+
+    def is_input_archived(self, name: str = FLIGHTS_FILE) -> bool:
         """Return whether the trigger has moved the file, as it does once all executions finish."""
         # A failed execution sends the file to `failed`. The run must still end so that the report
         # shows it.
-        return any((self.inbox / place / FLIGHTS_FILE).exists() for place in ("done", "failed"))
+        return any((self.inbox / place / name).exists() for place in ("done", "failed"))
 
     def repository(self) -> dict[str, str]:
         """Return the files to apply: the bundled ones, plus an environment for this run."""

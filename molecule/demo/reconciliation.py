@@ -56,8 +56,13 @@ def expected(rows: Iterable[Mapping[str, str]], airlines: Mapping[str, str]) -> 
             row["time_hour"],
         )
         for row in rows
-        if row["dep_delay"] != MISSING and int(row["dep_delay"]) > LATE_AFTER_MINUTES
+        if is_late(row)
     ]
+
+
+def is_late(row: Mapping[str, str]) -> bool:
+    """Return whether the airline must be notified of a flight."""
+    return row["dep_delay"] != MISSING and int(row["dep_delay"]) > LATE_AFTER_MINUTES
 
 
 def compare(

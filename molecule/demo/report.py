@@ -20,6 +20,9 @@ class ExecutionTotals:
     completed: int
     failed: int
     in_doubt: int
+    resent: int = 0
+    """The late flights that arrived a second time, which the other totals leave out."""
+    resent_completed: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +45,8 @@ class Report:
     rows_found: int
     faults: tuple[FaultRecord, ...]
     timing_profile: str
+    resent: int = 0
+    resent_completed: int = 0
 
     def json(self) -> str:
         """Serialize the report as JSON."""
@@ -77,6 +82,8 @@ def build(
         rows_found=counts.rows_found,
         faults=tuple(faults),
         timing_profile=timing_profile,
+        resent=ended.resent,
+        resent_completed=ended.resent_completed,
     )
 
 
@@ -85,6 +92,8 @@ def failure_reasons(report: Report, *, flights: int, unexpected: int) -> list[st
     reasons = []
     if report.executions != flights:
         reasons.append(f"{flights} flights produced {report.executions} executions")
+    if report.resent_completed != report.resent:
+        reasons.append(f"{report.resent_completed} of {report.resent} resent flights completed")
     if report.lost:
         reasons.append(f"{report.lost} lost")
     if report.failed:
@@ -119,6 +128,7 @@ def summary_lines(report: Report, *, seconds: float) -> list[str]:
     lines = [
         f"{report.completed:,} of {report.executions:,} executions completed in {seconds:.0f} s",
         f"{report.rows_found:,} of {report.rows_expected:,} late flights in the table",
+        f"{report.resent_completed} of them were received a second time, in another file",
         (
             f"{report.duplicates_table} duplicate rows and {report.duplicates_target} "
             "duplicate calls"

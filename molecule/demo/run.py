@@ -1,7 +1,8 @@
 """Run the demo from an empty folder to the final report.
 
 The run starts three nodes, deploys the process, delivers the input file, and injects faults as the
-work progresses. It then stops everything and counts the results in the external systems.
+work progresses. It then delivers some flights a second time, stops everything, and counts the
+results in the external systems.
 
 Invariant: each step waits for a condition, with limits that allow for a busy machine.
 """
@@ -9,7 +10,7 @@ Invariant: each step waits for a condition, with limits that allow for a busy ma
 import asyncio
 import os
 from collections.abc import Awaitable, Callable, Coroutine
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -21,7 +22,7 @@ from molecule.cli.local import node_processes
 from molecule.cli.local.local_cluster import LocalCluster, down, up
 from molecule.demo import external_systems, fault_plan, report, timing_profile
 from molecule.demo.cluster_observer import Observer
-from molecule.demo.external_systems import ENVIRONMENT, FLIGHTS_FILE, ExternalSystems
+from molecule.demo.external_systems import ENVIRONMENT, FLIGHTS_FILE, RESENT_FILE, ExternalSystems
 from molecule.demo.fault_injector import PROBE, FaultInjector
 from molecule.demo.fault_plan import PLAN, ClusterView, DueFault, FaultRecord
 from molecule.demo.live_view import LiveView
@@ -51,6 +52,7 @@ class Demo:
         self._external = ExternalSystems(self._folder, dict(os.environ))
         self._records: list[FaultRecord] = []
         self._work = len(external_systems.flights())
+        self._resent = 0
         self._started_at = 0.0
         self._profile = os.environ.get(timing_profile.VARIABLE, "")
 
@@ -148,10 +150,22 @@ class Demo:
                     else f"{record.node} is back"
                 )
             )
-        return await observer.wait_until(
+        ended = await observer.wait_until(
             lambda: self._final_totals(observer, injector),
             what="all executions to finish",
             pause_s=_POLL_S,
+        )
+        if ended.completed < self._work:
+            return ended
+        self._resent = self._external.resend()
+        self._view.add_message(f"{RESENT_FILE} arrived: {self._resent} late flights a second time")
+        both = await observer.wait_until(
+            lambda: self._final_totals(observer, injector),
+            what="the resent flights to finish",
+            pause_s=_POLL_S,
+        )
+        return replace(
+            ended, resent=self._resent, resent_completed=both.completed - ended.completed
         )
 
     async def _next_fault(
@@ -180,7 +194,7 @@ class Demo:
         self._external.check_airline_service()
         view = await observer.poll()
         seconds = asyncio.get_running_loop().time() - self._started_at
-        self._view.show(work=self._work, seconds=seconds, cluster=view)
+        self._view.show(work=self._work + self._resent, seconds=seconds, cluster=view)
         return view
 
     async def _final_totals(
@@ -192,11 +206,12 @@ class Demo:
         if status is None:
             return None
         totals, states = status["conservation"], status["counts"]
-        if totals["active"] or totals["accepted"] < self._work + injector.probes:
+        if totals["active"] or totals["accepted"] < self._work + self._resent + injector.probes:
             return None
         # Parked executions need an operator and keep the file in the inbox, so end the run as
         # failed.
-        if not totals["parked"] and not self._external.is_input_archived():
+        name = RESENT_FILE if self._resent else FLIGHTS_FILE
+        if not totals["parked"] and not self._external.is_input_archived(name):
             return None
         return ExecutionTotals(
             executions=totals["accepted"] - injector.probes,

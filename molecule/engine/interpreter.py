@@ -138,9 +138,9 @@ class Interpreter:
         """The record that the worker fills during a request, and that checkpoints preserve."""
         return self._run.message_writes
 
-    def delivered_rows(self) -> list[delivered_claims.DeliveredRows]:
+    def delivered_rows(self, *, is_completed: bool = False) -> list[delivered_claims.DeliveredRows]:
         """Return the rows that keep their `dedup` claims if the execution ends now."""
-        return delivered_claims.find(self._run)
+        return delivered_claims.find(self._run, is_completed=is_completed)
 
     def handle(self, event: Event) -> list[Instruction]:
         """Apply an event and return the instructions that follow from it."""
@@ -188,7 +188,7 @@ class Interpreter:
         """Make all progress that needs no further event."""
         run = self._run
         self._advance()
-        if run.deferred_roots and not run.is_busy and not run.paused:
+        if run.deferred_roots and not run.is_busy and run.waits_only_for_records:
             self._resume_detached()
         if run.load is not None and not run.is_busy:
             commits.merge_result(run)
@@ -284,6 +284,7 @@ class Interpreter:
 
     def _on_committed(self, event: Committed) -> None:
         run = self._run
+        run.refusals = event.refusals
         self._committer.on_committed(run, event.number)
         if event.no_new_signal is None:
             return

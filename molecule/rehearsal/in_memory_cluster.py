@@ -17,12 +17,14 @@ from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.component.contract import TableChange
 from molecule.data.codec import lossless_json
-from molecule.engine.protocol.instructions import Confirmed
+from molecule.engine.protocol.instructions import Confirmed, PlannedIntent
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import EffectKey, ExecutionId, NodeId
+from molecule.model.records.record_keys import Refusal
 from molecule.rehearsal.mock_targets import MissingAnswer
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.node_client import record_key_encoding
 from molecule.worker.node_client.cluster_operations import ClusterOperations
 
 _NODE: Final = "rehearsal"
@@ -113,6 +115,15 @@ class InMemoryCluster:
         if self._token:
             end = c.EndAttempt(execution=self._execution, token=self._token, state="PENDING")
             self._must_apply(end_attempt=end)
+        if execution.wait_until_ms and execution.progress is not None:
+            # An open intent makes the execution wait until its request has ended.
+            self.at_ms = max(self.at_ms, execution.wait_until_ms)
+            release = c.ReleaseExecution(
+                epoch=self._machine.state.epoch,
+                execution=self._execution,
+                wait_number=execution.progress.wait_number,
+            )
+            self._must_apply(release_execution=release)
         self._token = self._assign(self._execution)
         # This object replaces the assignment client, and implements only the methods used here.
         self.calls = ClusterOperations(self, self._execution, self._token, execution.sequence)  # type: ignore[arg-type]
@@ -151,15 +162,20 @@ class InMemoryCluster:
 
     def confirm(self, confirmations: tuple[Confirmed, ...]) -> None:
         """Record effects as confirmed, so that the state machine can drop their stored replies."""
-        messages = [
-            c.Confirmation(effect_key=confirmed.effect_key, how=confirmed.how)
-            for confirmed in confirmations
-        ]
-        if messages:
-            body = c.ConfirmEffects(
-                execution=self._execution, token=self._token, confirmations=messages
-            )
+        if confirmations:
+            body = c.ConfirmEffects(execution=self._execution, token=self._token)
+            record_key_encoding.add_confirmations(body, confirmations)
             self._must_apply(confirm_effects=body)
+
+    def intend(self, intents: Sequence[PlannedIntent]) -> dict[EffectKey, Refusal]:
+        """Record the intents that have a record's key, and return those that are refused."""
+        body = c.RecordIntents(execution=self._execution, token=self._token)
+        for intent in intents:
+            if intent.record is not None:
+                message = body.intents.add(effect_key=intent.effect_key, effect=intent.effect)
+                record_key_encoding.fill_key(message.record, intent.record)
+        facts = self._must_apply(record_intents=body).facts if body.intents else {}
+        return record_key_encoding.refusals(str(facts.get("value", "")))
 
     def checkpoint(self, sequence: int) -> None:
         """Record a checkpoint of the current attempt."""

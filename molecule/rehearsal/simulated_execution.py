@@ -60,6 +60,7 @@ from molecule.model.document import Document, is_batch
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import Digest, DocumentId, EffectKey, SignalId
+from molecule.model.records.record_keys import Refusal, Verdict
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.rehearsal.case_files import Case, Crash
 from molecule.rehearsal.mock_targets import RecordedEffect, Responses
@@ -388,7 +389,7 @@ class SimulatedExecution:
                     await self._lists.store.upload(self._uploads)
                 self._commit(instruction)
                 self._targets.mark_committed(self._covered.pop(instruction.number))
-                return Committed(instruction.number, self._now_ms)
+                return Committed(instruction.number, self._now_ms, None, self._intend(instruction))
             case _:
                 assert_never(instruction)
 
@@ -478,13 +479,19 @@ class SimulatedExecution:
             taken = item.checkpoint.consumed
             self._signals = tuple(signal for signal in self._signals if signal.id not in taken)
             self._keys.checkpoint(committed.sequence)
-        if isinstance(item, Finish):
-            return
+
+    def _intend(self, item: Commit) -> dict[EffectKey, Refusal]:
+        """Record the intents of a commit, and return those that a record's key rules out."""
+        committed, refusals = self._committed, self._keys.intend(item.intents)
         for intent in item.intents:
+            refusal = refusals.get(intent.effect_key)
+            if refusal is not None and refusal.verdict is not Verdict.IN_DOUBT:
+                continue
             committed.intents[intent.effect_key] = intent.step
             committed.once_started = committed.once_started or intent.effect is Effect.ONCE
             committed.under_way_ms = max(committed.under_way_ms, intent.under_way_ms)
             self._targets.record_intent(intent)
+        return refusals
 
 
 def _allow_send() -> None:

@@ -1,106 +1,114 @@
-"""A table of invoices and an application that records requests, for a node in this process."""
+"""A table of invoices, a bank that records its requests, and a node that runs processes on them."""
 
-import asyncio
 import contextlib
-import json
-import re
 import sqlite3
 
 import yaml
+from aiohttp import web
+from aiohttp.test_utils import RawTestServer
 
-from molecule.config import Limits
+from molecule.cluster.invariants import state_checks
+from molecule.model.errors import NotFound
 from tests.fakes.working_node import working_node
 from tests.generated.operator.targets import repository
 
+READ = "{id: read, type: sql.query, connection: db, statement: SELECT * FROM invoices}"
+MARK = (
+    "{id: shape, type: map, to: {id: paid.id, n: paid.number}}, "
+    "{id: mark, type: sql.upsert, connection: db, table: marks, match: id}"
+)
 _SCHEMA = """
 PRAGMA synchronous = OFF;
-CREATE TABLE invoices (id INTEGER PRIMARY KEY, price INTEGER DEFAULT 10, paid INTEGER DEFAULT 0);
-CREATE TABLE prices (id INTEGER PRIMARY KEY, price INTEGER CHECK (price > 0));
-CREATE TABLE ledger (id INTEGER, price INTEGER);
-CREATE TABLE locked (id INTEGER);
-CREATE TRIGGER refuse BEFORE UPDATE ON invoices WHEN new.id IN (SELECT id FROM locked)
-BEGIN SELECT RAISE(ABORT, 'the invoice is locked'); END;
-INSERT INTO invoices (id) VALUES (1), (2), (3), (4);
+CREATE TABLE invoices (id integer, n integer);
+INSERT INTO invoices VALUES (1, 1), (2, 2), (3, 3), (4, 4), (5, 5);
+CREATE TABLE marks (id integer PRIMARY KEY, n integer);
+CREATE TABLE copies (id integer, n integer CHECK (n > 0));
+CREATE TABLE audit (id integer, n integer);
 """
+ALL = [1, 2, 3, 4, 5]
+
+
+def post(name="pay", more="", path=None):
+    return (
+        f"{{id: {name}, type: http.request, connection: bank, method: POST, "
+        f"path: /{path or name}, output: {{into: paid}}, {more}}}"
+    )
 
 
 class Billing:
-    """`POST /` adds a record, `GET /ID` finds it and `PUT /ID` replaces it."""
+    def __init__(self, node, database):
+        self.node, self._database, self.connections = node, database, {}
+        self.accepted, self.refused, self.unanswered = [], set(), set()
+        self.padding = ""
 
-    def __init__(self, folder, database, node):
-        self.folder, self.sql, self.node = folder, database.execute, node
-        self.records, self.refused, self.port = [], (), 0
-
-    @property
-    def paid(self):
-        return sorted(one["id"] for one in self.records)
+    def sql(self, statement):
+        return self._database.execute(statement).fetchall()
 
     def rows(self, table):
-        return sorted(self.sql(f"SELECT id, price FROM {table}"))
+        return sorted(self.sql(f"SELECT * FROM {table}"))
 
-    async def deploy(self, *steps, **head):
-        process = {"molecule": 2, "process": "job", "trigger": {"type": "manual"}, **head}
-        process["steps"] = list(map(yaml.safe_load, steps))
-        connections = {
-            "db": ("sql", {"url": f"sqlite:///{self.folder}/billing.db"}),
-            "files": ("file", {"root": str(self.folder)}),
-            "api": ("http", {"base_url": f"http://127.0.0.1:{self.port}"}),
-        }
-        await self.node.apply(repository([process], connections))
+    def sent(self, path="pay", field="id"):
+        return [row[field] for name, row in self.accepted if name == path]
 
-    async def run(self, *values, refused=()):
-        """Run the process once, while the application refuses these ids."""
-        self.refused = refused
-        self.node.node.at_ms += 10
-        name = await self.node.submit(*values or [{}])
+    async def serve(self, request):
+        path = request.path[1:]
+        if request.method == "GET":
+            return web.json_response({"found": int(path) in self.sent()})
+        body = await request.json()
+        row = body.get("value") or body.get("before") or body
+        if (path, row["id"]) in self.refused:
+            return web.Response(status=422)
+        self.accepted.append((path, row))
+        if (path, row["id"]) in self.unanswered:
+            request.transport.abort()
+        return web.json_response({"id": row["id"], "number": len(self.accepted), "": self.padding})
+
+    async def apply(self, *steps, options="overlap: allow", **others):
+        head = f"molecule: 2\ntrigger: {{type: manual}}\noptions: {{{options}}}\n"
+        processes = [
+            yaml.safe_load(f"{head}process: {name}\nsteps: [{text}]")
+            for name, text in {"job": ", ".join(steps), **others}.items()
+        ]
+        await self.node.apply(repository(processes, self.connections))
+
+    async def run(self, *values, state="COMPLETED", process="job"):
+        name = await self.node.submit(*values or [{}], process=process)
         await self.node.settle()
-        self.refused = ()
-        self.node.node.at_ms += 10
+        view = await self.node.read("execution", name)
+        assert view["state"] == state, view
+        assert not (broken := state_checks.violations(self.node.node.state)), broken
         return name
 
-    async def repair(self, **options):
-        """Repair everything, and return the planner's questions."""
-        items = await self.node.bulk("repair", **options)
-        return [one["detail"] for one in items if one["outcome"] != "done"]
+    async def resolve(self, name, answer):
+        self.node.node.at_ms += 3_600_000
+        doubts = (await self.node.read("execution", name))["doubts"]
+        answers = [{"effect": one["effect_key"], "answer": answer} for one in doubts]
+        await self.node.act("resolve", name, answers=answers, reason="checked")
+        await self.node.settle()
 
-    async def plan(self, **selection):
-        fields = {"action": "repair", "filter": selection or {"process": "job"}}
-        return await self.node.act("begin_bulk", "", plan=True, **fields)
+    async def repair(self, process="job", **options):
+        with contextlib.suppress(NotFound):
+            await self.node.bulk("repair", {"process": process}, **options)
 
-    async def open_failures(self):
-        """Let the leader close what it can, and count the rest."""
-        await self.node._bulks.covered.tick()
-        return (await self.plan())["matching"]
+    async def dead_letters(self):
+        return sorted(
+            one["error_code"] for one in (await self.node.read("deadletters", ""))["items"]
+        )
 
-    async def serve(self, reader, writer):
-        with contextlib.closing(writer), contextlib.suppress(asyncio.IncompleteReadError):
-            head = (await reader.readuntil(b"\r\n\r\n")).decode()
-            length = re.search(r"(?i)content-length: (\d+)", head)
-            body = await reader.readexactly(int(length[1])) if length else b""
-            status, answer = self._answer(*head.split()[:2], json.loads(body or "{}"))
-            content = json.dumps(answer).encode()
-            writer.write(
-                b"HTTP/1.1 %d X\r\nContent-Type: application/json\r\nContent-Length: %d\r\n"
-                b"Connection: close\r\n\r\n%s" % (status, len(content), content)
-            )
-
-    def _answer(self, method, path, body):
-        found = [one for one in self.records if f"/{one['id']}" == path]
-        if method == "GET":
-            return 200, found
-        if body["id"] in self.refused:
-            return 422, {}
-        record = {"id": body["id"], "price": body.get("price")}
-        self.records = [*(one for one in self.records if one not in found), record]
-        return 200, {}
+    async def timeline(self, name):
+        return str(await self.node.read("timeline", name))
 
 
 @contextlib.asynccontextmanager
-async def open_billing(folder, batch_rows=1_000):
-    with contextlib.closing(sqlite3.connect(folder / "billing.db", isolation_level=None)) as db:
-        db.executescript(_SCHEMA)
-        async with working_node(folder, Limits(batch_rows=batch_rows)) as node:
-            billing = Billing(folder, db, node)
-            async with await asyncio.start_server(billing.serve, "127.0.0.1", 0) as server:
-                billing.port = server.sockets[0].getsockname()[1]
+async def open_billing(folder, limits=None):
+    with contextlib.closing(sqlite3.connect(folder / "shop.db", isolation_level=None)) as database:
+        database.executescript(_SCHEMA)
+        async with working_node(folder, limits) as node:
+            billing = Billing(node, database)
+            async with RawTestServer(billing.serve, host="127.0.0.1") as server:
+                billing.connections = {
+                    "db": ("sql", {"url": f"sqlite:///{folder}/shop.db"}),
+                    "bank": ("http", {"base_url": f"http://127.0.0.1:{server.port}"}),
+                }
+                node.interleave(1)
                 yield billing

@@ -9,7 +9,7 @@ even if it finished before the wait started.
 from collections.abc import Mapping
 
 from molecule.cluster.rules.data import document_refs, retention
-from molecule.cluster.rules.executions import data_loss_window
+from molecule.cluster.rules.executions import data_loss_window, dispatched_records
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
@@ -24,6 +24,7 @@ from molecule.cluster.state.records.concurrency_key import KeyName
 from molecule.data.codec import payload
 from molecule.model.naming import completion_signals, part_ids
 from molecule.model.naming.ids import ExecutionId, SignalId
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.wire.v1 import commands_pb2 as wire
 
@@ -44,6 +45,23 @@ def wait_for(
         other.callers = (*open_, caller.id)
 
 
+def recall(
+    state: ClusterState,
+    caller: Execution,
+    ended: ExecutionId,
+    changes: Changes,
+    *,
+    needs_result: bool,
+) -> None:
+    """Signal a caller that the execution for its record has completed, however long ago."""
+    is_lost = needs_result and retention.find(state, ended) is None
+    details = {
+        "state": ExecutionState.COMPLETED.value,
+        "result": "purged" if is_lost else "perhaps",
+    }
+    _send_signal(state, caller, ended, details, changes)
+
+
 def signal_completion(
     state: ClusterState,
     ended: Execution,
@@ -56,6 +74,7 @@ def signal_completion(
 
     `outcome` holds the execution's error, if any.
     """
+    dispatched_records.on_finished(state, ended)
     if not ended.callers:
         return []
     details = {**outcome, "state": ended.state.value, "result": "kept" if has_result else "none"}

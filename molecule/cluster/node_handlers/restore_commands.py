@@ -15,6 +15,7 @@ from molecule.cluster.handlers.administration import bulk_commands, override_com
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.lifecycle import dedup_window, failover_hold, transitions
 from molecule.cluster.node_handlers import location_commands, node_lifecycle_commands
+from molecule.cluster.rules.data import once_per_record
 from molecule.cluster.rules.executions import data_loss_window, step_records
 from molecule.cluster.rules.reporting import notification_outbox
 from molecule.cluster.rules.reporting.failover_tracking import LossEvidence
@@ -105,6 +106,7 @@ def _reopen_unsent_effects(state: ClusterState, changes: Changes) -> None:
             if intent.resolution == "not_done":
                 changes.touch(execution)
                 ensure_progress(execution).intents[key] = replace(intent, resolution="")
+                once_per_record.on_reopened(state, execution, intent)
 
 
 def cancel_expiry(state: ClusterState, execution: Execution) -> None:
@@ -245,6 +247,7 @@ def _release_execution(
     for key, intent in list(progress.intents.items()):
         if resolution is not None and intent.is_in_doubt:
             progress.intents[key] = replace(intent, resolution=resolution)
+            once_per_record.on_resolved(state, execution, progress.intents[key])
     if execution.state is ExecutionState.HELD and execution.reason == REASON:
         transitions.requeue(state, execution, changes, reason="released")
 

@@ -48,6 +48,7 @@ def encode_comparisons(compared: Mapping[str, SetComparison]) -> list[state_pb2.
             source=comparison.source,
             merged=_encode_whole(comparison.merged) if comparison.merged else None,
             sent=comparison.sent,
+            index=comparison.index,
         )
         for step, comparison in sorted(compared.items())
     ]
@@ -64,6 +65,7 @@ def decode_comparisons(rows: Iterable[state_pb2.ComparedRow]) -> dict[str, SetCo
             row.source,
             _decode_whole(row.merged) if row.HasField("merged") else None,
             row.sent,
+            row.index,
         )
         for row in rows
     }
@@ -78,6 +80,8 @@ def _encode_details(baseline: Baseline) -> state_pb2.BaselineDetails | None:
         previous=_encode_whole(baseline.previous) if baseline.previous else None,
         source=baseline.source,
         sent=baseline.sent,
+        index=baseline.index,
+        previous_index=baseline.previous_index,
     )
 
 
@@ -93,6 +97,8 @@ def _decode_baseline(
         _decode_whole(details.previous) if details.HasField("previous") else None,
         details.source,
         tuple(details.sent),
+        details.index,
+        details.previous_index,
     )
 
 

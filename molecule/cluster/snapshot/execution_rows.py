@@ -62,6 +62,7 @@ def _intent_row(intent: Intent) -> state_pb2.IntentRow:
         recorded_at_ms=intent.recorded_at_ms,
         deadline_at_ms=intent.deadline_at_ms,
         resolution=intent.resolution,
+        record=intent.record,
     )
 
 
@@ -75,9 +76,10 @@ def _fill_progress(row: state_pb2.ProgressRow, progress: Progress) -> None:
     row.tally = progress.tally
     row.resumed_at = progress.resumed_at
     row.reserves_keys = progress.reserves_keys
-    if progress.repair_of or progress.skipped:
+    if progress.repair_of or progress.skipped or progress.repeats_records:
         row.repair_of = progress.repair_of
         row.skipped.extend(progress.skipped)
+        row.repeats_records = progress.repeats_records
     row.crashes = progress.crashes
     row.wait_number = progress.wait_number
     row.wait_until_ms = progress.wait_until_ms
@@ -246,6 +248,7 @@ def _decode_intent(row: state_pb2.IntentRow) -> Intent:
         recorded_at_ms=row.recorded_at_ms,
         deadline_at_ms=row.deadline_at_ms,
         resolution=row.resolution,
+        record=row.record,
     )
 
 
@@ -263,6 +266,7 @@ def _decode_progress(row: state_pb2.ProgressRow) -> Progress:
         reserves_keys=row.reserves_keys,
         repair_of=row.repair_of,
         skipped=tuple(row.skipped),
+        repeats_records=row.repeats_records,
         crashes=row.crashes,
         wait_number=row.wait_number,
         wait_until_ms=row.wait_until_ms,

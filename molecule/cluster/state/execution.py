@@ -80,6 +80,8 @@ class Intent:
     recorded_at_ms: int
     deadline_at_ms: int
     resolution: str = ""
+    record: bytes = b""
+    """The key in the keyed store that the effect holds; see `once_per_record.py`."""
 
     @property
     def is_open(self) -> bool:
@@ -188,6 +190,9 @@ class Baseline(NamedTuple):
     source: str = ""
     sent: tuple[str, ...] = ()
     """Each is an unsettled set's digest, its baseline's digest and its `SetComparison.sent`."""
+    index: int = 0
+    """The `SetComparison.index` of the settled set."""
+    previous_index: int = 0
 
     @property
     def is_certain(self) -> bool:
@@ -218,6 +223,8 @@ class SetComparison(NamedTuple):
     """One set that can replace all sets of an uncertain `before`."""
     sent: str = ""
     """The changes that `once` steps have sent; see `model/encoding/sent_changes.py`."""
+    index: int = 0
+    """The log index of the comparison, from rules version 11 on."""
 
     @property
     def sets(self) -> list[StoredSet]:
@@ -249,6 +256,8 @@ class Progress:
     """The execution that this one continues, or that left its dead letter."""
     skipped: tuple[str, ...] = field(default=(), kw_only=True)
     """The writes that a repair leaves out."""
+    repeats_records: bool = field(default=False, kw_only=True)
+    """Whether an operator has asked to send records again although their keys are confirmed."""
     resumed_at: str = ""
     """The step at which this execution continues a failed one; empty if it does not."""
     crashes: int = 0

@@ -5,6 +5,7 @@ from typing import Protocol
 
 from molecule.component.contract import Reply
 from molecule.model.naming.ids import EffectKey
+from molecule.model.records.record_keys import RecordKey
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,7 +27,13 @@ class Dispatcher(Protocol):
     """
 
     async def dispatch(
-        self, process: str, content: bytes, *, wait: bool, effect_key: EffectKey
+        self,
+        process: str,
+        content: bytes,
+        *,
+        wait: bool,
+        effect_key: EffectKey,
+        record: RecordKey | None = None,
     ) -> str:
         """Start `process` in this environment with encoded documents; return the execution ID."""
         ...

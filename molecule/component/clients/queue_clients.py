@@ -10,6 +10,7 @@ from molecule.model.document import Document, DocumentRef
 from molecule.model.encoding.sent_changes import Changes
 from molecule.model.naming.ids import EffectKey
 from molecule.model.naming.site_addresses import Target
+from molecule.model.records.record_keys import ChangeMarking
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,6 +128,10 @@ class Comparer(Protocol):
 
     def receivers(self, step: str) -> Sequence[str]:
         """Return the names of the `once` steps that get a `diff` step's changes."""
+        ...
+
+    def change_marking(self, step: str) -> ChangeMarking | None:
+        """Return how a `diff` step that has compared its list marks the changes, if it does."""
         ...
 
     async def compare(

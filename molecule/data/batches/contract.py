@@ -15,6 +15,7 @@ from molecule.model.document import Document, DocumentRef
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.sent_changes import Changes
 from molecule.model.errors import StepError
+from molecule.model.records.record_keys import ChangeMarking
 
 NO_BATCHES: Final = "no_batches"
 """The error code with which an operation asks to be given one document at a time."""
@@ -95,6 +96,8 @@ class LongList:
     """The keys of the rows that were set aside before a `diff` step. An unknown key is empty."""
     repeats: dict[str, Changes] = field(default_factory=dict, kw_only=True)
     """For each `once` step after it, `diff` sets the changes that the step must not send."""
+    change_marking: Callable[[], ChangeMarking | None] = field(default=lambda: None, kw_only=True)
+    """Returns, after the comparison, how `diff` marks its changes."""
 
     def row_bytes(self, rows: Rows) -> int:
         """Return the mean size that counts against a step's memory if it keeps these rows."""

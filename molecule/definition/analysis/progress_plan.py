@@ -7,11 +7,11 @@ from typing import Final
 
 from molecule.component.data_flow import Records
 from molecule.component.purposes import Purpose
-from molecule.definition.analysis import bookmarks, rereads, step_roles
+from molecule.definition.analysis import bookmarks, inherited_keys, rereads, step_roles
 from molecule.definition.process.model import (
     BaselinePlan,
     ChangeReceiver,
-    OutputMode,
+    InheritedKey,
     ProgressPlan,
     StepNode,
     TriggerNode,
@@ -20,6 +20,7 @@ from molecule.expression.expression import Expression
 from molecule.expression.template import StringTemplate, Template
 from molecule.model.effect import Effect, WriteKind
 
+_KEEPING: Final = (WriteKind.APPEND, WriteKind.SEND, WriteKind.OVERWRITE)
 _LOCATING_FIELDS: Final = ("path", "pattern", "key", "url", "statement", "query", "table", "entity")
 _REPORTING: Final = (Purpose.REPORT, Purpose.TRANSFORM, Purpose.SUMMARISE, Purpose.PACK)
 
@@ -28,10 +29,11 @@ def plan(steps: Sequence[StepNode], trigger: TriggerNode) -> ProgressPlan:
     """Return the plan for the steps of a process."""
     every = list(step_roles.nested(steps))
     receivers = dict(_receivers(steps, every))
+    inherited = dict(_inherited(steps, every))
     dedups = {one.path: one for one in every if one.capabilities.claims_keys}
     final_steps = {path: _final_steps(steps, every, one) for path, one in dedups.items()}
     return ProgressPlan(
-        dict(_baselines(steps, every, trigger, receivers)),
+        dict(_baselines(steps, every, trigger, receivers, inherited)),
         tuple(
             step
             for step in every
@@ -47,13 +49,43 @@ def plan(steps: Sequence[StepNode], trigger: TriggerNode) -> ProgressPlan:
             if write.effect is Effect.ONCE or not _may_be_emptied(steps, dedup, write)
         ),
         receivers,
+        inherited,
+        frozenset(one.tracker for one in inherited.values()),
+        {
+            path: tuple(
+                write.path
+                for write in step_roles.after(steps, path)
+                if _must_not_repeat(every, dedup, write) and not _may_be_emptied(steps, path, write)
+            )
+            for path, dedup in dedups.items()
+        },
     )
+
+
+def _inherited(
+    steps: Sequence[StepNode], every: list[StepNode]
+) -> Iterator[tuple[str, InheritedKey]]:
+    for tracker in filter(inherited_keys.is_tracker, every):
+        writes = {
+            _name(every, write): write
+            for write in step_roles.after(steps, tracker.path)
+            if _must_not_repeat(every, tracker, write) or _starts_again(tracker, write)
+            if not _may_be_emptied(steps, tracker.path, write)
+        }
+        yield from inherited_keys.plan(steps, tracker, _name(every, tracker), writes).items()
+
+
+def _starts_again(tracker: StepNode, write: StepNode) -> bool:
+    """Return whether another execution would start a second process for the same record."""
+    is_plain = write.effect is Effect.IDEMPOTENT and write.effect_key is None and not write.undo
+    is_protected = tracker.config.text("protect") != "none"
+    return write.capabilities.starts_process and is_plain and is_protected
 
 
 def _must_not_repeat(every: list[StepNode], tracker: StepNode, write: StepNode) -> bool:
     """Return whether a write outlasts a failure, and another execution would apply it again."""
     protect = tracker.config.text("protect")
-    if protect == "none":
+    if protect == "none" or write.once_per is not None:
         return False
     is_declared = write.writes.kind is WriteKind.APPEND or not write.has_default_effect
     # A request that is `once` only by default may be a lookup or an upsert.
@@ -69,8 +101,9 @@ def _must_not_repeat(every: list[StepNode], tracker: StepNode, write: StepNode) 
 
 
 def _may_be_emptied(steps: Sequence[StepNode], path: str, write: StepNode) -> bool:
-    """Return whether a step before `path` may remove what earlier executions have written."""
-    return bool(rereads.removing_steps(list(step_roles.before(steps, path)), write))
+    """Return whether a step before `path` is declared to remove what earlier runs have written."""
+    removing = rereads.removing_steps(list(step_roles.before(steps, path)), write)
+    return any(one.writes.kind is not WriteKind.UNKNOWN for one in removing)
 
 
 def _receivers(
@@ -79,18 +112,21 @@ def _receivers(
     for diff in (step for step in every if step.capabilities.compares_baseline):
         later = list(step_roles.after(steps, diff.path))
         for step in later:
-            if step.effect is not Effect.ONCE or not _must_not_repeat(every, diff, step):
+            if (step.appends_list and step.effect is not Effect.ONCE) or not _must_not_repeat(
+                every, diff, step
+            ):
                 continue
             around = _around(every, step)
             if any(one.spec.per == "block:each" and one.component.spread for one in around):
                 continue  # Child executions do not report their requests to the parent.
             between = (one for one in step_roles.before(steps, step.path) if one in later)
-            is_last = not any(map(step_roles.delivers, step_roles.after(steps, step.path)))
-            is_unused = is_last or step.output.mode is OutputMode.KEEP
+            if step.effect is not Effect.ONCE and _may_be_emptied(steps, diff.path, step):
+                continue
+            removing = rereads.removing_steps(list(step_roles.before(steps, diff.path)), step)
             receiver = ChangeReceiver(
                 name=_name(every, step),
                 diff=diff.path,
-                can_skip=is_unused and not _may_be_emptied(steps, diff.path, step),
+                can_skip=not (removing or inherited_keys.needs_result(steps, step)),
                 is_combined=any(map(step_roles.combines, between)),
                 is_looped=any(one.spec.per == "block:rounds" for one in around),
             )
@@ -106,6 +142,7 @@ def _baselines(
     every: list[StepNode],
     trigger: TriggerNode,
     receivers: Mapping[str, ChangeReceiver],
+    inherited: Mapping[str, InheritedKey],
 ) -> Iterator[tuple[str, BaselinePlan]]:
     sources = {
         step.path: _source(steps, step, trigger)
@@ -118,11 +155,16 @@ def _baselines(
             yield step.path, BaselinePlan(_name(every, step))
         elif source := sources.get(step.path):
             writes = list(filter(step_roles.delivers, step_roles.after(steps, step.path)))
-            resends = bool(writes) and _only_overwrite(writes)
+            heirs = {path: one.name for path, one in inherited.items() if one.tracker == step.path}
+            unkeyed = [one for one in writes if one.once_per is None and one.path not in heirs]
+            resends = bool(writes) and _only_overwrite(unkeyed)
             own_source = source if uses[source] == 1 else ""
             names = tuple(one.name for one in receivers.values() if one.diff == step.path)
-            name, has_target = _name(every, step), len(writes) > len(names)
-            yield step.path, BaselinePlan(name, own_source, has_target, resends, names)
+            name, has_target = _name(every, step), len(writes) > len(names) or bool(heirs)
+            yield (
+                step.path,
+                BaselinePlan(name, own_source, has_target, resends, names, tuple(heirs.values())),
+            )
 
 
 def _final_steps(
@@ -132,7 +174,8 @@ def _final_steps(
     later = list(step_roles.after(steps, dedup.path))
     writes = list(filter(step_roles.delivers, later))
     # An earlier write may clear the target, which then needs every row again.
-    if not writes or any(map(step_roles.delivers, step_roles.before(steps, dedup.path))):
+    earlier = filter(step_roles.delivers, step_roles.before(steps, dedup.path))
+    if not writes or any(one.writes.kind not in _KEEPING for one in earlier):
         return frozenset()
     around = _around(every, dedup)
     on_the_way = later[: later.index(writes[-1])]

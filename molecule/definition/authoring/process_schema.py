@@ -102,6 +102,7 @@ _COMMON: Final[dict[str, Schema]] = {
     "once_per": {
         "type": "object",
         "additionalProperties": _EXPRESSION,
+        "x-kind": "mapping",
         "minProperties": 1,
         "maxProperties": 1,
         "description": "A name, such as `payment`, with the record's key. Each key is sent once.",

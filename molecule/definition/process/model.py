@@ -108,6 +108,8 @@ class OncePer:
     name: str
     key: Expression
     keep_ms: int
+    length: int = 1
+    """The number of fields that the key consists of."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -441,14 +443,16 @@ class BaselinePlan:
     has_target: bool = False
     """Whether later steps write the changes of a `diff` without reporting which they have sent."""
     resends: bool = False
-    """Whether they all overwrite, so that a dead letter's change can safely be output again."""
+    """Whether they all overwrite or have keys, so that a dead letter's change can come again."""
     receivers: tuple[str, ...] = ()
     """The names of its `ChangeReceiver` steps."""
+    heirs: tuple[str, ...] = ()
+    """The names of the steps that inherit their keys from it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ChangeReceiver:
-    """A `once` step that gets the changes of a `diff` step."""
+    """A step that must get each change of a `diff` step only once."""
 
     name: str
     """A name that stays the same if the step moves into or out of a block."""
@@ -457,6 +461,26 @@ class ChangeReceiver:
     """Whether no later write needs its response, and no earlier one may empty its target."""
     is_combined: bool
     is_looped: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class InheritedKey:
+    """The key that a step takes from a `dedup` or `diff` step; see `inherited_keys.py`."""
+
+    tracker: str
+    """The path of that step."""
+    source: str
+    """The scope of its claims, or the name of its baseline."""
+    name: str
+    names: tuple[str, ...]
+    """The names of all steps that inherit from the same one."""
+    keep_ms: int
+    is_split: bool
+    """Whether a record may arrive in pieces, which only their positions identify."""
+    is_last: bool
+    needs_result: bool
+    is_conditional: bool
+    selects_changes: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -481,6 +505,11 @@ class ProgressPlan:
     early_writes: tuple[str, ...] = ()
     """The other writes after a `dedup` step that must not repeat."""
     receivers: Mapping[str, ChangeReceiver] = field(default_factory=dict)
+    inherited: Mapping[str, InheritedKey] = field(default_factory=dict)
+    marking: frozenset[str] = frozenset()
+    """The steps from which another inherits its key."""
+    protected: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """For a `dedup` step, all later writes that must not get a row again."""
 
 
 @dataclass(frozen=True, slots=True)

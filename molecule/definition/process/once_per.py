@@ -5,9 +5,10 @@ from typing import Final
 
 from molecule.definition.process.common_step_fields import CommonFieldReader
 from molecule.definition.process.model import OncePer
+from molecule.expression.tokenizer import tokenize
 from molecule.model.effect import Effect
+from molecule.model.records.record_keys import DEFAULT_KEEP_MS
 
-DEFAULT_KEEP_MS: Final = 400 * 24 * 3_600_000
 _NAME: Final = re.compile(r"[A-Za-z_][\w.-]{0,62}")
 _EXAMPLE: Final = "write it like `once_per: {payment: invoice_no}`"
 
@@ -36,4 +37,18 @@ def read(fields: CommonFieldReader, effect: Effect, *, takes_list: bool) -> Once
         reader.report(node, where, f"requires effect once, but this step is {effect}", hint)
     key = reader.expression(source, f"{where}.{name}", "once_per")
     keep_ms = reader.duration(duration, f"{fields.where}.once_for") if duration else None
-    return OncePer(name, key, keep_ms or DEFAULT_KEEP_MS) if key is not None else None
+    if key is None:
+        return None
+    return OncePer(name, key, keep_ms or DEFAULT_KEEP_MS, _length(key.source))
+
+
+def _length(source: str) -> int:
+    """Return the number of items if the expression is one array constructor, and else 1."""
+    tokens = [token.text for token in tokenize(source)]
+    depth, length = 0, 1
+    for text in tokens[:-1] if tokens[:1] == ["["] else ():
+        depth += (text in ("[", "(", "{")) - (text in ("]", ")", "}"))
+        if not depth:
+            return 1
+        length += depth == 1 and text == ","
+    return length

@@ -24,6 +24,7 @@ from molecule.definition.process.checks import (
     batch_obstacles,
     not_found_checks,
     partial_replacements,
+    record_key_checks,
     replacement_checks,
     spread_checks,
     volatile_checks,
@@ -115,6 +116,7 @@ def parse_process(
         errors = findings.in_order()
         if definition is not None and not errors:
             not_found_checks.warn(definition, findings)
+            record_key_checks.warn(definition, findings)
         return ParseResult(
             None if errors else definition, errors, findings.warnings_in_order(), root
         )

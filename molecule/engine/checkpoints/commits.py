@@ -16,12 +16,13 @@ from molecule.data.lists.document_lists import DocumentList, block_of
 from molecule.definition.process.model import MaxFailed, StepNode
 from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.engine.checkpoints import effect_codec, environment_values, positions
-from molecule.engine.flow import compensation, step_accounting, undelivered_rows
+from molecule.engine.flow import compensation, record_marks, step_accounting, undelivered_rows
 from molecule.engine.operations import (
     child_executions,
     effects,
     intent_groups,
     outages,
+    record_keys,
     request_deadlines,
     signal_checks,
     waits,
@@ -135,22 +136,22 @@ class Committer:
         request = frame.request
         invariant(request is not None, "an intent has no request", step=frame.node.path)
         node, document = frame.node, frame.sequence.documents[frame.next].id
-        planned = [(frame.key, document, request, effect_codec.request_block(frame))]
+        planned = [(frame.key, document, request, effect_codec.request_block(frame), frame.record)]
         # A checkpoint that does not fit in the log entry costs a second round of disk writes.
         inline_bytes = run.limits.payload_inline_bytes_max
         room_bytes = max(inline_bytes * 31 // 32 - self._ungrouped_bytes, inline_bytes // 2)
         is_small = len(effect_codec.request_block(frame).content) < room_bytes
-        for key, document, later in intent_groups.start(run, frame) if is_small else ():
+        for key, document, later, record in intent_groups.start(run, frame) if is_small else ():
             content = effect_codec.encode_request(later)
             room_bytes -= len(content)
             if room_bytes < 0:
                 break
             block = block_of(content)
             frame.intended[key] = later, block
-            planned.append((key, document, later, block))
+            planned.append((key, document, later, block, record))
         leaves_within_ms = request_deadlines.leaves_within_ms(run, frame)
         under_way_ms = request_deadlines.under_way_ms(run, frame)
-        for key, document, request, block in planned:
+        for key, document, request, block, record in planned:
             yield PlannedIntent(
                 key,
                 node.path,
@@ -161,6 +162,7 @@ class Committer:
                 target_of(node, request),
                 block.reference,
                 node.verify is not None,
+                record and record_keys.with_request(record, block.content),
             )
 
     def _checkpoint(self, run: Run) -> Checkpoint:
@@ -189,7 +191,7 @@ class Committer:
         state, failure, wait_ms = attempt_outcome(run)
         first = _first_paused(run) if run.paused else None
         is_resumable = state in _RESUMABLE_STATES
-        if state is ExecutionState.COMPENSATION_FAILED:
+        if wait_ms or state in (ExecutionState.COMPENSATION_FAILED, ExecutionState.IN_DOUBT):
             first = None
         failed_now = run.documents_failed - run.reported_failed
         run.reported_failed = run.documents_failed
@@ -264,7 +266,8 @@ def attempt_outcome(run: Run) -> tuple[ExecutionState, Failure | None, int]:
     unmet = [intent for intent in run.open.values() if intent.resolution in ("", "ask")]
     if run.stuck and not run.doubts and not unmet:
         return ExecutionState.COMPENSATION_FAILED, run.stuck[0].stuck, 0
-    if run.paused:
+    # A record may wait for an effect that is in doubt here, which only a parked execution resolves.
+    if run.paused and not ((run.doubts or unmet) and run.waits_only_for_records):
         return ExecutionState.WAITING, None, 0
     waits = [
         request_deadlines.verify_delay_ms(run, frame)
@@ -382,7 +385,10 @@ def result(run: Run, state: ExecutionState, failure: Failure | None) -> tuple[Do
         return tuple(run.returned)
     if run.merged_result is not None:
         return run.merged_result
-    return tuple(document.summarized() for document in _merge_roots(run, ended, run.returned.items))
+    documents = _merge_roots(run, ended, run.returned.items)
+    if run.process.definition.progress.marking:
+        documents = list(map(record_marks.removed, documents))
+    return tuple(document.summarized() for document in documents)
 
 
 def _merge_roots(

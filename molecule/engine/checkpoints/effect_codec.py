@@ -62,6 +62,8 @@ def encode(
         tree["removed"] = frame.removed
     if (joint := frame.joint) is not None:
         tree["joint"] = joint.value if isinstance(joint, Joint) else joint.to_dict()
+    if frame.record_waits:
+        tree["record_waits"] = frame.record_waits
     if frame.is_guarded:
         tree["guarded"] = True
     if frame.day_first_fields:
@@ -117,6 +119,7 @@ def restore(
     frame.may_be_done = tree.get("unsure", False) or _was_not_answered(frame)
     frame.verify_tries = dict(tree.get("verify_tries", ()))
     frame.day_first_fields = tuple(tree.get("day_first", ()))
+    frame.record_waits = tree.get("record_waits", 0)
     frame.due_ms = tree.get("due", 0)
     frame.started = tree.get("executions", {})
     frame.held_at = tree.get("held_at", "")

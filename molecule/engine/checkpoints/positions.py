@@ -117,6 +117,8 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         tree[load_progress.FIELD] = run.load
     if run.held:
         tree["held"] = run.held.encode()
+    if run.delivered:
+        tree["delivered"] = [[step, writer.documents(rows)] for step, rows in run.delivered.items()]
     if run.key_renewal is not None:
         tree["key_renewal"] = run.key_renewal
     if run.message_writes:
@@ -207,6 +209,7 @@ def restore(
     run.ledger.restore(tree.get(tally.FIELD))
     run.ledger.keyed = dict(tree.get("keyed", ()))
     run.held.add(tree.get("held"))
+    run.delivered = {step: reader.documents(rows) for step, rows in tree.get("delivered", ())}
     run.key_renewal = tree.get("key_renewal")
     if "message_writes" in tree:
         run.message_writes.restore(tree["message_writes"])

@@ -24,6 +24,7 @@ from molecule.engine.flow import (
     block_results,
     body_retries,
     compensation,
+    delivered_claims,
     early_return,
     error_catching,
     in_doubt_branches,
@@ -205,6 +206,7 @@ def on_failure(run: Run, block: Scope, failure: Failure) -> None:
     if must_defer(run, block):
         run.with_batches(block.node, partial(on_failure, run, block, failure))
         return
+    delivered_claims.on_block_failed(run, block)
     run.lists.searchable(block.inputs)
     if isinstance(block, Try) and error_catching.catches_per_document(block):
         compensation.move_to_enclosing(run, children(block))

@@ -38,6 +38,7 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
+from molecule.model.records.record_keys import Ending, RecordOutcome
 
 _OPEN: Final = (Stage.PERFORMING, Stage.VERIFYING, Stage.IN_DOUBT)
 
@@ -61,6 +62,8 @@ def register_effect(
         "value": document.value,
         "result": result,
     }
+    if frame.record is not None:
+        entry["record"] = [frame.record.digest.hex(), frame.record.step]
     if parent := _pin_parent(run, frame.sequence, document):
         entry["parent"] = parent
     if run.variables is not None and run.variables.definition.is_read_in(frame.node.undo):
@@ -156,6 +159,8 @@ def start_for_execution(run: Run, failure: Failure) -> bool:
 
 def on_entry_compensated(run: Run, block: Compensation) -> None:
     """Start the next compensation after one has finished, or continue if none is left."""
+    if record := block.current.value.get("record"):
+        run.report_record(RecordOutcome(bytes.fromhex(record[0]), record[1], Ending.UNDONE))
     block.left -= 1
     _start_next(run, block)
 

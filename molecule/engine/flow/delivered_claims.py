@@ -6,9 +6,10 @@ Invariant: a claim is kept only if its row has passed every write of the process
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from molecule.data.lists.document_lists import lineage
+from molecule.data.lists.document_lists import DocumentList, lineage
+from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.flow import step_contexts
-from molecule.engine.state.frames import Effects, Foreach, Paths, walk
+from molecule.engine.state.frames import Effects, Foreach, Paths, Scope, Sequence, children, walk
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 from molecule.model.encoding.key_sets import digest
@@ -39,24 +40,48 @@ class DeliveredRows:
             previous = ancestors
 
 
-def find(run: Run) -> list[DeliveredRows]:
-    """Return the rows that have been delivered so far."""
+def on_block_failed(run: Run, block: Scope) -> None:
+    """Remember the rows that a block has delivered, before its handler releases all its inputs."""
+    plan = run.process.definition.progress
+    # A row that a handler inside the block has let through is not delivered.
+    handles = (one for one in block.node.all_steps() if one is not block.node and _lets_pass(one))
+    if not plan.final_steps or (run.held.reasons and any(handles)):
+        return
+    if step_contexts.caught_at(next(children(block), block.sequence)) is not None:
+        return  # A catch has the rows that were not written.
+    for dedup, final in plan.final_steps.items():
+        if plan.protected[dedup] and (documents := list(_outputs(children(block), final))):
+            run.delivered.setdefault(dedup, DocumentList()).extend(documents)
+
+
+def _lets_pass(step: StepNode) -> bool:
+    return step.spec.catch_path is not None or step.on_error is OnError.CONTINUE
+
+
+def find(run: Run, *, is_completed: bool = False) -> list[DeliveredRows]:
+    """Return the delivered rows whose claims would be released if the execution ended now."""
     definition = run.process.definition
     final_steps = definition.progress.final_steps
-    if not final_steps or run.held.all_claims or run.facts.part_of or not run.facts.has_key_sets:
+    if not final_steps or run.facts.part_of or not run.facts.has_key_sets:
+        return []
+    if is_completed and not run.delivered:
         return []
     released = frozenset(map(bytes.fromhex, run.held.effects))
+    roots = [] if is_completed or run.held.all_claims else run.roots
     return [
-        DeliveredRows(
-            step_contexts.key_scope(run, step), step.component.window_ms, documents, released
-        )
+        DeliveredRows(step_contexts.key_scope(run, step), step.component.window_ms, documents, but)
         for step in definition.all_steps()
-        if step.path in final_steps and (documents := tuple(_outputs(run, final_steps[step.path])))
+        if step.path in final_steps
+        for documents, but in (
+            (tuple(_outputs(roots, final_steps[step.path])), released),
+            (tuple(run.delivered.get(step.path, ())), frozenset[bytes]()),
+        )
+        if documents
     ]
 
 
-def _outputs(run: Run, final: frozenset[str]) -> Iterator[Document]:
-    for sequence in (sequence for root in run.roots for sequence in walk(root)):
+def _outputs(roots: Iterable[Sequence], final: frozenset[str]) -> Iterator[Document]:
+    for sequence in (sequence for root in roots for sequence in walk(root)):
         inner = sequence.inner
         if any(step.path in final for step in sequence.steps[: sequence.index]):
             yield from sequence.documents

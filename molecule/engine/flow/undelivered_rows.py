@@ -14,7 +14,12 @@ from molecule.data.lists import packed_lists
 from molecule.data.lists.document_lists import DocumentList, lineage
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OnError, StepNode
-from molecule.engine.flow import dead_letter_parents, set_aside_rows, step_contexts
+from molecule.engine.flow import (
+    dead_letter_parents,
+    record_marks,
+    set_aside_rows,
+    step_contexts,
+)
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import StepNote
@@ -32,6 +37,7 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
+from molecule.model.records.record_keys import OFFERED_AGAIN, PROPERTY
 
 _ROW_STATUSES: Final = frozenset(f"http_{status}" for status in (400, 404, 409, 410, 422))
 _DEAD_LETTERS: Final = (OnError.DEAD_LETTER, OnError.FAIL_DOCUMENT)
@@ -57,7 +63,16 @@ def on_error_applied(
         return
     continues = node.on_error is OnError.CONTINUE
     is_lost = not is_handled and _skips_write(run, node, failure, continues=continues)
-    _hold(run, sequence, failure, [document], are_inputs_lost=is_lost, is_kept=is_kept)
+    if _hold(
+        run,
+        sequence,
+        failure,
+        [document],
+        are_inputs_lost=is_lost,
+        is_kept=is_kept,
+        is_alone=is_alone,
+    ):
+        _dead_letter(run, sequence, [document], failure)
 
 
 def on_dead_letter(run: Run, node: StepNode, document: Document) -> None:
@@ -65,6 +80,9 @@ def on_dead_letter(run: Run, node: StepNode, document: Document) -> None:
     for path, plan in run.process.definition.progress.baselines.items():
         _, is_change, rest = document.id.partition(f"{packed_lists.packed_id('', path)}.")
         if not (plan.resends and is_change):
+            continue
+        if plan.heirs and PROPERTY not in document.properties:
+            run.held.keeps_letters = True
             continue
         later = step_roles.after(run.process.definition.steps, path)
         between, position = takewhile(lambda step: step is not node, later), rest.partition(".")[0]
@@ -95,12 +113,19 @@ def on_caught(
         is_rejected = cause.error_class is ErrorClass.RAISED
         is_handled = is_kept or (is_alone and (writes or is_rejected) and _is_row_error(run, cause))
         is_lost = not is_handled and _skips_write(run, node, cause, continues=continues)
-        _hold(run, block.sequence, cause, failed, are_inputs_lost=is_lost, is_kept=is_kept)
+        is_owed = _hold(
+            run,
+            block.sequence,
+            cause,
+            failed,
+            are_inputs_lost=is_lost,
+            is_kept=is_kept,
+            is_alone=is_alone,
+        )
         # A catch that raises passes the failure on, to be handled again.
-        if is_lost and is_watch and not any(step.capabilities.raises_error for step in steps):
-            for document in run.lists.documents(failed):
-                kept = dead_letter_parents.attach(run, block.sequence, document)
-                run.dead_letter(kept, cause, stood_at=node.path, counts=False)
+        is_raised = any(step.capabilities.raises_error for step in steps)
+        if (is_owed or (is_lost and is_watch)) and not is_raised:
+            _dead_letter(run, block.sequence, failed, cause)
 
 
 def on_path_abandoned(run: Run, path: Sequence) -> None:
@@ -154,9 +179,11 @@ def record_in_timeline(run: Run) -> None:
     for step in run.process.definition.all_steps():
         if reason := run.held.reasons.get(step.path):
             detail = f"progress held back, because {reason}; the skipped rows will come again"
-            run.unsent.notes.append(
-                StepNote(step.path, step.type, run.now_ms, 0, 0, 0, detail=detail)
-            )
+        elif step.path in run.held.undelivered and not (run.held.keeps_letters or run.is_redrive):
+            detail = OFFERED_AGAIN
+        else:
+            continue
+        run.unsent.notes.append(StepNote(step.path, step.type, run.now_ms, 0, 0, 0, detail=detail))
 
 
 def _hold(
@@ -167,8 +194,13 @@ def _hold(
     *,
     are_inputs_lost: bool,
     is_kept: bool,
-) -> None:
-    """Hold back the steps whose rows a failure skips, which the sequence's current step handles."""
+    is_alone: bool,
+) -> bool:
+    """Hold back the steps whose rows a failure skips, which the sequence's current step handles.
+
+    Returns True if the rows keep their claims, so that only dead letters can deliver them.
+    """
+    is_owed = False
     handler, steps = sequence.steps[sequence.index], run.process.definition.steps
     earlier = list(step_roles.before(steps, failure.step))
     inside = list(step_roles.nested(handler.paths.get(BODY) or [handler]))
@@ -191,8 +223,11 @@ def _hold(
             else [one for one in earlier[earlier.index(step) :] if one not in inside]
         )
         if not is_held or (
-            step.capabilities.claims_keys and any(one.effect is Effect.ONCE for one in between)
+            step.capabilities.claims_keys and any(_would_repeat(run, one) for one in between)
         ):
+            continue
+        if _may_be_half_written(run, step, earlier if is_alone and not has_own_rows else None):
+            is_owed = True
             continue
         is_traceable = not (
             has_own_rows or step.effect_key or any(map(step_roles.combines, between))
@@ -200,6 +235,34 @@ def _hold(
         is_traceable = is_traceable and not _is_repeated(run, step)
         keys = _effect_keys(run, step, inputs) if is_traceable else None
         _hold_step(run, step, f"step {failure.step} failed ({failure.code})", keys)
+    return is_owed and not is_kept
+
+
+def _would_repeat(run: Run, step: StepNode) -> bool:
+    is_keyed = step.once_per is not None or record_marks.covers(run, step.path)
+    return step.effect is Effect.ONCE and not is_keyed
+
+
+def _may_be_half_written(run: Run, dedup: StepNode, passed: list[StepNode] | None) -> bool:
+    """Return whether rows may be past a write that has no key, and must not get them again.
+
+    `passed` holds the steps before the failure of a single row.
+    """
+    plan = run.process.definition.progress
+    return any(
+        "done" in run.ledger.counts.get(path, ())
+        for path in plan.protected.get(dedup.path, ())
+        if path in plan.early_writes and not (run.facts.inherits_keys and path in plan.inherited)
+        if passed is None or any(one.path == path for one in passed)
+    )
+
+
+def _dead_letter(
+    run: Run, sequence: Sequence, documents: Iterable[Document], failure: Failure
+) -> None:
+    for document in run.lists.documents(documents):
+        kept = dead_letter_parents.attach(run, sequence, document)
+        run.dead_letter(kept, failure, stood_at=sequence.steps[sequence.index].path, counts=False)
 
 
 def _hold_step(run: Run, step: StepNode, reason: str, effect_keys: Iterable[str] | None) -> None:

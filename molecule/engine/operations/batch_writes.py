@@ -46,7 +46,7 @@ def is_supported(run: Run, node: StepNode) -> bool:
     has_results = node.capabilities.returns_results
     if not (run.facts.batches_results if has_results else node.output.mode is OutputMode.KEEP):
         return False
-    if not node.capabilities.writes_batches or node.undo or node.verify:
+    if not node.capabilities.writes_batches or node.undo or node.verify or node.once_per:
         return False
     if _has_rate(run, node):
         return False
@@ -97,6 +97,8 @@ def next_request(run: Run, frame: Effects, state: Batching) -> Request | None:
         limit = min(limit, _once_rows_max(run, frame.node))
     first = items[frame.next]
     if state.is_refused or run.facts.skipped or frame.node.path in run.held.repeats:
+        return None
+    if frame.node.once_per is not None:  # A resume may use a version that has added the key.
         return None
     if is_batch(first):
         if error_catching.has_failed_siblings(frame.sequence):

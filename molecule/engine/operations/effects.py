@@ -13,11 +13,13 @@ Invariant: a `once` request is sent again only if it is known not to have happen
 
 from dataclasses import replace
 from functools import partial
+from typing import Any
 
 from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.clients.queue_clients import ComparedList, TakenItems
 from molecule.component.contract import Reply, Request
 from molecule.component.paging import page_key
+from molecule.data.codec import payload
 from molecule.data.types.field_types import (
     NO_TYPES,
     FieldTypes,
@@ -29,6 +31,7 @@ from molecule.engine.flow import (
     compensation,
     dead_letter_parents,
     error_catching,
+    record_marks,
     selection,
     step_contexts,
     step_outcomes,
@@ -44,6 +47,8 @@ from molecule.engine.operations import (
     joint_writes,
     operation_progress,
     outages,
+    record_keys,
+    refused_records,
     rejected_rows,
     request_accounting,
     request_deadlines,
@@ -65,7 +70,7 @@ from molecule.engine.protocol.events import (
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest, PrepareRequests
 from molecule.engine.protocol.rejected_records import JointReply
-from molecule.engine.recovery import repeated_changes, resume_points
+from molecule.engine.recovery import partial_deliveries, repeated_changes, resume_points
 from molecule.engine.state.frames import (
     NO_KEY,
     Batching,
@@ -82,6 +87,7 @@ from molecule.formats.reported_rows import LocatedReply
 from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.records.journal import Kind
+from molecule.model.records.record_keys import Ending, Refusal, Verdict
 from molecule.model.runtime.execution_states import WaitReason
 
 _DETAIL_LENGTH_MAX = 1_000
@@ -182,6 +188,8 @@ def resume(run: Run, frame: Effects) -> None:
     frame.started_at_ms = frame.started_at_ms or run.now_ms
     # An attempt that was handed back has saved its last group without the intents.
     frame.intended = {key: later for key, later in frame.intended.items() if key in run.open}
+    if frame.request is not None:
+        record_keys.restore(run, frame)
     intent = run.open.get(frame.key) if frame.key else None
     if intent is not None:
         _resolve(run, frame, intent)
@@ -229,6 +237,9 @@ def perform(run: Run, frame: Effects) -> None:
     request = frame.request
     if request is None:
         return
+    if run.refusals and frame.needs_intent and (refusal := run.refusals.get(frame.key)):
+        _on_refused(run, frame, refusal)
+        return
     if frame.needs_intent and not frame.is_known_not_done:
         if frame.may_be_done and frame.node.polls_outcome:
             _mark_in_doubt(run, frame, is_fresh=True)
@@ -263,6 +274,29 @@ def perform(run: Run, frame: Effects) -> None:
             remaining=batch_writes.remaining(run, frame) if may_repeat else None,
         ),
     )
+
+
+def _on_refused(run: Run, frame: Effects, refusal: Refusal) -> None:
+    """Continue without sending the current request, which its record's key rules out."""
+    if refusal.verdict is Verdict.IN_DOUBT:
+        intent_groups.end(run, has_failed=True)
+        why = f"execution {refusal.execution} may have sent the request for this record"
+        frame.failed = Failure(ErrorClass.TRANSIENT_UNKNOWN, "in_doubt", why, frame.node.path)
+        _mark_in_doubt(run, frame, is_fresh=True)
+        return
+    # A delayed copy of the command may still be granted, and must not leave an effect in doubt.
+    run.confirm(frame.key, "failed_definitely")
+    if refusal.verdict is Verdict.HELD:
+        intent_groups.end(run, has_failed=True)
+        refused_records.wait(run, frame)
+        return
+    operation_progress.count_result(run, frame)
+    outputs = refused_records.outputs(run, frame, refusal)
+    if not isinstance(outputs, Failure):
+        operation_progress.finish_document(frame, outputs)
+    elif not _fail_document(run, frame, _current(frame), outputs):
+        return
+    run.resumable.append(frame)
 
 
 def _may_repeat(run: Run, frame: Effects) -> bool:
@@ -327,6 +361,8 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
         document = frame.sequence.documents[frame.next]
         step_outcomes.dead_letter_records(run, frame.sequence, document, event.reply.failed_records)
     if event.reply.next_request is not None and not frame.sequence.dropped:
+        if frame.pages is None:
+            record_keys.report(run, frame, Ending.STARTED)
         if frame.needs_intent and frame.node.polls_outcome:
             run.confirm(frame.key, "sent")
         operation_progress.add_page(run, frame, event.reply.values, event.reply.next_request)
@@ -340,6 +376,8 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
     progress.count_read(run, frame, values)
     if frame.needs_intent or operation_progress.is_reply_retained(frame):
         run.confirm(frame.key, "sent")
+    if frame.record is not None:
+        record_keys.on_done(run, frame, event.reply, values)
     compensation.register_effect(run, frame, values, event.reply.types)
     if isinstance(event.reply, TakenItems) and event.reply.is_older:
         # The cluster stores this, so later owners start with the same assumption.
@@ -367,6 +405,8 @@ def on_performed(run: Run, frame: Effects, event: RequestPerformed) -> None:
         return
     if isinstance(event.reply, LocatedReply) and event.reply.rows.lines:
         _finish_located(run, frame, event.reply)
+    elif isinstance(event.reply, ComparedList) and record_marks.is_wanted(run, frame.node):
+        _finish_changes(run, frame, event.reply)
     elif event.reply.trigger_facts:
         outputs = step_outcomes.with_trigger_facts(
             run, frame.sequence, _current(frame), event.reply
@@ -407,6 +447,21 @@ def _finish_located(run: Run, frame: Effects, reply: LocatedReply) -> None:
         return
     outputs = step_outcomes.with_located_rows(run, frame.sequence, _current(frame), reply)
     _finish_with_outputs(run, frame, outputs)
+
+
+def _finish_changes(run: Run, frame: Effects, reply: ComparedList) -> None:
+    if run.load is not None and not run.has_store:
+        run.with_batches(frame.node, partial(_finish_changes, run, frame, reply))
+        return
+    document = _current(frame)
+    changes = step_outcomes.with_values(run, frame.sequence, document, reply.values, reply.types)
+    if isinstance(changes, Failure) or not reply.values:
+        _finish_with_values(run, frame, reply.values, reply.types)
+        return
+    marked = map(record_marks.with_change, run.lists.documents(changes))
+    is_long = any(map(is_batch, changes))
+    outputs = run.lists.writer().extend(marked).finish() if is_long else marked
+    _finish_with_outputs(run, frame, list(outputs))
 
 
 def _finish_with_outputs(run: Run, frame: Effects, outputs: list[Document]) -> None:
@@ -482,10 +537,13 @@ def _finish_with_values(
 
 
 def _apply_values(
-    run: Run, frame: Effects, values: tuple[object, ...] | None, types: FieldTypes
+    run: Run, frame: Effects, values: tuple[Any, ...] | None, types: FieldTypes
 ) -> bool:
     """Apply `output` to the current document; return False if the whole step fails."""
     document = frame.sequence.documents[frame.next]
+    if frame.node.capabilities.claims_keys and record_marks.is_wanted(run, frame.node):
+        claim = frame.request if values and not values[0]["duplicate"] else None
+        document = record_marks.with_claim(document, claim.body["key"] if claim else None)
     outputs = step_outcomes.with_values(run, frame.sequence, document, values, types)
     if isinstance(outputs, Failure) and isinstance(frame.sequence.parent, Compensation):
         outputs = [document]  # the compensation succeeded even if its reply is unusable
@@ -507,6 +565,7 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
     uses_try = not (event.is_rerouted or event.is_outage)
     if frame.pages is not None and frame.node.polls_outcome and uses_try:
         if failure.code in frame.node.component.refusal_codes:
+            record_keys.report(run, frame, Ending.REFUSED)
             frame.pages = None  # A resume sends the request again.
         elif (
             retries.delay_ms(frame.node, event.failure, tries=frame.tries + 1, limits=run.limits)
@@ -688,6 +747,7 @@ def _abandon(run: Run, frame: Effects) -> None:
 
 
 def _dead_letter_abandoned(run: Run, frame: Effects) -> None:
+    run.held.keeps_letters |= bool(run.process.definition.progress.baselines)
     message = "abandoned while the effect was in doubt"
     failure = Failure(ErrorClass.TRANSIENT_UNKNOWN, "given_up", message, frame.node.path)
     repeated_changes.on_sent(run, frame, [_current(frame)], is_certain=False)
@@ -752,13 +812,22 @@ def _start_request(run: Run, frame: Effects, document: Document, request: Reques
     if len(frame.started) >= allowed:
         message = f"more than {allowed} executions to wait for (awaited_per_execution_max)"
         key = Failure(ErrorClass.LIMIT, "awaited", message, frame.node.path)
+    record = frame.batch[0].record or record_keys.key_of(run, frame, document)
+    if isinstance(record, Failure):
+        key, record = record, None
     if isinstance(key, Failure):
         if _fail_document(run, frame, document, key):
-            proceed(run, frame)
+            run.resumable.append(frame)  # Continuing here would nest a call for each such document.
         return
     if shared_effect_keys.must_wait(run, frame, key):
         return
-    frame.key = key
+    if record is None:
+        partial_deliveries.on_unkeyed_request(run, frame.node)
+    elif frame.node.spec.inside:
+        # The cluster checks the key when it applies the request, which has no intent.
+        record = record_keys.with_request(record, payload.encode_value(request.body))
+        request, record = replace(request, body={**request.body, "record": record}), None
+    frame.key, frame.record = key, record
     frame.request = frame.pages.next_request if frame.pages else request
     intent = run.open.get(key)
     if intent is not None:
@@ -773,6 +842,8 @@ def _fail_document(run: Run, frame: Effects, document: Document, failure: Failur
     """Apply `on_error` to a failed document; return False if the whole step fails."""
     intent_groups.end(run, has_failed=True)
     frame.failed = failure.at(frame.node.path)
+    if frame.pages is not None:
+        record_keys.report(run, frame, Ending.PARTIAL)
     node = frame.node
     if failure.code in (repeated_changes.MAY_REPEAT, repeated_changes.REVERTED):
         onward = repeated_changes.set_aside(run, frame, document, failure)

@@ -119,6 +119,15 @@ def leave_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> bool:
     `is_fresh` means that this owner sent the request, so a later owner may run `verify`.
     """
     run.open.pop(frame.key, None)
+    is_detached = may_detach(run, frame)
+    doubt = detach_current(run, frame) if is_detached else frame
+    doubt.stage, doubt.is_fresh = Stage.IN_DOUBT, is_fresh
+    run.doubts.append(doubt)
+    return is_detached
+
+
+def may_detach(run: Run, frame: Effects) -> bool:
+    """Return whether other documents can and should go ahead of the current one."""
     is_kept = run.is_closing or not frame.sequence.dropped
     is_held = compensation.blocks_detaching(frame) or _is_split_from_reused_input(frame)
     is_held = is_held or frame.batching is not None or frame.joint is not None
@@ -126,27 +135,28 @@ def leave_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> bool:
     if run.variables is not None and run.variables.definition.is_changed:
         # A detached document would see the variables of later ones, and they would miss its own.
         is_held = is_held or not frame.sequence.dropped
-    if is_held or (is_kept and _is_only_document(frame)):
-        frame.stage, frame.is_fresh = Stage.IN_DOUBT, is_fresh
-        run.doubts.append(frame)
-        return False
+    return not (is_held or (is_kept and _is_only_document(frame)))
+
+
+def detach_current(run: Run, frame: Effects) -> Effects:
+    """Copy the current document and its request to a detached branch, and return its frame."""
     copy = detach(run, frame.sequence, frame.sequence.documents[frame.next])
     mark_missing(frame.sequence, comes_back=lambda block: isinstance(block, Branches))
     detached = Effects(
         copy,
         frame.node,
-        stage=Stage.IN_DOUBT,
+        stage=frame.stage,
         key=frame.key,
         request=frame.request,
         failed=frame.failed,
         started_at_ms=frame.started_at_ms,
-        is_fresh=is_fresh,
+        record=frame.record,
+        record_waits=frame.record_waits,
         is_guarded=frame.is_guarded,
     )
     copy.inner = detached
-    run.doubts.append(detached)
     run.roots.append(root_of(copy))
-    return True
+    return detached
 
 
 def _is_split_from_reused_input(frame: Effects) -> bool:

@@ -15,17 +15,20 @@ from typing import Final
 from molecule.component.contract import Request
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.flow import error_catching, step_contexts
+from molecule.engine.operations import record_keys
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Effects, IntentGroup, Paths, Try
 from molecule.engine.state.run_state import Run
 from molecule.model.naming.ids import DocumentId, EffectKey
+from molecule.model.records.record_keys import RecordKey
 
 _DURATION_MS_MAX: Final = 50
 """The time in which a group should be sent. A longer group would save little of the total time."""
 _VERIFIED_SIZE_MAX: Final = 32
+_Member = tuple[EffectKey, DocumentId, Request, RecordKey | None]
 
 
-def start(run: Run, frame: Effects) -> list[tuple[EffectKey, DocumentId, Request]]:
+def start(run: Run, frame: Effects) -> list[_Member]:
     """Start a group with the current request, and return the later requests that may join it."""
     size_max = _size_max(frame.node, run.limits.intents_per_commit_max)
     if size_max <= 1 or not _may_group(run, frame):
@@ -33,16 +36,19 @@ def start(run: Run, frame: Effects) -> list[tuple[EffectKey, DocumentId, Request
     run.intent_group = IntentGroup(frame)
     room = run.limits.intents_open_per_execution_max - len(run.doubts) - len(run.open)
     count = min(frame.group_size, size_max, room) - 1
-    later: list[tuple[EffectKey, DocumentId, Request]] = []
+    later: list[_Member] = []
+    records = {frame.record}
     for item in islice(frame.batch, 1, None):
         is_diverted = error_catching.has_failed_input(frame.sequence, item.document)
         if len(later) >= count or is_diverted or isinstance(item.request, Failure):
             break
         if item.request is not None:
             key = step_contexts.generated_key(run, frame.sequence, frame.node, item.document.id)
-            if key in run.open:
+            record = item.record = record_keys.key_of(run, frame, item.document)
+            if key in run.open or isinstance(record, Failure) or (record and record in records):
                 break
-            later.append((key, item.document.id, item.request))
+            records.add(record)
+            later.append((key, item.document.id, item.request, record))
     return later
 
 

@@ -35,7 +35,7 @@ def initial_state(run: Run, node: StepNode) -> Joint | None:
     if node.joins_rows:
         return Joint.UNSENT
     # These settings describe the effect of one document.
-    has_own_intents = node.effect is Effect.ONCE and node.effect_key is not None
+    has_own_intents = node.effect is Effect.ONCE and (node.effect_key or node.once_per)
     return None if node.undo or node.verify or has_own_intents else Joint.UNSENT
 
 

@@ -65,6 +65,17 @@ def on_reply(run: Run, frame: Effects, reply: Reply) -> None:
         entries.add(run, head, [document])
 
 
+def on_not_sent(run: Run, frame: Effects, reason: str) -> None:
+    """Account for a document that its record's key has kept from the target."""
+    if (flow := step_accounting.counts_requests(run, frame.node)) is None:
+        return
+    _count_receipt(run, flow, Reply(receipt=Receipt(1, 0, skipped=1)))
+    run.ledger.count(frame.node.path, "done")
+    if run.ledger.journal is not None:
+        document = frame.sequence.documents[frame.next]
+        entries.add(run, entries.heading(run, flow, Kind.FILTERED, reason), [document])
+
+
 def on_output(run: Run, frame: Effects, outputs: Sequence[Document]) -> None:
     """Account for the documents that follow from the current one."""
     flow = run.ledger.flow.steps.get(frame.node.path)

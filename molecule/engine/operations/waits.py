@@ -87,7 +87,7 @@ def recheck_gate(frame: Effects) -> None:
     it to the queue repeatedly until the due time. This also stops a gate that opens often from
     starving the check of another gate.
     """
-    if frame.held_by in _GATE_REASONS:
+    if frame.held_by in _GATE_REASONS or frame.held_by is WaitReason.RECORD:
         frame.due_ms = 0
 
 

@@ -16,6 +16,7 @@ from molecule.formats.streaming_split import Parts
 from molecule.model.document import Document
 from molecule.model.encoding.sent_changes import Changes
 from molecule.model.naming.ids import Digest, EffectKey, SignalId
+from molecule.model.records.record_keys import Refusal
 from molecule.model.runtime.execution_states import WaitReason
 
 Outcome = tuple[Emit, ...] | EndExecution | Pause | Failure
@@ -230,6 +231,8 @@ class Committed:
     at_ms: int
     no_new_signal: SignalCheck | None = None
     """The commit's check, if the cluster answered it and has no signal that the attempt lacks."""
+    refusals: Mapping[EffectKey, Refusal] | None = None
+    """The intents whose requests must not be sent, because of their records' keys."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -33,10 +33,12 @@ class HeldProgress:
     """Those that it must not send."""
     reserves_keys: bool = False
     """Whether the execution resumes one whose `dedup` keys are reserved."""
+    keeps_letters: bool = False
+    """Whether a change has become a dead letter that `diff` will not output again."""
 
     def __bool__(self) -> bool:
         """Return whether there is anything to store."""
-        is_partial = self.sent or self.repeats or self.reserves_keys
+        is_partial = self.sent or self.repeats or self.reserves_keys or self.keeps_letters
         return bool(self.reasons or self.undelivered or self.missing or is_partial)
 
     def add_undelivered(self, step: str, positions: Iterable[int]) -> None:
@@ -76,6 +78,7 @@ class HeldProgress:
             "sent": sent_changes.encode(self.sent),
             "repeats": sent_changes.encode(self.repeats),
             "reserves_keys": self.reserves_keys,
+            "keeps_letters": self.keeps_letters,
         }
 
     def add(self, encoded: Mapping[str, Any] | None) -> None:
@@ -91,3 +94,4 @@ class HeldProgress:
             self.sent |= sent_changes.decode(encoded.get("sent", ""))
             self.repeats |= sent_changes.decode(encoded.get("repeats", ""))
             self.reserves_keys |= encoded.get("reserves_keys", False)
+            self.keeps_letters |= encoded.get("keeps_letters", False)

@@ -23,6 +23,7 @@ from molecule.model.document import Document, DocumentRef, count_documents
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import Digest, EffectKey, SignalId
 from molecule.model.records.journal import JournalPart
+from molecule.model.records.record_keys import RecordKey, RecordOutcome
 from molecule.model.runtime.execution_states import ExecutionState
 
 
@@ -170,6 +171,7 @@ class PlannedIntent:
     target: str
     request: DocumentRef | None
     verifiable: bool
+    record: RecordKey | None = None
 
 
 @dataclass(slots=True)
@@ -178,6 +180,8 @@ class Confirmed:
 
     effect_key: EffectKey
     how: str
+    record: RecordOutcome | None = None
+    """If set, this is the outcome for a record's key, and the other fields are empty."""
 
 
 @dataclass(slots=True)

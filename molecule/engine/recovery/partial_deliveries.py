@@ -1,5 +1,7 @@
 """Report what later executions must not send again, in case this one does not complete."""
 
+from molecule.definition.process.model import StepNode
+from molecule.engine.flow import record_marks
 from molecule.engine.protocol.instructions import PartialDelivery, StepNote
 from molecule.engine.recovery import repeated_changes
 from molecule.engine.state.run_state import Run
@@ -14,6 +16,13 @@ def report(run: Run, *, is_running: bool) -> PartialDelivery | None:
     # A step that has started may send its request before the next commit.
     may_send = (is_running or bool(run.doubts or run.open)) and _has_counted(run, "received")
     return PartialDelivery(reserves_keys(run) or may_send, repeated_changes.report(run))
+
+
+def on_unkeyed_request(run: Run, node: StepNode) -> None:
+    """Fall back on a reservation if a document has reached a step without its inherited key."""
+    plan = run.process.definition.progress
+    if plan.inherited and record_marks.covers(run, node.path) and node.path in plan.early_writes:
+        run.held.reserves_keys = True
 
 
 def reserves_keys(run: Run) -> bool:
@@ -39,4 +48,6 @@ def on_failed(run: Run) -> None:
 
 def _has_counted(run: Run, name: str) -> bool:
     writes, counts = run.process.definition.progress.early_writes, run.ledger.counts
-    return any(name in counts.get(path, ()) for path in writes)
+    return any(
+        name in counts.get(path, ()) for path in writes if not record_marks.covers(run, path)
+    )

@@ -1,4 +1,6 @@
-"""Keep the changes that `diff` outputs again from repeating a `once` effect.
+"""Keep the changes that `diff` outputs again from repeating an effect that has no record key.
+
+A write of many rows cannot afford a key for each, so it reports their positions instead.
 
 Invariant: the commit that holds a request's intent also reports its change as in doubt, so the next
 execution learns of it however this one ends.
@@ -11,12 +13,12 @@ from molecule.data.lists.packed_lists import packed_id
 from molecule.definition.process.model import ChangeReceiver, StepNode
 from molecule.engine.accounting import entries
 from molecule.engine.accounting import failures as failure_accounting
-from molecule.engine.flow import dead_letter_parents, step_outcomes
+from molecule.engine.flow import dead_letter_parents, record_marks, step_outcomes
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Effects, Stage, walk
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, is_batch
-from molecule.model.effect import ErrorClass
+from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding import sent_changes
 from molecule.model.encoding.sent_changes import ALL, Changes
 from molecule.model.records.journal import Kind
@@ -46,7 +48,7 @@ def should_send(run: Run, frame: Effects, document: Document) -> bool | Failure:
     """Return False if the document bypasses the step, or the failure for its dead letter."""
     path = frame.node.path
     receiver, changes = _receiver(run, frame), run.held.repeats.get(path)
-    if receiver is None or changes is None:
+    if receiver is None or changes is None or record_marks.has_key(run, frame.node, document):
         return True
     own = _changes_of(receiver, frame, [document.id])
     bits = own.done | own.in_doubt
@@ -55,12 +57,17 @@ def should_send(run: Run, frame: Effects, document: Document) -> bool | Failure:
     bypasses = bool(changes.done & bits) and bits != ALL and receiver.can_skip
     if bypasses and not changes.in_doubt & bits:
         return False
-    code = REVERTED if bypasses else MAY_REPEAT
+    return failure(REVERTED if bypasses else MAY_REPEAT, path)
+
+
+def failure(code: str, path: str) -> Failure:
+    """Return the failure for a change that a person must decide about."""
     return Failure(ErrorClass.TRANSIENT_UNKNOWN, code, _MESSAGES[code].format(step=path), path)
 
 
 def set_aside(run: Run, frame: Effects, document: Document, failure: Failure) -> list[Document]:
     """Make a dead letter, whatever `on_error` is. A reverted change still reaches later writes."""
+    run.held.keeps_letters = True
     failure_accounting.on_error(run, frame.sequence, document, Kind.REJECTED, failure.code)
     letter = dead_letter_parents.attach(run, frame.sequence, document)
     run.dead_letter(letter, failure, stood_at=frame.node.path, counts=False)
@@ -72,7 +79,7 @@ def set_aside(run: Run, frame: Effects, document: Document, failure: Failure) ->
 
 def on_batch_started(run: Run, frame: Effects, items: Sequence[Document]) -> None:
     """Look up the changes of a batch, which cannot be read while its intent is committed."""
-    if (receiver := _receiver(run, frame)) is not None:
+    if frame.needs_intent and (receiver := _receiver(run, frame)) is not None:
 
         def work() -> None:
             own = _changes_of(receiver, frame, run.lists.ids(items))
@@ -91,6 +98,9 @@ def on_sent(
 ) -> None:
     """Record that the step has sent these documents, without those at the indexes in `refused`."""
     if (receiver := _receiver(run, frame)) is None:
+        return
+    if frame.record is not None:
+        run.held.sent.setdefault(frame.node.path, Changes())  # The record's key has the details.
         return
 
     def work() -> None:
@@ -119,6 +129,9 @@ def report(run: Run) -> dict[str, str]:
 def _in_flight(run: Run) -> Iterator[tuple[str, int]]:
     for frame in (sequence.inner for root in run.roots for sequence in walk(root)):
         if not isinstance(frame, Effects) or (receiver := _receiver(run, frame)) is None:
+            continue
+        # An idempotent request has no intent, and its execution finds out by sending it again.
+        if frame.record is not None or frame.node.effect is not Effect.ONCE:
             continue
         names: list[str] = list(frame.intended)
         is_open = frame.stage not in (Stage.IDLE, Stage.BACKING_OFF) or frame.key in run.open

@@ -37,6 +37,7 @@ from molecule.formats.streaming_split import START, Cursor
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import DocumentId, EffectKey
+from molecule.model.records.record_keys import RecordKey
 from molecule.model.runtime.execution_states import WaitReason
 
 NO_KEY: Final = EffectKey("")
@@ -165,6 +166,8 @@ class Prepared:
     values: tuple[object, ...] | None = None
     """The result, if an earlier reply had it. It is not checkpointed, so a new owner asks again."""
     types: FieldTypes = field(default_factory=dict)
+    record: RecordKey | Failure | None = None
+    """The record's key, if it was computed for a group of intents."""
 
 
 @dataclass(slots=True, eq=False)
@@ -282,6 +285,10 @@ class Effects:
     """The requests of later documents that have an intent; see `operations/intent_groups.py`."""
     batch_changes: int = field(default=0, kw_only=True)
     """The changes in the current batch, if known; see `recovery/repeated_changes.py`."""
+    record: RecordKey | None = field(default=None, kw_only=True)
+    """The key of the current request's record; see `operations/record_keys.py`."""
+    record_waits: int = field(default=0, kw_only=True)
+    """How often another request has held that key."""
     group_size: int = 1
     """The number of intents that the next commit may hold."""
 

@@ -6,7 +6,7 @@ Invariant: the state changes only inside `Interpreter.handle`, or in a `Continue
 """
 
 from collections import deque
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any, Final, Protocol
@@ -61,7 +61,9 @@ from molecule.model.encoding.load_progress import LoadProgress
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import DocumentId, EffectKey, ExecutionId, SignalId
 from molecule.model.records.journal import JournalWriter
+from molecule.model.records.record_keys import RecordOutcome, Refusal
 from molecule.model.runtime import document_samples, failed_steps
+from molecule.model.runtime.execution_states import WaitReason
 from molecule.model.settings.limits import FEW_DEAD_LETTERS
 
 _DEAD_LETTERS_PER_COMMIT: Final = 5_000
@@ -123,6 +125,8 @@ class ExecutionFacts:
     """Whether the cluster stores the record journal of a process that tracks business keys."""
     reports_deliveries: bool = field(default=False, kw_only=True)
     """Whether the cluster stores a `PartialDelivery`."""
+    inherits_keys: bool = field(default=False, kw_only=True)
+    """Whether steps take record keys from `dedup` and `diff`."""
     marks_running: bool = False
     """Whether all nodes understand `tally.RUNNING`."""
     counted_writes: dict[str, int] | None = None
@@ -155,6 +159,8 @@ class UnsentUpdates:
     dead_letters: list[FailedDocument] = field(default_factory=list)
     outputs: dict[str, StepOutput] = field(default_factory=dict)
     consumed: list[SignalId] = field(default_factory=list)
+    result_bytes: int = 0
+    """The size of the results among the confirmations."""
     answer: Answer | None = None
     """The response for the HTTP caller; only an execution's first response counts."""
 
@@ -205,6 +211,8 @@ class Run:
     parent_context = ParentContext()
     observer: StepObserver | None = None
     intent_group: IntentGroup | None = None
+    refusals: Mapping[EffectKey, Refusal] | None = None
+    """The refused intents of the latest commit."""
     lists: Lists = IN_MEMORY
     """The operations on lists, which can read batches only inside `with_batches`."""
     merged_result: tuple[Document, ...] | None = None
@@ -263,6 +271,8 @@ class Run:
         self.after_commit: list[Sequence] = []
         """The sequences that continue after the next commit."""
         self.held = HeldProgress()
+        self.delivered: dict[str, DocumentList] = {}
+        """For each `dedup` step, the rows that a block had delivered before it failed."""
         self.waiting_for_key: list[Effects] = []
         """The operations waiting for another effect with the same key."""
         self.drains: list[Scope | Effects] = []
@@ -353,6 +363,14 @@ class Run:
         """Whether any work is in flight, about to be sent, or paused only briefly."""
         work = self.calls or self.waiting or self.continuations or self.after_commit
         return bool(work or (self.paused and self.has_short_wait()))
+
+    @property
+    def waits_only_for_records(self) -> bool:
+        """Whether all paused frames wait for keys, which an effect of this execution may hold."""
+        return all(
+            isinstance(frame, Effects) and frame.held_by is WaitReason.RECORD
+            for frame in self.paused
+        )
 
     @property
     def is_closing(self) -> bool:
@@ -618,6 +636,10 @@ class Run:
         """Queue an effect's outcome for the next command."""
         self.unsent.confirmations.append(Confirmed(key, how))
         self.open.pop(key, None)
+
+    def report_record(self, outcome: RecordOutcome) -> None:
+        """Queue the outcome for a record's key."""
+        self.unsent.confirmations.append(Confirmed(EffectKey(""), "", outcome))
 
     def record_in_timeline(self, sequence: Sequence, node: StepNode, note: StepNote) -> None:
         """Queue a timeline entry, unless it exceeds the timeline's row or iteration limit.

@@ -66,6 +66,8 @@ class Facts(_EffectClass, total=False):
     step: Metadata[str]
     type: Metadata[str]
     how: Metadata[str]
+    has_record: Metadata[bool]
+    repeats_record: Metadata[str]
     answer: Metadata[str]
     node: Metadata[str]
     worker: Metadata[str]

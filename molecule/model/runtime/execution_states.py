@@ -39,6 +39,7 @@ class WaitReason(StrEnum):
     AT_ONCE = "at_once"
     CONNECTION_PAUSED = "connection_paused"
     STANDBY = "standby"
+    RECORD = "record"
 
 
 _S = ExecutionState

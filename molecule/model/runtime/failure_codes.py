@@ -195,12 +195,16 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "check what the execution had already done, then resubmit it if needed",
     ),
     "change_may_repeat": (
-        "an execution that did not complete may have sent this change from `diff` already",
+        "an execution that did not complete may have sent this record already",
         "check the target, then run `molecule repair` with `--skip STEP` or `--repeat`",
     ),
     "change_reverted": (
         "the source has taken back a change from `diff` that a `once` step had already sent",
         "correct the target, then discard the dead letter",
+    ),
+    "first_result_not_kept": (
+        "the record's request was already sent, and its response was erased or not stored",
+        "check that the later targets have the record, then dismiss the failure",
     ),
     "given_up": (
         "an operator marked the execution as failed",

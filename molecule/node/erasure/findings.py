@@ -29,6 +29,7 @@ class Kind(StrEnum):
     WEBHOOK_CAPTURE = auto()
     QUEUE_ITEM = auto()
     TABLE_ROW = auto()
+    STORED_RESPONSE = auto()
     COLLECTION_KEY = auto()
     BULK_FILTER = auto()
     DIFF_BASELINE = auto()

@@ -76,6 +76,7 @@ class Dispatcher:
             effect_key=dispatch.effect_key,
             submission=submission,
             wait=dispatch.wait,
+            record=dispatch.record if dispatch.HasField("record") else None,
         )
         commands = [c.Command(version=1, dispatch_execution=command)]
         result = await self._forwarder.propose_with_retry(commands, within_s=self._within_s)

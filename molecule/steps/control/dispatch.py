@@ -92,6 +92,7 @@ class Dispatch(CoreCapabilities):
             payload.encode_documents(inputs),
             wait=self.waits_for_end,
             effect_key=call.effect_key,
+            record=request.body.get("record"),
         )
         return ExecutionStarted(
             ({"execution": execution},),

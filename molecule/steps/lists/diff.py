@@ -32,7 +32,8 @@ from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding.uncertain_baselines import is_uncertain
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
-from molecule.steps.lists import diff_entries
+from molecule.model.records.record_keys import PROPERTY, ChangeMarking
+from molecule.steps.lists import diff_entries, diff_repeats
 from molecule.steps.lists.diff_comparison import Comparison, entries_of
 from molecule.steps.lists.diff_entries import are_equal, change, to_text, to_texts
 from molecule.steps.lists.diff_repeats import Repeats
@@ -140,6 +141,8 @@ class Diff(CoreCapabilities):
         changes = await run(self._changes, entries, baseline) if is_short else None
         if changes is None:
             return await self._compare_in_key_order(client, request, baseline, call)
+        if changes and (marking := client.change_marking(request.body["step"])):
+            await run(self._mark, changes, entries, marking)
         types = _change_types(request.body.get("types", {}))
         return ComparedList(
             tuple(changes), f"{request.target}: {len(changes)} changed", types=types
@@ -155,7 +158,8 @@ class Diff(CoreCapabilities):
         amend = partial(source.amend_baseline, step_path)
         comparison = Comparison(self._item, source.spill, source.keep, source.fetch, amend)
         stored = comparison.store(copies, is_long=source.count > SHORT_LIST_MAX)
-        previous = comparison.previous(source.exchange_baseline(step_path, *stored))
+        baseline = source.exchange_baseline(step_path, *stored)
+        previous = comparison.previous(baseline, marking := source.change_marking())
         if rejected:
             copies, kept = comparison.with_rejected(copies, previous(), rejected)
             if kept and "" in rejected:
@@ -164,13 +168,23 @@ class Diff(CoreCapabilities):
                     "an unknown key was set aside; correct that row at its source"
                 )
         parent, count = packed_lists.packed_id(first.id, step_path), 0
-        repeats = Repeats(source.repeats, self._item)
-        for pairs in map(repeats.add, comparison.changes(entries_of(copies), previous())):
-            values = list(diff_entries.changes_of(pairs))
+        repeats = Repeats(source.repeats, self._item, marking)
+        for values in map(repeats.changes, comparison.changes(entries_of(copies), previous())):
             rows = Rows.of_values(values, _change_types(types))
             yield replace(rows, parent=parent, first=count, properties=first.properties)
             count += len(values)
         source.repeats.update(repeats.result())
+
+    def _mark(
+        self, changes: list[dict[str, Any]], entries: list[_Entry], marking: ChangeMarking
+    ) -> None:
+        compared = {key: part if self._compare else value for key, value, part in entries}
+        for one in changes:
+            key = one["key"]
+            version = (
+                diff_repeats.version_of(compared[key]) if key in compared else diff_repeats.REMOVED
+            )
+            one[PROPERTY] = diff_repeats.mark(marking, one, version).encode()
 
     def _changes(self, entries: list[_Entry], baseline: bytes) -> list[dict[str, Any]] | None:
         """Compare with a short baseline, unless it has an entry in doubt."""
@@ -195,7 +209,8 @@ class Diff(CoreCapabilities):
     ) -> Reply:
         """Compare a list that is in memory with a baseline that may not fit there."""
         loop, builder = asyncio.get_running_loop(), call.list_builder
-        repeats = Repeats(client.receivers(request.body["step"]), self._item)
+        marking = client.change_marking(request.body["step"])
+        repeats = Repeats(client.receivers(request.body["step"]), self._item, marking)
 
         def wait_for(work: Coroutine[Any, Any, _Result]) -> _Result:
             async def with_new_timeout() -> _Result:
@@ -219,8 +234,8 @@ class Diff(CoreCapabilities):
                 amend,
             )
             new = sorted(diff_entries.numbered(request.body["entries"]))
-            batches = comparison.changes(new, comparison.previous(baseline)())
-            changes = chain.from_iterable(map(diff_entries.changes_of, map(repeats.add, batches)))
+            batches = comparison.changes(new, comparison.previous(baseline, marking)())
+            changes = chain.from_iterable(map(repeats.changes, batches))
             if builder is None:
                 return _in_memory(changes, len(new) + _REMOVED_IN_MEMORY_MAX)
             builder.extend(changes)

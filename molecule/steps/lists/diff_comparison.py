@@ -21,6 +21,7 @@ from molecule.model.encoding.uncertain_baselines import (
     UncertainBaseline,
     is_uncertain,
 )
+from molecule.model.records.record_keys import ChangeMarking
 from molecule.steps.lists import diff_entries, diff_repeats
 from molecule.steps.lists.diff_entries import DOUBT, KEY, VALUE, Difference, Entry, differences
 
@@ -46,13 +47,15 @@ class Comparison:
         parts = [self.keep(copy.read()) for copy in copies]
         return diff_entries.encode_index(parts), parts
 
-    def previous(self, baseline: bytes) -> Callable[[], Iterator[Entry]]:
+    def previous(
+        self, baseline: bytes, marking: ChangeMarking | None = None
+    ) -> Callable[[], Iterator[Entry]]:
         """Return a reader of the entries to compare with, after merging an uncertain baseline."""
         if not is_uncertain(baseline):
             return partial(diff_entries.in_key_order, baseline, self.fetch)
         sets = UncertainBaseline.decode(baseline)
         merged = self._first_of_each_key(
-            chain(self._entries_in_doubt(sets), self._read(sets.settled))
+            chain(self._entries_in_doubt(sets, marking), self._read(sets.settled))
         )
         self.amend(*self.store(merged), MERGE)
         return partial(entries_of, merged)
@@ -85,11 +88,16 @@ class Comparison:
         pairs = differences(new, previous, self.compared_item)
         return diff_entries.in_output_order(pairs, self.spill)
 
-    def _entries_in_doubt(self, sets: UncertainBaseline) -> Iterator[Entry]:
+    def _entries_in_doubt(
+        self, sets: UncertainBaseline, marking: ChangeMarking | None
+    ) -> Iterator[Entry]:
+        previous, settled = (marking.previous_index, marking.settled_index) if marking else (-1, -1)
         if undelivered := set(sets.undelivered):
             last = self.changes(self._read(sets.settled), self._read(sets.previous))
             numbered = enumerate(chain.from_iterable(last))
-            yield from (_in_doubt(pair) for position, pair in numbered if position in undelivered)
+            yield from (
+                _in_doubt(pair, previous) for position, pair in numbered if position in undelivered
+            )
         for other, report in zip(sets.unsettled, sets.sent, strict=True):
             base, _, encoded = report.partition(" ")
             sent, marks = sent_changes.decode(encoded), [RENAMED] if report == RENAMED else []
@@ -99,7 +107,7 @@ class Comparison:
             pairs = chain.from_iterable(self.changes(self._read(other), self._read(sets.settled)))
             for position, pair in enumerate(pairs):
                 requests = diff_repeats.requests(pair.new, self.compared_item, position, sent)
-                yield *_in_doubt(pair), *marks, *requests
+                yield *_in_doubt(pair, settled), *marks, *requests
 
     def _read(self, stored: DocumentRef | None) -> Iterator[Entry]:
         return diff_entries.in_key_order(self.fetch(stored) if stored else b"", self.fetch)
@@ -128,9 +136,10 @@ def entries_of(copies: Iterable[Spilled]) -> Iterator[Entry]:
     return chain.from_iterable(diff_entries.decode_part(copy.read()) for copy in copies)
 
 
-def _in_doubt(pair: Difference) -> Entry:
+def _in_doubt(pair: Difference, settled_index: int) -> Entry:
     """Return the entry for a change that may or may not have been written."""
     new, old = pair
+    since = [f"{diff_repeats.SINCE}{settled_index}"] if settled_index >= 0 else []
     if old is None:
-        return (*(new or ())[:DOUBT], "added")
-    return old if len(old) > DOUBT else (*old, "changed")
+        return (*(new or ())[:DOUBT], "added", *since)
+    return old if len(old) > DOUBT else (*old, "changed", *since)

@@ -7,11 +7,18 @@ is a string with the step's name, a digest of the value, and whether the request
 import hashlib
 from array import array
 from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, Final
 
 from molecule.data.codec import lossless_json, payload
+from molecule.model.encoding.key_sets import digest
 from molecule.model.encoding.sent_changes import Changes, bits_of
 from molecule.model.encoding.uncertain_baselines import RENAMED
-from molecule.steps.lists.diff_entries import DOUBT, Difference, Entry
+from molecule.model.records.record_keys import PROPERTY, ChangeMarking, RecordMark
+from molecule.steps.lists.diff_entries import DOUBT, Difference, Entry, changes_of
+
+REMOVED: Final = "removed"
+SINCE: Final = "@"
+"""Starts the item of an entry in doubt that holds its `RecordKey.settled_index`."""
 
 
 def requests(
@@ -31,7 +38,10 @@ class Repeats:
     A change is both done and in doubt if it only takes back one that the step has sent.
     """
 
-    def __init__(self, steps: Iterable[str], compared_item: int) -> None:
+    def __init__(
+        self, steps: Iterable[str], compared_item: int, marking: ChangeMarking | None = None
+    ) -> None:
+        self._marking = marking
         self._positions = {step: (array("q"), array("q")) for step in steps}
         self._item, self._count = compared_item, 0
 
@@ -43,16 +53,37 @@ class Repeats:
         self._count += len(pairs)
         return pairs
 
+    def changes(self, pairs: list[Difference]) -> list[dict[str, Any]]:
+        """Examine the next changes, and return them as the step's output."""
+        values = list(changes_of(self.add(pairs)))
+        if (marking := self._marking) is not None:
+            for pair, value in zip(pairs, values, strict=True):
+                value[PROPERTY] = self._mark(marking, pair, value)
+        return values
+
+    def _mark(self, marking: ChangeMarking, pair: Difference, change: Mapping[str, Any]) -> str:
+        new, old = pair
+        version = _digest(new, self._item)
+        own = mark(marking, change, version)
+        if old is None or len(old) <= DOUBT:
+            return own.encode()
+        if any(one[0] in marking.heirs or one[0] not in self._positions for one in _history(old)):
+            return ""  # It was sent without a key, so only its history can prevent a repeat.
+        since = (int(one[1:]) for one in old[DOUBT + 1 :] if one.startswith(SINCE))
+        kind = "taken_back" if self._is_unchanged(version, old) else own.kind
+        return own._replace(settled_index=min(since, default=0), kind=kind).encode()
+
+    def _is_unchanged(self, version: str, old: Entry) -> bool:
+        delivered = None if old[DOUBT] == "added" else old
+        return RENAMED not in old[DOUBT:] and version == _digest(delivered, self._item)
+
     def result(self) -> dict[str, Changes]:
         """Return the changes that each step must not send."""
         return {step: Changes(*map(bits_of, sets)) for step, sets in self._positions.items()}
 
     def _examine(self, position: int, new: Entry | None, old: Entry) -> None:
         value = _digest(new, self._item)
-        is_unchanged = RENAMED not in old[DOUBT:] and value == _digest(
-            None if old[DOUBT] == "added" else old, self._item
-        )
-        history = [request.split() for request in old[DOUBT + 1 :] if request != RENAMED]
+        is_unchanged, history = self._is_unchanged(value, old), _history(old)
         for step, (done, in_doubt) in self._positions.items():
             # A step that no longer exists may have been renamed to this one.
             own = [one for one in history if one[0] == step or one[0] not in self._positions]
@@ -63,8 +94,21 @@ class Repeats:
                 in_doubt.append(position)
 
 
+def mark(marking: ChangeMarking, change: Mapping[str, Any], version: str) -> RecordMark:
+    """Return the mark of a change that no earlier execution has output."""
+    name = digest(change["key"].encode(errors="surrogatepass")).hex()
+    kind = "added" if change["change"] == "added" else ""
+    return RecordMark(name, 0, marking.read_index, marking.settled_index, version, kind)
+
+
+def version_of(compared: Any) -> str:
+    """Return the digest of the compared part of a document."""
+    return hashlib.sha256(payload.encode_value(lossless_json.normalize(compared))).hexdigest()[:24]
+
+
+def _history(old: Entry) -> list[list[str]]:
+    return [one.split() for one in old[DOUBT + 1 :] if one != RENAMED and one[0] != SINCE]
+
+
 def _digest(entry: Entry | None, item: int) -> str:
-    if entry is None:
-        return "removed"
-    value = lossless_json.normalize(payload.decode_value(entry[item].encode()))
-    return hashlib.sha256(payload.encode_value(value)).hexdigest()[:24]
+    return REMOVED if entry is None else version_of(payload.decode_value(entry[item].encode()))

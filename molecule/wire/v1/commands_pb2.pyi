@@ -2681,6 +2681,7 @@ class DispatchExecution(_message.Message):
     EFFECT_KEY_FIELD_NUMBER: _builtins.int
     SUBMISSION_FIELD_NUMBER: _builtins.int
     WAIT_FIELD_NUMBER: _builtins.int
+    RECORD_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     sequence: _builtins.int
@@ -2690,6 +2691,8 @@ class DispatchExecution(_message.Message):
     """Deliver the other execution's completion to this one, like a signal."""
     @_builtins.property
     def submission(self) -> Global___SubmitExecution: ...
+    @_builtins.property
+    def record(self) -> Global___RecordKey: ...
     def __init__(
         self,
         *,
@@ -2699,10 +2702,11 @@ class DispatchExecution(_message.Message):
         effect_key: _builtins.str = ...,
         submission: Global___SubmitExecution | None = ...,
         wait: _builtins.bool = ...,
+        record: Global___RecordKey | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["submission", b"submission"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["record", b"record", "submission", b"submission"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "execution", b"execution", "sequence", b"sequence", "submission", b"submission", "token", b"token", "wait", b"wait"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "execution", b"execution", "record", b"record", "sequence", b"sequence", "submission", b"submission", "token", b"token", "wait", b"wait"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -3121,6 +3125,7 @@ class Intent(_message.Message):
     TARGET_FIELD_NUMBER: _builtins.int
     REQUEST_FIELD_NUMBER: _builtins.int
     VERIFIABLE_FIELD_NUMBER: _builtins.int
+    RECORD_FIELD_NUMBER: _builtins.int
     effect_key: _builtins.str
     step: _builtins.str
     document: _builtins.str
@@ -3135,6 +3140,8 @@ class Intent(_message.Message):
     def request(self) -> Global___DocumentRef:
         """Digest of the request. Its bytes are in the position or in the document store."""
 
+    @_builtins.property
+    def record(self) -> Global___RecordKey: ...
     def __init__(
         self,
         *,
@@ -3146,10 +3153,11 @@ class Intent(_message.Message):
         target: _builtins.str = ...,
         request: Global___DocumentRef | None = ...,
         verifiable: _builtins.bool = ...,
+        record: Global___RecordKey | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["request", b"request"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["record", b"record", "request", b"request"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["document", b"document", "effect", b"effect", "effect_key", b"effect_key", "request", b"request", "step", b"step", "target", b"target", "timeout_ms", b"timeout_ms", "verifiable", b"verifiable"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["document", b"document", "effect", b"effect", "effect_key", b"effect_key", "record", b"record", "request", b"request", "step", b"step", "target", b"target", "timeout_ms", b"timeout_ms", "verifiable", b"verifiable"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -3218,6 +3226,7 @@ class ConfirmEffects(_message.Message):
     TOKEN_FIELD_NUMBER: _builtins.int
     CONFIRMATIONS_FIELD_NUMBER: _builtins.int
     SEQUENCE_FIELD_NUMBER: _builtins.int
+    RECORDS_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     sequence: _builtins.int
@@ -3226,6 +3235,8 @@ class ConfirmEffects(_message.Message):
     """
     @_builtins.property
     def confirmations(self) -> _containers.RepeatedCompositeFieldContainer[Global___Confirmation]: ...
+    @_builtins.property
+    def records(self) -> _containers.RepeatedCompositeFieldContainer[Global___RecordOutcome]: ...
     def __init__(
         self,
         *,
@@ -3233,10 +3244,11 @@ class ConfirmEffects(_message.Message):
         token: _builtins.int = ...,
         confirmations: _abc.Iterable[Global___Confirmation] | None = ...,
         sequence: _builtins.int = ...,
+        records: _abc.Iterable[Global___RecordOutcome] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["confirmations", b"confirmations", "execution", b"execution", "sequence", b"sequence", "token", b"token"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["confirmations", b"confirmations", "execution", b"execution", "records", b"records", "sequence", b"sequence", "token", b"token"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -4165,6 +4177,7 @@ class EraseData(_message.Message):
     REWRITTEN_EXECUTIONS_FIELD_NUMBER: _builtins.int
     REWRITTEN_LETTERS_FIELD_NUMBER: _builtins.int
     SEEN_INDEX_FIELD_NUMBER: _builtins.int
+    RECORD_RESULTS_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     seen_index: _builtins.int
     """The log index at which the rewritten data was read."""
@@ -4196,6 +4209,10 @@ class EraseData(_message.Message):
     def rewritten_executions(self) -> _containers.RepeatedCompositeFieldContainer[Global___RewrittenExecution]: ...
     @_builtins.property
     def rewritten_letters(self) -> _containers.RepeatedCompositeFieldContainer[Global___RewrittenLetter]: ...
+    @_builtins.property
+    def record_results(self) -> _containers.RepeatedScalarFieldContainer[_builtins.bytes]:
+        """The stored keys whose results are erased."""
+
     def __init__(
         self,
         *,
@@ -4212,10 +4229,11 @@ class EraseData(_message.Message):
         rewritten_executions: _abc.Iterable[Global___RewrittenExecution] | None = ...,
         rewritten_letters: _abc.Iterable[Global___RewrittenLetter] | None = ...,
         seen_index: _builtins.int = ...,
+        record_results: _abc.Iterable[_builtins.bytes] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["batches", b"batches", "bulk_filters", b"bulk_filters", "cancel", b"cancel", "collections", b"collections", "environment", b"environment", "executions", b"executions", "items", b"items", "letters", b"letters", "processes", b"processes", "rewritten_executions", b"rewritten_executions", "rewritten_letters", b"rewritten_letters", "rows", b"rows", "seen_index", b"seen_index"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["batches", b"batches", "bulk_filters", b"bulk_filters", "cancel", b"cancel", "collections", b"collections", "environment", b"environment", "executions", b"executions", "items", b"items", "letters", b"letters", "processes", b"processes", "record_results", b"record_results", "rewritten_executions", b"rewritten_executions", "rewritten_letters", b"rewritten_letters", "rows", b"rows", "seen_index", b"seen_index"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -5432,6 +5450,7 @@ class CompareSet(_message.Message):
     SOURCE_FIELD_NUMBER: _builtins.int
     NAMES_IN_USE_FIELD_NUMBER: _builtins.int
     STAGE_FIELD_NUMBER: _builtins.int
+    IS_INDEXED_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     sequence: _builtins.int
@@ -5448,6 +5467,8 @@ class CompareSet(_message.Message):
     """Empty for a new comparison. `amend` corrects the submitted set. With `merge`, `set` combines
     all sets of the baseline.
     """
+    is_indexed: _builtins.bool
+    """The answer starts with the log indexes that inherited keys need."""
     @_builtins.property
     def set(self) -> Global___DocumentRef:
         """Already stored on a majority of voters."""
@@ -5475,10 +5496,11 @@ class CompareSet(_message.Message):
         source: _builtins.str = ...,
         names_in_use: _abc.Iterable[_builtins.str] | None = ...,
         stage: _builtins.str = ...,
+        is_indexed: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["set", b"set"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "execution", b"execution", "has_target", b"has_target", "name", b"name", "names_in_use", b"names_in_use", "refers_to", b"refers_to", "sequence", b"sequence", "set", b"set", "source", b"source", "stage", b"stage", "step", b"step", "token", b"token"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "execution", b"execution", "has_target", b"has_target", "is_indexed", b"is_indexed", "name", b"name", "names_in_use", b"names_in_use", "refers_to", b"refers_to", "sequence", b"sequence", "set", b"set", "source", b"source", "stage", b"stage", "step", b"step", "token", b"token"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -7144,12 +7166,15 @@ class Repair(_message.Message):
     CLOSES_FIELD_NUMBER: _builtins.int
     LETTERS_FIELD_NUMBER: _builtins.int
     SKIPPED_FIELD_NUMBER: _builtins.int
+    REPEATS_RECORDS_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     """The execution that is continued, or that left the dead letter."""
     seen_index: _builtins.int
     """The log index up to which the plan knew of other repairs."""
     is_whole: _builtins.bool
     """The whole input runs again."""
+    repeats_records: _builtins.bool
+    """An operator wants confirmed record keys to be sent again."""
     @_builtins.property
     def closes(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """The executions that owe nothing after this."""
@@ -7171,10 +7196,11 @@ class Repair(_message.Message):
         closes: _abc.Iterable[_builtins.str] | None = ...,
         letters: _abc.Iterable[Global___LetterRef] | None = ...,
         skipped: _abc.Iterable[_builtins.str] | None = ...,
+        repeats_records: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["closes", b"closes", "execution", b"execution", "is_whole", b"is_whole", "letters", b"letters", "seen_index", b"seen_index", "skipped", b"skipped"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["closes", b"closes", "execution", b"execution", "is_whole", b"is_whole", "letters", b"letters", "repeats_records", b"repeats_records", "seen_index", b"seen_index", "skipped", b"skipped"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -7221,3 +7247,93 @@ class CloseFailure(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___CloseFailure: _TypeAlias = CloseFailure  # noqa: Y015
+
+@_typing.final
+class RecordKey(_message.Message):
+    """The record for which an effect may happen once; see `RecordKey` in model/records/record_keys.py."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    DIGEST_FIELD_NUMBER: _builtins.int
+    KEEP_MS_FIELD_NUMBER: _builtins.int
+    STEP_FIELD_NUMBER: _builtins.int
+    STEPS_FIELD_NUMBER: _builtins.int
+    SOURCE_FIELD_NUMBER: _builtins.int
+    READ_INDEX_FIELD_NUMBER: _builtins.int
+    SETTLED_INDEX_FIELD_NUMBER: _builtins.int
+    VERSION_FIELD_NUMBER: _builtins.int
+    IS_TAKEN_BACK_FIELD_NUMBER: _builtins.int
+    IS_ADDED_FIELD_NUMBER: _builtins.int
+    SELECTS_CHANGES_FIELD_NUMBER: _builtins.int
+    NEEDS_RESULT_FIELD_NUMBER: _builtins.int
+    REQUEST_FIELD_NUMBER: _builtins.int
+    digest: _builtins.bytes
+    keep_ms: _builtins.int
+    step: _builtins.str
+    source: _builtins.str
+    read_index: _builtins.int
+    settled_index: _builtins.int
+    version: _builtins.str
+    is_taken_back: _builtins.bool
+    is_added: _builtins.bool
+    selects_changes: _builtins.bool
+    needs_result: _builtins.bool
+    request: _builtins.bytes
+    """A digest of the request."""
+    @_builtins.property
+    def steps(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
+    def __init__(
+        self,
+        *,
+        digest: _builtins.bytes = ...,
+        keep_ms: _builtins.int = ...,
+        step: _builtins.str = ...,
+        steps: _abc.Iterable[_builtins.str] | None = ...,
+        source: _builtins.str = ...,
+        read_index: _builtins.int = ...,
+        settled_index: _builtins.int = ...,
+        version: _builtins.str = ...,
+        is_taken_back: _builtins.bool = ...,
+        is_added: _builtins.bool = ...,
+        selects_changes: _builtins.bool = ...,
+        needs_result: _builtins.bool = ...,
+        request: _builtins.bytes = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["digest", b"digest", "is_added", b"is_added", "is_taken_back", b"is_taken_back", "keep_ms", b"keep_ms", "needs_result", b"needs_result", "read_index", b"read_index", "request", b"request", "selects_changes", b"selects_changes", "settled_index", b"settled_index", "source", b"source", "step", b"step", "steps", b"steps", "version", b"version"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RecordKey: _TypeAlias = RecordKey  # noqa: Y015
+
+@_typing.final
+class RecordOutcome(_message.Message):
+    """What has become of the effect for a record."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    DIGEST_FIELD_NUMBER: _builtins.int
+    STEP_FIELD_NUMBER: _builtins.int
+    HOW_FIELD_NUMBER: _builtins.int
+    RESULT_FIELD_NUMBER: _builtins.int
+    digest: _builtins.bytes
+    step: _builtins.str
+    how: _builtins.str
+    """A value of `Ending` in model/records/record_keys.py."""
+    result: _builtins.bytes
+    def __init__(
+        self,
+        *,
+        digest: _builtins.bytes = ...,
+        step: _builtins.str = ...,
+        how: _builtins.str = ...,
+        result: _builtins.bytes = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["digest", b"digest", "how", b"how", "result", b"result", "step", b"step"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RecordOutcome: _TypeAlias = RecordOutcome  # noqa: Y015

@@ -1213,6 +1213,7 @@ class IntentRow(_message.Message):
     RECORDED_AT_MS_FIELD_NUMBER: _builtins.int
     DEADLINE_AT_MS_FIELD_NUMBER: _builtins.int
     RESOLUTION_FIELD_NUMBER: _builtins.int
+    RECORD_FIELD_NUMBER: _builtins.int
     effect_key: _builtins.str
     step: _builtins.str
     document: _builtins.str
@@ -1225,6 +1226,7 @@ class IntentRow(_message.Message):
     recorded_at_ms: _builtins.int
     deadline_at_ms: _builtins.int
     resolution: _builtins.str
+    record: _builtins.bytes
     def __init__(
         self,
         *,
@@ -1240,10 +1242,11 @@ class IntentRow(_message.Message):
         recorded_at_ms: _builtins.int = ...,
         deadline_at_ms: _builtins.int = ...,
         resolution: _builtins.str = ...,
+        record: _builtins.bytes = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["deadline_at_ms", b"deadline_at_ms", "document", b"document", "effect", b"effect", "effect_key", b"effect_key", "recorded_at_ms", b"recorded_at_ms", "request_digest", b"request_digest", "request_size_bytes", b"request_size_bytes", "resolution", b"resolution", "step", b"step", "target", b"target", "token", b"token", "verifiable", b"verifiable"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["deadline_at_ms", b"deadline_at_ms", "document", b"document", "effect", b"effect", "effect_key", b"effect_key", "record", b"record", "recorded_at_ms", b"recorded_at_ms", "request_digest", b"request_digest", "request_size_bytes", b"request_size_bytes", "resolution", b"resolution", "step", b"step", "target", b"target", "token", b"token", "verifiable", b"verifiable"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -1290,6 +1293,7 @@ class ProgressRow(_message.Message):
     RESERVES_KEYS_FIELD_NUMBER: _builtins.int
     REPAIR_OF_FIELD_NUMBER: _builtins.int
     SKIPPED_FIELD_NUMBER: _builtins.int
+    REPEATS_RECORDS_FIELD_NUMBER: _builtins.int
     RESUMED_AT_FIELD_NUMBER: _builtins.int
     sequence: _builtins.int
     steps: _builtins.int
@@ -1326,6 +1330,7 @@ class ProgressRow(_message.Message):
     tally: _builtins.bytes
     reserves_keys: _builtins.bool
     repair_of: _builtins.str
+    repeats_records: _builtins.bool
     resumed_at: _builtins.str
     """The step at which it continues a failed execution."""
     @_builtins.property
@@ -1408,11 +1413,12 @@ class ProgressRow(_message.Message):
         reserves_keys: _builtins.bool = ...,
         repair_of: _builtins.str = ...,
         skipped: _abc.Iterable[_builtins.str] | None = ...,
+        repeats_records: _builtins.bool = ...,
         resumed_at: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["last_death", b"last_death", "position", b"position"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answered", b"answered", "answers", b"answers", "assume", b"assume", "awaited", b"awaited", "cancelled", b"cancelled", "cancelled_token", b"cancelled_token", "caught_errors", b"caught_errors", "claims", b"claims", "compared", b"compared", "crashes", b"crashes", "dead_letters", b"dead_letters", "documents_failed", b"documents_failed", "gate", b"gate", "held_for", b"held_for", "held_until_ms", b"held_until_ms", "intents", b"intents", "is_marked", b"is_marked", "is_unheard", b"is_unheard", "items", b"items", "key_serial", b"key_serial", "last_death", b"last_death", "lost_with", b"lost_with", "once_begun", b"once_begun", "parts_begun", b"parts_begun", "parts_open", b"parts_open", "position", b"position", "repair_of", b"repair_of", "reserves_keys", b"reserves_keys", "resumed_at", b"resumed_at", "sent_to", b"sent_to", "sequence", b"sequence", "signals", b"signals", "skipped", b"skipped", "steps", b"steps", "tally", b"tally", "undo", b"undo", "wait_number", b"wait_number", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answered", b"answered", "answers", b"answers", "assume", b"assume", "awaited", b"awaited", "cancelled", b"cancelled", "cancelled_token", b"cancelled_token", "caught_errors", b"caught_errors", "claims", b"claims", "compared", b"compared", "crashes", b"crashes", "dead_letters", b"dead_letters", "documents_failed", b"documents_failed", "gate", b"gate", "held_for", b"held_for", "held_until_ms", b"held_until_ms", "intents", b"intents", "is_marked", b"is_marked", "is_unheard", b"is_unheard", "items", b"items", "key_serial", b"key_serial", "last_death", b"last_death", "lost_with", b"lost_with", "once_begun", b"once_begun", "parts_begun", b"parts_begun", "parts_open", b"parts_open", "position", b"position", "repair_of", b"repair_of", "repeats_records", b"repeats_records", "reserves_keys", b"reserves_keys", "resumed_at", b"resumed_at", "sent_to", b"sent_to", "sequence", b"sequence", "signals", b"signals", "skipped", b"skipped", "steps", b"steps", "tally", b"tally", "undo", b"undo", "wait_number", b"wait_number", "wait_until_ms", b"wait_until_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2484,11 +2490,13 @@ class ComparedRow(_message.Message):
     SOURCE_FIELD_NUMBER: _builtins.int
     MERGED_FIELD_NUMBER: _builtins.int
     SENT_FIELD_NUMBER: _builtins.int
+    INDEX_FIELD_NUMBER: _builtins.int
     step: _builtins.str
     name: _builtins.str
     has_target: _builtins.bool
     source: _builtins.str
     sent: _builtins.str
+    index: _builtins.int
     @_builtins.property
     def set(self) -> _commands_pb2.DocumentRef: ...
     @_builtins.property
@@ -2517,10 +2525,11 @@ class ComparedRow(_message.Message):
         source: _builtins.str = ...,
         merged: Global___StoredSetRow | None = ...,
         sent: _builtins.str = ...,
+        index: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["before", b"before", "before_details", b"before_details", "merged", b"merged", "set", b"set"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["before", b"before", "before_details", b"before_details", "before_parts", b"before_parts", "has_target", b"has_target", "merged", b"merged", "name", b"name", "sent", b"sent", "set", b"set", "set_parts", b"set_parts", "source", b"source", "step", b"step"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["before", b"before", "before_details", b"before_details", "before_parts", b"before_parts", "has_target", b"has_target", "index", b"index", "merged", b"merged", "name", b"name", "sent", b"sent", "set", b"set", "set_parts", b"set_parts", "source", b"source", "step", b"step"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2569,7 +2578,11 @@ class BaselineDetails(_message.Message):
     PREVIOUS_FIELD_NUMBER: _builtins.int
     SOURCE_FIELD_NUMBER: _builtins.int
     SENT_FIELD_NUMBER: _builtins.int
+    INDEX_FIELD_NUMBER: _builtins.int
+    PREVIOUS_INDEX_FIELD_NUMBER: _builtins.int
     source: _builtins.str
+    index: _builtins.int
+    previous_index: _builtins.int
     @_builtins.property
     def unsettled(self) -> _containers.RepeatedCompositeFieldContainer[Global___StoredSetRow]: ...
     @_builtins.property
@@ -2586,10 +2599,12 @@ class BaselineDetails(_message.Message):
         previous: Global___StoredSetRow | None = ...,
         source: _builtins.str = ...,
         sent: _abc.Iterable[_builtins.str] | None = ...,
+        index: _builtins.int = ...,
+        previous_index: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["previous", b"previous"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["previous", b"previous", "sent", b"sent", "source", b"source", "undelivered", b"undelivered", "unsettled", b"unsettled"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["index", b"index", "previous", b"previous", "previous_index", b"previous_index", "sent", b"sent", "source", b"source", "undelivered", b"undelivered", "unsettled", b"unsettled"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -3221,3 +3236,96 @@ class RepairRow(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___RepairRow: _TypeAlias = RepairRow  # noqa: Y015
+
+@_typing.final
+class RecordKeyRow(_message.Message):
+    """The value of a record's key in the keyed store."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    HELD_FIELD_NUMBER: _builtins.int
+    LAST_FIELD_NUMBER: _builtins.int
+    EXPIRES_AT_MS_FIELD_NUMBER: _builtins.int
+    REPEATS_FIELD_NUMBER: _builtins.int
+    expires_at_ms: _builtins.int
+    repeats: _builtins.int
+    """The effects before `last` that an operator has had repeated."""
+    @_builtins.property
+    def held(self) -> Global___RecordEffect:
+        """The effect that was granted and has no outcome yet."""
+
+    @_builtins.property
+    def last(self) -> Global___RecordEffect:
+        """The latest effect that has happened, or may have."""
+
+    def __init__(
+        self,
+        *,
+        held: Global___RecordEffect | None = ...,
+        last: Global___RecordEffect | None = ...,
+        expires_at_ms: _builtins.int = ...,
+        repeats: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["held", b"held", "last", b"last"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["expires_at_ms", b"expires_at_ms", "held", b"held", "last", b"last", "repeats", b"repeats"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RecordKeyRow: _TypeAlias = RecordKeyRow  # noqa: Y015
+
+@_typing.final
+class RecordEffect(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    EXECUTION_FIELD_NUMBER: _builtins.int
+    EFFECT_KEY_FIELD_NUMBER: _builtins.int
+    REQUEST_FIELD_NUMBER: _builtins.int
+    KEEP_MS_FIELD_NUMBER: _builtins.int
+    READ_INDEX_FIELD_NUMBER: _builtins.int
+    VERSION_FIELD_NUMBER: _builtins.int
+    RESULT_FIELD_NUMBER: _builtins.int
+    IS_UNCERTAIN_FIELD_NUMBER: _builtins.int
+    IS_STARTED_FIELD_NUMBER: _builtins.int
+    TAKES_OVER_FIELD_NUMBER: _builtins.int
+    IS_REPEAT_FIELD_NUMBER: _builtins.int
+    PROCESS_FIELD_NUMBER: _builtins.int
+    execution: _builtins.str
+    effect_key: _builtins.str
+    request: _builtins.bytes
+    """A digest of the request."""
+    keep_ms: _builtins.int
+    read_index: _builtins.int
+    version: _builtins.str
+    result: _builtins.bytes
+    is_uncertain: _builtins.bool
+    is_started: _builtins.bool
+    """The first of its requests has succeeded, and more follow."""
+    takes_over: _builtins.bool
+    """It is not sent, but decides whether `last` has happened."""
+    is_repeat: _builtins.bool
+    process: _builtins.str
+    """Set with a result, for legal holds and erasure reports."""
+    def __init__(
+        self,
+        *,
+        execution: _builtins.str = ...,
+        effect_key: _builtins.str = ...,
+        request: _builtins.bytes = ...,
+        keep_ms: _builtins.int = ...,
+        read_index: _builtins.int = ...,
+        version: _builtins.str = ...,
+        result: _builtins.bytes = ...,
+        is_uncertain: _builtins.bool = ...,
+        is_started: _builtins.bool = ...,
+        takes_over: _builtins.bool = ...,
+        is_repeat: _builtins.bool = ...,
+        process: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "execution", b"execution", "is_repeat", b"is_repeat", "is_started", b"is_started", "is_uncertain", b"is_uncertain", "keep_ms", b"keep_ms", "process", b"process", "read_index", b"read_index", "request", b"request", "result", b"result", "takes_over", b"takes_over", "version", b"version"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RecordEffect: _TypeAlias = RecordEffect  # noqa: Y015

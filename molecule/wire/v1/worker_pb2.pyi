@@ -550,6 +550,7 @@ class DispatchAsk(_message.Message):
     INPUT_FIELD_NUMBER: _builtins.int
     WAIT_FIELD_NUMBER: _builtins.int
     TRACE_FIELD_NUMBER: _builtins.int
+    RECORD_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     sequence: _builtins.int
@@ -561,6 +562,8 @@ class DispatchAsk(_message.Message):
     wait: _builtins.bool
     trace: _builtins.bytes
     """Trace context for the new execution."""
+    @_builtins.property
+    def record(self) -> _commands_pb2.RecordKey: ...
     def __init__(
         self,
         *,
@@ -573,10 +576,11 @@ class DispatchAsk(_message.Message):
         input: _builtins.bytes = ...,
         wait: _builtins.bool = ...,
         trace: _builtins.bytes = ...,
+        record: _commands_pb2.RecordKey | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["record", b"record"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "environment", b"environment", "execution", b"execution", "input", b"input", "process", b"process", "sequence", b"sequence", "token", b"token", "trace", b"trace", "wait", b"wait"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["effect_key", b"effect_key", "environment", b"environment", "execution", b"execution", "input", b"input", "process", b"process", "record", b"record", "sequence", b"sequence", "token", b"token", "trace", b"trace", "wait", b"wait"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

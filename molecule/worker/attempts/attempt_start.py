@@ -14,7 +14,7 @@ from molecule.model.encoding import dead_letter_batches, sent_changes
 from molecule.model.errors import MoleculeError
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import Digest, EffectKey, ExecutionId
-from molecule.model.records import journal, tally
+from molecule.model.records import journal, record_keys, tally
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client import assignment_client
@@ -59,6 +59,7 @@ def execution_facts(
         keeps_failures=keeps_failures,
         keeps_journal=order.rules >= journal.RULES,
         reports_deliveries=order.rules >= sent_changes.RULES,
+        inherits_keys=order.rules >= record_keys.RULES,
         marks_running=order.rules >= tally.RUNNING_RULES,
         counted_writes=dict(order.counted_writes) if order.has_counted_writes else None,
         # Both need the same rules version.

@@ -291,6 +291,8 @@ class ExecutionRunner:
         interpreter = Interpreter(opened.process, facts, self._services.limits)
         progress = opened.process.definition.progress
         self._internal_clients.keys.baselines = progress.baselines
+        if facts.inherits_keys:
+            self._internal_clients.keys.marking = progress.marking
         self._has_claims_to_keep = bool(progress.final_steps) and self._order.rules >= KEEP_RULES
         async with self.running_steps.turn():
             # Reading the input and position can also crash a worker, so it counts as a step of this
@@ -420,9 +422,11 @@ class ExecutionRunner:
             await asyncio.sleep(_TURN_S)
         await self._keep_delivered_claims(assignment)
 
-    async def _keep_delivered_claims(self, assignment: AssignmentClient) -> None:
+    async def _keep_delivered_claims(
+        self, assignment: AssignmentClient, *, is_completed: bool = False
+    ) -> None:
         order, interpreter = self._order, self._interpreter
-        if self._has_claims_to_keep and interpreter and (rows := interpreter.delivered_rows()):
+        if interpreter and (rows := interpreter.delivered_rows(is_completed=is_completed)):
             cluster = ClusterOperations(assignment, order.execution, order.token, order.sequence)
             try:
                 await self._long_lists.keep_claims(rows, cluster)
@@ -430,8 +434,10 @@ class ExecutionRunner:
                 _log.warning("delivered_claims_not_kept", reason=error.message)
 
     async def _finish(self, item: Finish) -> None:
-        if item.state in (ExecutionState.FAILED, ExecutionState.CANCELLED):
-            await self._keep_delivered_claims(self._assignment)
+        is_completed = item.state is ExecutionState.COMPLETED
+        is_final = is_completed or item.state in (ExecutionState.FAILED, ExecutionState.CANCELLED)
+        if is_final and self._has_claims_to_keep:
+            await self._keep_delivered_claims(self._assignment, is_completed=is_completed)
         is_part = part_ids.parent_of(self._order.execution) is not None
         item = await self._prepare_report(item, self._long_lists.pending(item))
         resume_point = await self._store_resume_point(item)
@@ -556,13 +562,15 @@ class ExecutionRunner:
         self._metrics.record_steps(item)
         receipt = await self._assignment.commit(item)
         self._sender.register_intents(item.intents, sent_us=receipt.sent_us)
+        if refusals := receipt.refusals:
+            self._sender.withdraw_intents(one for one in item.intents if one.effect_key in refusals)
         self._internal_clients.keys.sequence = item.checkpoint.sequence
         self._turn_ends_s = time.monotonic() + _TURN_S  # Others ran while the commit was awaited.
         check = item.signal_check if receipt.signals is not None else None
         if check is not None and receipt.signals != check.known:
             check = None
             self._hand_back_soon(_SIGNAL_ARRIVED)
-        return Committed(item.number, self._now_ms(), check)
+        return Committed(item.number, self._now_ms(), check, refusals)
 
     def _start_timer(self, item: StartTimer) -> None:
         loop = asyncio.get_running_loop()

@@ -36,9 +36,10 @@ from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.encoding import dead_letter_batches
 from molecule.model.errors import Conflict, LimitExceeded, MoleculeError
 from molecule.model.naming import part_ids
-from molecule.model.naming.ids import SignalId
+from molecule.model.naming.ids import EffectKey, SignalId
 from molecule.model.records import tally
 from molecule.model.records.journal import JournalPart
+from molecule.model.records.record_keys import Refusal
 from molecule.model.runtime import error_details
 from molecule.model.runtime.execution_states import ExecutionState, WaitReason
 from molecule.wire.v1 import commands_pb2 as c
@@ -47,6 +48,7 @@ from molecule.worker.node_client import (
     dead_letter_encoding,
     journal_encoding,
     kernel_lease,
+    record_key_encoding,
     step_samples,
 )
 from molecule.worker.node_client.destination_totals import SentTotals
@@ -84,6 +86,7 @@ class CommitReceipt:
     """The CLOCK_BOOTTIME at which it was first sent."""
     signals: int | None
     """The answer to its `SignalCheck`. None without a check, or before an upgrade is finalized."""
+    refusals: dict[EffectKey, Refusal] | None = None
 
 
 class AssignmentClient:
@@ -140,7 +143,9 @@ class AssignmentClient:
         if any(outcome.answer == WaitReason.STANDBY for outcome in outcomes):
             self._standby_needs = item.checkpoint.sequence
         signals = outcomes[len(confirmations)].value if item.signal_check is not None else ""
-        return CommitReceipt(sent_us, int(signals) if signals else None)
+        refused = outcomes[len(commands) - 1].value if item.intents else ""
+        refusals = record_key_encoding.refusals(refused) if refused else None
+        return CommitReceipt(sent_us, int(signals) if signals else None, refusals)
 
     @property
     def is_ahead_of_standby(self) -> bool:
@@ -473,8 +478,7 @@ class AssignmentClient:
         command = c.Command(version=1)
         body = command.confirm_effects
         body.execution, body.token, body.sequence = self._execution, self._token, sequence
-        for one in confirmed:
-            body.confirmations.add(effect_key=one.effect_key, how=one.how)
+        record_key_encoding.add_confirmations(body, confirmed)
         return [command]
 
     def _intents(self, planned: Sequence[PlannedIntent], sequence: int) -> list[c.Command]:
@@ -488,7 +492,7 @@ class AssignmentClient:
         # The sequence number keeps a delayed copy of this command from reopening a finished effect.
         body.execution, body.token, body.sequence = self._execution, self._token, sequence
         for intent in planned:
-            body.intents.add(
+            message = body.intents.add(
                 effect_key=intent.effect_key,
                 step=intent.step,
                 document=intent.document,
@@ -498,6 +502,8 @@ class AssignmentClient:
                 request=_reference(intent.request) if intent.request else None,
                 verifiable=intent.verifiable,
             )
+            if intent.record is not None:
+                record_key_encoding.fill_key(message.record, intent.record)
         return [command]
 
     async def _dead_letters(self, failed: Sequence[FailedDocument]) -> list[c.DeadLetter]:

@@ -28,9 +28,10 @@ from molecule.model.errors import LimitExceeded, StepError
 from molecule.model.naming import queue_names
 from molecule.model.naming.ids import Digest, DocumentId, EffectKey
 from molecule.model.naming.site_addresses import Target
+from molecule.model.records.record_keys import ChangeMarking, RecordKey
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.worker.node_client import site_event_errors, table_batches
+from molecule.worker.node_client import record_key_encoding, site_event_errors, table_batches
 from molecule.worker.node_client.assignment_client import AssignmentClient
 from molecule.worker.node_client.key_set_client import KeySetClient, Listing, claim_in_progress
 
@@ -65,6 +66,9 @@ class ClusterOperations:
         self._key_parts: dict[DocumentRef, bytes] = {}
         self.baselines: Mapping[str, BaselinePlan] = {}
         """The baselines of the attempt's process version, by the paths of their steps."""
+        self.marking: frozenset[str] = frozenset()
+        """The steps from which others inherit the keys of records."""
+        self._indexes: dict[str, list[int]] = {}
         self.trace = b""
         """The packed parent span for executions started here; empty if tracing is off."""
 
@@ -223,6 +227,12 @@ class ClusterOperations:
         """Return the names of the `once` steps that get a `diff` step's changes."""
         return self.baselines[step].receivers if step in self.baselines else ()
 
+    def change_marking(self, step: str) -> ChangeMarking | None:
+        """Return how a `diff` step that has compared its list marks the changes, if it does."""
+        if step not in self._indexes:
+            return None
+        return ChangeMarking(self.baselines[step].heirs, *self._indexes[step])
+
     async def compare(
         self,
         step: str,
@@ -245,7 +255,11 @@ class ClusterOperations:
             if plan.source:
                 names = (one.name for one in self.baselines.values())
                 body.names_in_use.extend(sorted({*self.baselines, *names}))
+        body.is_indexed = step in self.marking and not stage
         answer = (await self._apply(c.Command(compare_set=body), effect_key)).value
+        if answer.startswith("@"):
+            indexes, _, answer = answer[1:].partition("\n")
+            self._indexes[step] = list(map(int, indexes.split()))
         if stage or not answer:
             return b""
         if is_uncertain(answer.encode()):
@@ -269,7 +283,13 @@ class ClusterOperations:
         return await self._assignment.fetch(reference)
 
     async def dispatch(
-        self, process: str, content: bytes, *, wait: bool, effect_key: EffectKey
+        self,
+        process: str,
+        content: bytes,
+        *,
+        wait: bool,
+        effect_key: EffectKey,
+        record: RecordKey | None = None,
     ) -> str:
         """Start another execution."""
 
@@ -285,6 +305,8 @@ class ClusterOperations:
                 wait=wait,
                 trace=self.trace,
             )
+            if record is not None:
+                record_key_encoding.fill_key(request.record, record)
             return await self._assignment.dispatch(request)
 
         outcome = await self._retry_on_stale_sequence(ask)

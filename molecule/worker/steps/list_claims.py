@@ -15,7 +15,7 @@ from molecule.data.batches.mapping import keys_and_errors
 from molecule.data.lists.key_partitions import Partitions, Record
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import OutputMode, StepNode
-from molecule.engine.flow import step_outcomes
+from molecule.engine.flow import record_marks, step_outcomes
 from molecule.engine.protocol.failures import Failure
 from molecule.model.document import Document, DocumentRef
 from molecule.model.encoding import key_sets
@@ -86,6 +86,8 @@ class ListClaims:
             reject_rows(self._source, rows, errors)
             if not (kept := rows.where([one in passing for one in verdicts])):
                 continue
+            if self._step.path in self._cluster.marking:
+                kept = self._marked(kept, [one for one in verdicts if one in passing])
             if self._step.output.mode is OutputMode.KEEP:
                 yield kept
                 continue
@@ -94,6 +96,14 @@ class ListClaims:
             ):
                 holder = holders[verdict].execution if verdict >= 0 else ""
                 yield from self._with_result(document, holder)
+
+    def _marked(self, rows: Rows, verdicts: list[int]) -> Rows:
+        keys, _ = keys_and_errors(self._dedup.key, rows, self._source.context(rows).names)
+        marked = [
+            record_marks.with_claim(document, key if verdict == _CLAIMED else None)
+            for document, key, verdict in zip(rows.documents(), keys, verdicts, strict=True)
+        ]
+        return Rows.of_documents(marked)
 
     def _conflicts(self) -> dict[int, StepError]:
         return {

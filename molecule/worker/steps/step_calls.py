@@ -16,7 +16,7 @@ from molecule.data.lists.list_operations import Lists
 from molecule.data.lists.list_writer import store_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_equality import ExactKey
-from molecule.engine.flow import routing
+from molecule.engine.flow import record_marks, routing
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import FailedRow, StepOutcome
 from molecule.engine.protocol.failures import Failure
@@ -71,15 +71,19 @@ def run(
             amend_baseline=exchange_baseline,
             missing_keys=item.missing_keys,
             repeats=dict.fromkeys(receivers, Changes()),
+            change_marking=lambda: cluster.change_marking(step.path),
         )
         if step.capabilities.claims_keys and source.count:
             return call.finish(ListClaims(step, source, store, cluster, item.key_ends).outputs())
         if item.carry and source.count:
             state = CarriedState(item, source, store, cluster.key_sets(EffectKey(step.path)))
             return call.finish(state.resume() if item.carry == "resume" else state.start())
-        outcome = call.finish(
-            adapted(step.component).process_long_list(source) if source.count else ()
-        )
+        outputs = adapted(step.component).process_long_list(source) if source.count else ()
+        if step.capabilities.compares_baseline and step.path in cluster.marking:
+            outputs = (
+                record_marks.with_change(one) for rows in outputs for one in rows.documents()
+            )
+        outcome = call.finish(outputs)
         return replace(outcome, repeats=source.repeats)
     except StepError as error:
         return failures.from_error(error).at(step.path)

@@ -141,6 +141,9 @@ class Sets:
     def receivers(self, step: str) -> tuple[str, ...]:
         return ()
 
+    def change_marking(self, step):
+        return None
+
     async def compare(self, step: str, new_set: bytes, *, effect_key: EffectKey) -> bytes:
         del step, new_set, effect_key
         return self.last

@@ -57,7 +57,8 @@ def test_the_report_file_holds_these_fields() -> None:
     names = (
         "executions completed failed lost duplicates_target duplicates_table in_doubt "
         "resolved_by_verify leader_kills node_kills freezes voters_replaced rows_expected "
-        "rows_found faults timing_profile"
+        "rows_found faults timing_profile "
+        "resent resent_completed"
     )
     fault_names = (
         "kind node in_flight moved ms_to_next_accept ms_to_running replaced_by ms_to_replaced"

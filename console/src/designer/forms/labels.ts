@@ -50,6 +50,8 @@ const LABELS: Record<string, string> = {
   on_error_scope: "An invalid record affects the",
   on_timeout: "If the time runs out",
   on_unmappable: "If the encoding lacks a character",
+  once_for: "Remember each key for",
+  once_per: "Send only once for each",
   optional: "Output null if it is missing",
   ordered: "Keep the input order",
   per: "Start one execution for",

@@ -27,6 +27,7 @@ export interface Section {
 
 const OPTIONAL_FIELDS_SHOWN = 5;
 const COMMON_SECTIONS = {
+  "Once per record": ["once_per", "once_for"],
   "Condition and output": ["when", "when_empty", "output"],
   "Error handling": ["timeout", "retry", "on_error"],
 };

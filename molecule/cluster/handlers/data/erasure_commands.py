@@ -16,6 +16,7 @@ from molecule.cluster.rules.data import (
     item_queues,
     key_claims,
     key_table_changes,
+    once_per_record,
     record_removal,
     retention,
 )
@@ -52,6 +53,7 @@ def erase_data(state: ClusterState, command: wire.EraseData, changes: Changes) -
         transitions.end(state, execution, ExecutionState.CANCELLED, changes, reason="cancelled")
     record_removal.apply(state, command, changes)
     for rewritten in command.rewritten_executions:
+        once_per_record.erase_results(state, rewritten.execution)
         if rewritten.erases_idempotency_key:
             dedup_window.erase_key(state, ExecutionId(rewritten.execution), changes)
     for batch in command.batches:
@@ -60,9 +62,12 @@ def erase_data(state: ClusterState, command: wire.EraseData, changes: Changes) -
         dead_letter_resolution.erase(state, letter, changes)
     for name in map(ExecutionId, command.executions):
         changes.erased_executions.append(name)
+        once_per_record.erase_results(state, name)
         dedup_window.erase_key(state, name, changes)
         if (retained := retention.find(state, name)) is not None:
             retention.release(state, changes, retained)
+    for key in command.record_results:
+        once_per_record.erase_result(state, command.environment, key)
     _erase_items(state, command, changes)
     _erase_rows(state, command, changes)
     for bulk in command.bulk_filters:

@@ -10,9 +10,11 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Final
 
+import orjson
+
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.lifecycle import failover, transitions
-from molecule.cluster.rules.data import document_refs
+from molecule.cluster.rules.data import document_refs, once_per_record
 from molecule.cluster.rules.executions import (
     child_executions,
     event_reruns,
@@ -44,7 +46,7 @@ _ANSWERS: Final = ("done", "not_done", "fail", "ask")
 
 
 def record_intents(state: ClusterState, command: wire.RecordIntents, changes: Changes) -> Outcome:
-    """Record effects that are about to be sent; the batch is applied atomically."""
+    """Record effects that are about to be sent, except those that their record's key rules out."""
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_intend(execution, command.token):
         return fencing.reject_stale(
@@ -66,10 +68,20 @@ def record_intents(state: ClusterState, command: wire.RecordIntents, changes: Ch
         return Rejected("limit", {"limit": "intents_open_per_execution_max"})
 
     changes.touch(execution)
-    for key, requested in fresh.items():
-        _record_intent(state, execution, key, requested, changes)
+    begun, refused = 0, []
+    for key, requested in {EffectKey(one.effect_key): one for one in command.intents}.items():
+        record = None
+        if requested.HasField("record"):
+            record, answer = once_per_record.acquire(state, execution, requested)
+            refused += [(key, *answer)] if answer else []
+            if record is None:
+                continue
+        if key in fresh:
+            _record_intent(state, execution, requested, record, changes)
+            begun += 1
     deadlines = [intent.deadline_at_ms for intent in execution.intents.values() if intent.is_open]
-    return Applied(max(deadlines, default=0), {"begun": len(fresh)})
+    facts = {"value": orjson.dumps(refused).decode()} if refused else {}
+    return Applied(max(deadlines, default=0), {"begun": begun, **facts})
 
 
 def _validate_intent(execution: Execution, requested: wire.Intent) -> Rejected | None:
@@ -96,11 +108,11 @@ def _is_open_already(execution: Execution, key: EffectKey) -> bool:
 def _record_intent(
     state: ClusterState,
     execution: Execution,
-    key: EffectKey,
     requested: wire.Intent,
+    record: once_per_record.Record | None,
     changes: Changes,
 ) -> None:
-    progress = ensure_progress(execution)
+    progress, key = ensure_progress(execution), EffectKey(requested.effect_key)
     progress.once_started = progress.once_started or _EFFECTS[requested.effect] is Effect.ONCE
     if _EFFECTS[requested.effect] is Effect.ONCE:
         event_reruns.count_lasting_effects(state, execution, 1, changes)
@@ -124,9 +136,19 @@ def _record_intent(
         token=execution.token,
         recorded_at_ms=state.time_ms,
         deadline_at_ms=clamp_instant(state.time_ms + clamp_duration(requested.timeout_ms)),
+        record=record.name if record else b"",
     )
     target = intents[key].target
-    facts = {"effect": key, "step": requested.step, "class": requested.effect, "target": target}
+    facts: dict[str, str | bool] = {
+        "effect": key,
+        "step": requested.step,
+        "class": requested.effect,
+        "target": target,
+    }
+    if record is not None:
+        facts["has_record"] = True
+        if record.row.held.is_repeat:
+            facts["repeats_record"] = record.row.last.execution
     changes.add_event(state, execution, "intent", facts)
 
 
@@ -159,8 +181,13 @@ def confirm_effects(state: ClusterState, command: wire.ConfirmEffects, changes: 
 
     changes.touch(execution)
     intents = ensure_progress(execution).intents
+    for outcome in command.records:
+        once_per_record.on_outcome(state, execution, outcome)
     for key, how in confirmed.items():
         intents[key] = replace(intents[key], resolution=_CONFIRMED[how])
+        if how != "sent":
+            is_checked = how != "failed_definitely"
+            once_per_record.on_resolved(state, execution, intents[key], is_checked=is_checked)
         if intents[key].effect is Effect.ONCE and intents[key].resolution == "not_done":
             event_reruns.count_lasting_effects(state, execution, -1, changes)
         changes.add_event(state, execution, "confirmed", {"effect": key, "how": how})
@@ -207,6 +234,7 @@ def resolve_effects(state: ClusterState, command: wire.ResolveEffects, changes: 
     reason = step_records.truncate(state, command.reason)
     for key, resolution in answers.items():
         intents[key] = replace(intents[key], resolution=resolution)
+        once_per_record.on_resolved(state, execution, intents[key])
         facts = {"effect": key, "answer": resolution, "actor": actor, "reason": reason}
         changes.add_event(state, execution, "resolved", facts)
     _resume_if_resolved(state, execution, changes)

@@ -10,7 +10,13 @@ from typing import Final
 
 from molecule.cluster.handlers.executions import submission_commands
 from molecule.cluster.lifecycle import waiting_dispatchers
-from molecule.cluster.rules.executions import child_executions, fencing, state_effect_results
+from molecule.cluster.rules.executions import (
+    child_executions,
+    dispatched_records,
+    fencing,
+    repairs,
+    state_effect_results,
+)
 from molecule.cluster.rules.scheduling import overlap_policy, run_queues
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -18,6 +24,7 @@ from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import CachedResult, Execution, ensure_progress
 from molecule.cluster.state.records.concurrency_key import KeyName
 from molecule.model.naming.ids import ExecutionId, IdempotencyKey, ProcessName
+from molecule.model.records.record_keys import Verdict
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
@@ -47,21 +54,44 @@ def dispatch_execution(
     refusal = _validate(state, execution, submission, wait=command.wait)
     if refusal is not None:
         return refusal
+    has_key = command.HasField("record")
+    earlier = dispatched_records.judge(state, execution, command) if has_key else None
+    if earlier is not None and earlier.verdict is Verdict.FULL:
+        return Rejected("limit", {"limit": "stored_keys_max"})
+    if earlier and not (command.wait and dispatched_records.has_failed(state, earlier.execution)):
+        return _answer(state, execution, command, ExecutionId(earlier.execution), changes)
 
     outcome = submission_commands.submit_execution(state, submission, changes)
     if isinstance(outcome, Rejected):
         return outcome
     started = ExecutionId(str(outcome.facts["execution"]))
+    if has_key:
+        dispatched_records.on_started(state, execution, command, started)
     if started == submission.execution:
         child = state.executions[started]
         child.depth = execution.depth + 1
+        if earlier is not None:  # A repair of the failed one would deliver the record again.
+            repairs.on_redelivered(state, earlier.execution, child, changes)
         if execution.progress is not None and execution.progress.assume:
             # The child may have been started before a restore, under an id that was lost.
             ensure_progress(child).assume = execution.progress.assume
     if execution.id not in state.executions:
         # The new execution has replaced its caller (`overlap: replace`).
         return Applied(0, {"answer": STARTED, "value": started})
-    if command.wait:
+    return _answer(state, execution, command, started, changes)
+
+
+def _answer(
+    state: ClusterState,
+    execution: Execution,
+    command: wire.DispatchExecution,
+    started: ExecutionId,
+    changes: Changes,
+) -> Outcome:
+    if command.wait and command.HasField("record") and started not in state.executions:
+        needs_result = command.record.needs_result
+        waiting_dispatchers.recall(state, execution, started, changes, needs_result=needs_result)
+    elif command.wait:
         waiting_dispatchers.wait_for(state, execution, started, changes)
     return state_effect_results.cache_result(
         execution, command.effect_key, CachedResult(STARTED, started), changes

@@ -27,6 +27,7 @@ from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.document import DocumentRef
 from molecule.model.encoding.uncertain_baselines import AMEND, MERGE, RENAMED, UncertainBaseline
 from molecule.model.naming.ids import Digest, ExecutionId
+from molecule.model.records import record_keys
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
@@ -70,12 +71,18 @@ def compare_set(state: ClusterState, command: wire.CompareSet, changes: Changes)
             _abandon(state, execution, command.step, former, changes)
         before = _adopt(state, execution, command, changes)
         comparison = SetComparison(given, before, command.name, command.has_target, command.source)
+        if command.has_target and state.rules_version >= record_keys.RULES:
+            comparison = comparison._replace(index=state.index)
     _add_references(state, comparison.sets, changes)
     if former is not None:
         document_refs.release(state, changes, former.digests)
     compared[command.step] = comparison
+    before = comparison.before
+    answer = _answer(before)
+    if command.is_indexed:
+        answer = f"@{comparison.index} {before.index} {before.previous_index}\n{answer}"
     return state_effect_results.cache_result(
-        execution, command.effect_key, CachedResult(COMPARED, _answer(comparison.before)), changes
+        execution, command.effect_key, CachedResult(COMPARED, answer), changes
     )
 
 
@@ -129,6 +136,8 @@ def _settle(
         (comparison.merged or before.settled) if undelivered else None,
         comparison.source,
         sent if unseen else (),
+        comparison.index,
+        before.index if undelivered else 0,
     )
     _put(state, execution, name, baseline, changes)
 
@@ -157,6 +166,7 @@ def _abandon(
             comparison.merged,
             _without(current.unsettled, before.unsettled),
             sent=_without(current.sent, before.sent),
+            index=current.index,
         )
     if comparison.submitted != current.settled:
         current = current._replace(unsettled=(*current.unsettled, comparison.submitted))

@@ -12,7 +12,7 @@ from itertools import islice
 from typing import Final
 
 from molecule.cluster.rules.data import retention
-from molecule.cluster.rules.executions import dead_letter_resolution
+from molecule.cluster.rules.executions import dead_letter_resolution, dispatched_records
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -55,6 +55,9 @@ def on_accepted(
     if repair.execution or repair.skipped:
         progress = ensure_progress(execution)
         progress.repair_of, progress.skipped = repair.execution, tuple(repair.skipped)
+    dispatched_records.on_repaired(state, repair.execution, execution)
+    if repair.repeats_records:
+        ensure_progress(execution).repeats_records = True
     if not execution.origin:
         return
     # A trigger that delivers a failed event again has no plan.

@@ -47,6 +47,7 @@ steps:
         method: POST
         path: /late
         effect: once
+        once_per: {late-notice: "[flight, at]"}
         timeout: 5s
         retry: {max: 5, first: 1s, cap: 1m, errors: [transient.definite]}
         verify:

@@ -1,0 +1,97 @@
+"""Compute the key of the record that a request is for, and report what became of its effect."""
+
+from typing import Any, Final
+
+from molecule.component.contract import Reply
+from molecule.data.codec import payload
+from molecule.data.types.field_types import FieldTypes
+from molecule.definition.process.model import OncePer, OutputMode
+from molecule.engine.flow import record_marks, step_contexts
+from molecule.engine.protocol import failures
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.state.frames import Effects
+from molecule.engine.state.run_state import Run
+from molecule.model.document import Document, Stored
+from molecule.model.encoding.key_sets import digest
+from molecule.model.errors import StepError
+from molecule.model.records.record_keys import (
+    NOT_KEPT,
+    RESULT_BYTES_MAX,
+    Ending,
+    RecordKey,
+    RecordOutcome,
+)
+
+_SHARE_OF_ENTRY: Final = 4
+"""The results of one commit may fill the maximum size of a log entry divided by this number."""
+
+
+def key_of(run: Run, frame: Effects, document: Document) -> RecordKey | Failure | None:
+    """Return the key of a document at an operation, or None if it has none."""
+    node = frame.node
+    if node.once_per is None:
+        return record_marks.inherited_key(run, node, document)
+    try:
+        value = node.once_per.key.value(
+            document, step_contexts.names(run, frame.sequence, document)
+        )
+        return _declared_key(node.once_per, value)
+    except StepError as error:
+        return failures.from_error(error).at(node.path)
+
+
+def _declared_key(declared: OncePer, value: Any) -> RecordKey:
+    parts = value if isinstance(value, list) and value else [value]
+    # JSONata leaves a missing field out of an array, which would merge different records.
+    missing = [None] * (declared.length - len(parts))
+    texts = map(declared.key.as_text, (*parts, *missing))
+    text = "".join(f"{len(part)}:{part}" for part in (declared.name, *texts))
+    return RecordKey(digest(text.encode(errors="surrogatepass")), declared.keep_ms)
+
+
+def with_request(key: RecordKey, request: bytes) -> RecordKey:
+    """Return the key with the digest of an encoded request."""
+    return key._replace(request=digest(request)[:8])
+
+
+def restore(run: Run, frame: Effects) -> None:
+    """Compute the key of a request that a checkpoint has stored."""
+    key = key_of(run, frame, frame.sequence.documents[frame.next])
+    frame.record = key if isinstance(key, RecordKey) else None
+
+
+def report(run: Run, frame: Effects, how: Ending, result: bytes = b"") -> None:
+    """Queue the ending of the current request's effect, if it has a key."""
+    if (key := frame.record) is not None:
+        run.report_record(RecordOutcome(key.digest, key.step, how, result))
+
+
+def on_done(run: Run, frame: Effects, reply: Reply, values: tuple[Any, ...]) -> None:
+    """Report an effect with its result, which later documents with the same key will get."""
+    result = _encode(run, values, reply.types) if _keeps_result(run, frame) else NOT_KEPT
+    room_bytes = run.limits.entry_bytes_max // _SHARE_OF_ENTRY - run.unsent.result_bytes
+    if len(result) > min(RESULT_BYTES_MAX, room_bytes):
+        result = NOT_KEPT
+    run.unsent.result_bytes += len(result)
+    is_partial = reply.failed_records or reply.next_request is not None
+    report(run, frame, Ending.PARTIAL if is_partial else Ending.DONE, result)
+
+
+def _keeps_result(run: Run, frame: Effects) -> bool:
+    inherited = run.process.definition.progress.inherited.get(frame.node.path)
+    return frame.node.output.mode is not OutputMode.KEEP and not (inherited and inherited.is_last)
+
+
+def _encode(run: Run, values: tuple[Any, ...], types: FieldTypes) -> bytes:
+    if any(isinstance(value, Stored) for value in values):
+        return NOT_KEPT
+    # The execution that gets the result must redact the same secrets.
+    facts = {"types": dict(types), "quoted": run.quoted} if types or run.quoted else {}
+    return payload.encode_entry({"value": list(values), "properties": facts})
+
+
+def decode_result(run: Run, result: str) -> tuple[tuple[Any, ...], FieldTypes]:
+    """Return the values and types of a stored result."""
+    entry = payload.decode_entry(result.encode())
+    run.quoted.update(entry["properties"].get("quoted", ()))
+    return tuple(entry["value"]), entry["properties"].get("types", {})

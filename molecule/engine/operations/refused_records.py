@@ -1,0 +1,109 @@
+"""Handle a document whose request the cluster has refused because of its record's key."""
+
+from functools import partial
+from typing import Final
+
+from molecule.definition.analysis import inherited_keys
+from molecule.definition.process.model import OutputMode
+from molecule.engine.flow import step_outcomes
+from molecule.engine.operations import (
+    in_doubt,
+    operation_progress,
+    record_keys,
+    request_accounting,
+    waits,
+)
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.recovery import repeated_changes
+from molecule.engine.state.frames import Effects, Stage, root_of
+from molecule.engine.state.run_state import Run
+from molecule.model.document import Document
+from molecule.model.effect import ErrorClass
+from molecule.model.records.record_keys import ALREADY_SENT, DIFFERS, NOT_KEPT, Refusal, Verdict
+from molecule.model.runtime.execution_states import WaitReason
+
+RESULT_NOT_KEPT: Final = "first_result_not_kept"
+STORE_FULL: Final = "stored_keys_max"
+_DELAYS_MS: Final = (25, 100, 400, 800, 1_600, 3_200, 6_400, 12_800, 25_600, 51_200)
+_WAITS_IN_PLACE: Final = 4
+"""A request in flight normally ends within this many delays, and the list then keeps its order."""
+_DETACHED_MAX: Final = 100
+
+
+def outputs(run: Run, frame: Effects, refusal: Refusal) -> list[Document] | Failure:
+    """Return what continues in place of the current document, whose request is not sent."""
+    node, document = frame.node, frame.sequence.documents[frame.next]
+    if refusal.verdict is Verdict.FULL:
+        message = (
+            "the request was not sent, because the cluster has no room for its record's key; raise "
+            "stored_keys_max, and then repair the execution"
+        )
+        return Failure(ErrorClass.LIMIT, STORE_FULL, message, node.path)
+    if refusal.verdict in (Verdict.SENT, Verdict.DIFFERS):
+        return _with_first_result(run, frame, document, refusal)
+    plan = run.process.definition.progress.inherited[node.path]
+    if refusal.verdict is Verdict.UNCHANGED and not (plan.needs_result and plan.is_conditional):
+        request_accounting.on_not_sent(run, frame, "")
+        if not plan.needs_result:
+            return [document]
+        # The later writes need this step's result, so they have not seen the change either.
+        step_outcomes.mark_lost(frame.sequence, document, is_wanted=True)
+        return []
+    is_reverted = refusal.verdict is Verdict.REVERTED and not plan.needs_result
+    code = repeated_changes.REVERTED if is_reverted else repeated_changes.MAY_REPEAT
+    return repeated_changes.failure(code, node.path)
+
+
+def _with_first_result(
+    run: Run, frame: Effects, document: Document, refusal: Refusal
+) -> list[Document] | Failure:
+    node, is_lost = frame.node, refusal.result == NOT_KEPT.decode()
+    if is_lost and inherited_keys.needs_result(run.process.definition.steps, node):
+        message = (
+            f"execution {refusal.execution} has already sent the request for this record, and its "
+            "response, which a later write needs, was erased or not stored; check the later "
+            "targets, and then dismiss this failure"
+        )
+        return Failure(ErrorClass.DATA, RESULT_NOT_KEPT, message, node.path)
+    if refusal.verdict is Verdict.DIFFERS:
+        run.warnings[node.path] = (
+            f"warning: document {document.id} was not sent, because execution "
+            f"{refusal.execution} has sent a different request for the same record"
+        )
+    elif node.path not in run.warnings:
+        run.warnings[node.path] = (
+            f"records that were already sent were left out, such as by {refusal.execution}"
+        )
+    detail = DIFFERS if refusal.verdict is Verdict.DIFFERS else ALREADY_SENT
+    request_accounting.on_not_sent(run, frame, detail)
+    if is_lost or not refusal.result or node.output.mode is OutputMode.KEEP:
+        onward = step_outcomes.with_values(run, frame.sequence, document, None)
+    else:
+        values, types = record_keys.decode_result(run, refusal.result)
+        onward = step_outcomes.with_values(run, frame.sequence, document, values, types)
+    if isinstance(onward, Failure):
+        request_accounting.count(run, frame, "late")
+    return onward
+
+
+def wait(run: Run, frame: Effects) -> None:
+    """Ask for the key again later. If it stays held, let the other documents go ahead."""
+    if run.load is not None and frame.sequence.parent is not None and not run.has_store:
+        run.with_batches(frame.node, partial(wait, run, frame))
+        return
+    frame.stage, frame.held_by = Stage.BACKING_OFF, WaitReason.RECORD
+    is_long = frame.record_waits >= _WAITS_IN_PLACE and len(run.roots) <= _DETACHED_MAX
+    if is_long and in_doubt.may_detach(run, frame):
+        operation_progress.count_result(run, frame)
+        run.deferred_roots.append(root_of(in_doubt.detach_current(run, frame).sequence))
+        operation_progress.finish_document(frame, [])
+        run.resumable.append(frame)
+        return
+    # All waiting documents ask at the same instants. If they took turns, the attempt would never
+    # end, and would keep its worker slot.
+    delay_ms = _DELAYS_MS[min(frame.record_waits, len(_DELAYS_MS) - 1)]
+    if frame.record_waits >= len(_DELAYS_MS):
+        delay_ms = max(delay_ms, 2 * run.limits.wait_in_worker_ms_max)
+    frame.record_waits += 1
+    until_ms = (run.now_ms // delay_ms + 1) * delay_ms
+    waits.hold(run, frame, until_ms=until_ms, reason=WaitReason.RECORD)

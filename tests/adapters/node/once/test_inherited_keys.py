@@ -1,0 +1,170 @@
+"""Behind `dedup` or `diff`, a record that comes again does not repeat the effects that it had."""
+
+import pytest
+
+from molecule.model.records.record_keys import OFFERED_AGAIN
+from tests.fakes.billing import ALL, MARK, READ, post
+
+DEDUP = "{id: first, type: dedup, key: id, window: 7d}"
+DIFF = "{id: changes, type: diff, by: id}"
+ROWS = "{id: rows, type: map, to: {id: value.id, n: value.n}}"
+LOG = "catch: [{steps: [{id: say, type: log, message: failed}]}]"
+ASIDE = "on_error: dead_letter"
+INSERT = "{id: add, type: sql.insert, connection: db, table: copies, exactly_once: true}"
+trackers = pytest.mark.parametrize("tracker", [DEDUP, DIFF], ids=["dedup", "diff"])
+
+
+def attempt(*steps, each=False):
+    return f"{{id: attempt, type: try, each: {each}, body: [{', '.join(steps)}], {LOG}}}"
+
+
+@trackers
+@pytest.mark.parametrize("each", [False, True])
+async def test_a_catch_repeats_nothing_and_loses_nothing(lists, tracker, each):
+    await lists.apply(READ, tracker, attempt(post(), post("ship"), each=each))
+    for lists.refused in ({("pay", 4)}, {("ship", 4)}, {("ship", 4)}, set(), set()):
+        await lists.run()
+    assert sorted(lists.sent()) == sorted(lists.sent("ship")) == ALL
+
+
+@trackers
+async def test_the_next_run_finishes_a_failed_one_although_the_step_was_renamed(lists, tracker):
+    await lists.apply(READ, tracker, post(), MARK)
+    lists.refused = {("pay", 4)}
+    await lists.run(state="FAILED")
+    lists.refused = set()
+    renamed = post("new", path="pay")
+    loop = f"{{id: all, type: foreach, spread: true, concurrency: 2, steps: [{renamed}]}}"
+    await lists.apply(READ, tracker, loop, MARK)
+    await lists.run()
+    await lists.repair()
+    assert sorted(lists.sent()) == ALL
+    assert lists.rows("marks") == sorted(zip(lists.sent(), ALL, strict=True))
+
+
+async def test_a_claim_that_has_expired_is_sent_again(shop):
+    await shop.apply(DEDUP, post())
+    await shop.run({"id": 1})
+    shop.node.node.at_ms += 8 * 86_400_000
+    await shop.run({"id": 1})
+    assert shop.sent() == [1, 1]
+
+
+async def test_a_change_that_was_set_aside_comes_again_from_current_data(lists):
+    pay = post(more="body: {id: '${value.id}'}")
+    await lists.apply(READ, DIFF, pay, post("ship", ASIDE))
+    lists.refused = {("ship", 2)}
+    for _ in range(3):
+        assert OFFERED_AGAIN in await lists.timeline(await lists.run())
+    lists.refused = set()
+    lists.sql("UPDATE invoices SET n = 20 WHERE id = 2")
+    await lists.run()
+    await lists.repair(overwrite=True)
+    await lists.run()
+    assert (lists.sent(), lists.sent("ship", "n")) == (ALL, [1, 3, 4, 5, 20])
+
+
+async def test_the_next_run_does_not_repeat_a_redrive(shop):
+    await shop.apply(READ, DIFF, post(more=ASIDE))
+    shop.refused = {("pay", 2)}
+    await shop.run()
+    shop.refused = set()
+    await shop.node.bulk("redrive")
+    assert sorted(shop.sent()) == ALL
+    await shop.run()
+    assert sorted(shop.sent()) == ALL
+
+
+async def test_an_equal_change_at_a_later_time_is_sent(lists):
+    await lists.apply(READ, DIFF, post("ship"), post(more="when: value.n = 0"))
+    for n, fails in ((0, False), (1, False), (0, True), (0, False)):
+        lists.sql(f"UPDATE invoices SET n = {n} WHERE id = 1")
+        lists.refused = {("ship", 1)} if fails else set()
+        await lists.run(state="FAILED" if fails else "COMPLETED")
+    assert lists.sent() == [1, 1]
+
+
+async def test_a_short_list_marks_the_removals_from_a_long_one(lists):
+    await lists.apply(READ, DIFF, post(more=ASIDE))
+    await lists.run()
+    lists.sql("DELETE FROM invoices WHERE id > 1")
+    for lists.refused in ({("pay", 3)}, set(), set()):
+        await lists.run()
+    assert lists.sent() == [*ALL, 2, 4, 5, 3]
+
+
+async def test_a_person_decides_about_a_half_delivered_record_that_changes(shop):
+    create = post(more="when: change = 'added'").replace("{into: paid}", "keep")
+    await shop.apply(READ, DIFF, create, post("ship", ASIDE))
+    shop.refused = {("ship", 2), ("ship", 3)}
+    await shop.run()
+    shop.sql("UPDATE invoices SET n = 20 WHERE id = 2")
+    shop.sql("DELETE FROM invoices WHERE id = 3")
+    shop.refused = set()
+    await shop.run()
+    assert (await shop.dead_letters())[:2] == ["change_may_repeat", "change_reverted"]
+    assert (shop.sent(), shop.sent("ship")) == (ALL, [1, 4, 5])
+
+
+@trackers
+@pytest.mark.parametrize("is_repaired", [False, True])
+async def test_dispatch_starts_only_the_failed_execution_again(shop, tracker, is_repaired):
+    start = "{id: start, type: dispatch, process: child, wait: true}"
+    await shop.apply(READ, tracker, start, MARK, child=post())
+    shop.refused = {("pay", 3)}
+    await shop.run(state="FAILED")
+    shop.refused = set()
+    if is_repaired:
+        await shop.repair("child")
+    shop.node.node.at_ms += 86_400_000
+    await shop.run()
+    await shop.repair("child")
+    assert sorted(shop.sent()) == ALL
+    assert shop.rows("marks") == sorted(zip(shop.sent(), ALL, strict=True))
+
+
+AUDIT = "{id: note, type: sql.execute, connection: db, statement: INSERT INTO audit DEFAULT VALUES}"
+LOADS = {
+    "diff": ("FAILED", READ, DIFF, ROWS, INSERT),
+    "audit": ("FAILED", AUDIT[:-1] + ", write_kind: append}", READ, DEDUP, INSERT),
+    "catch": ("COMPLETED", READ, DEDUP, attempt(INSERT)),
+    "catch once": ("COMPLETED", READ, DEDUP, attempt(INSERT.replace("true", "false"))),
+    "catch all": ("COMPLETED", attempt(READ, DEDUP, INSERT)),
+}
+
+
+@pytest.mark.parametrize("load", LOADS)
+async def test_an_insert_gets_each_row_once(lists, load):
+    state, *steps = LOADS[load]
+    await lists.apply(*steps)
+    lists.sql("UPDATE invoices SET n = 0 WHERE id = 4")
+    await lists.run(state=state)
+    await lists.run(state=state)
+    lists.sql("UPDATE invoices SET n = 4 WHERE id = 4")
+    await lists.run()
+    assert lists.rows("copies") == lists.rows("invoices")
+
+
+@pytest.mark.parametrize("kind", ["append", "clear"])
+async def test_rows_after_an_undeclared_statement_wait_for_its_declaration(shop, kind):
+    first = AUDIT
+    if kind == "clear":
+        first = AUDIT.replace("INSERT INTO audit DEFAULT VALUES", "DELETE FROM copies")
+    await shop.apply(first, READ, DEDUP, INSERT)
+    shop.sql("UPDATE invoices SET n = 0 WHERE id = 4")
+    await shop.run(state="FAILED")
+    shop.sql("UPDATE invoices SET n = 4 WHERE id = 4")
+    await shop.run()
+    await shop.apply(f"{first[:-1]}, write_kind: {kind}}}", READ, DEDUP, INSERT)
+    await shop.repair()
+    assert shop.rows("copies") == shop.rows("invoices")
+
+
+@pytest.mark.parametrize("each", [False, True])
+@pytest.mark.parametrize("insert", [INSERT, INSERT.replace("true", "false")], ids=["keyed", "once"])
+async def test_a_caught_row_that_is_past_an_insert_waits_for_a_repair(lists, each, insert):
+    await lists.apply(READ, DEDUP, attempt(insert, post(), each=each))
+    for lists.refused in ({("pay", 4)}, set()):
+        await lists.run()
+    await lists.repair()
+    assert lists.rows("copies") == lists.rows("invoices")
