@@ -133,7 +133,9 @@ class StateMachine:
 
     def _apply(self, command: wire.Command, changes: Changes) -> Outcome:
         if self.state.rules_version < RULES_VERSION:
-            feature_gates.clear_newer_fields(command, rules=self.state.rules_version)
+            # The first claim of a new cluster activates the rules that its own fields need.
+            rules = max(self.state.rules_version, command.claim_leadership.rules_version)
+            feature_gates.clear_newer_fields(command, rules=rules)
         history_entry = commands.history_entry(self.state, command)
         outcome = commands.apply_command(self.state, command, changes)
         change_history.add(self.state, history_entry, outcome, changes)

@@ -18,6 +18,7 @@ from molecule.component.imported_api import IMPORTED_CONNECTORS
 from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition import package_marks
+from molecule.definition.analysis import resent_requests
 from molecule.definition.imported import packaging
 from molecule.definition.imported.components import ImportedConnectors
 from molecule.definition.process import guard_steps, language_versions
@@ -226,6 +227,7 @@ def open_package(
             definition.trigger.component,
             default_order=default_order(definition),
             may_reorder=definition.batching.may_reorder,
+            key_kept_ms=resent_requests.key_kept_ms(definition, limits),
         ),
     )
 

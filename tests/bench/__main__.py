@@ -49,7 +49,7 @@ from tests.bench.bulk import comparison as bulk
 from tests.bench.bulk import dlt_install, lakehouse
 from tests.bench.bulk import jobs as bulk_jobs
 from tests.bench.company import workload as company
-from tests.bench.depth import console_lists, erasure, record_search, repair_plan
+from tests.bench.depth import console_lists, erasure, record_search, repair_plan, stored_keys
 from tests.bench.depth import workload as depth
 from tests.bench.events import faults as event_faults
 from tests.bench.events import workload as events
@@ -127,6 +127,13 @@ WORKLOADS: Final = {
     "repair-plan": Workload(
         repair_plan.measure, keeps_processes=False, keeps_leader=False, is_repeated=False
     ),
+    stored_keys.NAME: Workload(
+        stored_keys.measure,
+        keeps_processes=False,
+        keeps_leader=False,
+        is_repeated=False,
+        settings=stored_keys.SETTINGS,
+    ),
     "tracing": Workload(
         record_search.measure, keeps_processes=False, keeps_leader=False, is_repeated=False
     ),
@@ -199,6 +206,7 @@ _DESCRIPTIONS: Final = {
     "replica-tables": "CPU time for replicating 1,000 tables, of which 10 change (one node)",
     "replay": "replaying 10,000 executions: CPU, memory and an API's latency (one node)",
     "kernels": "column kernels, relative to one document at a time (no cluster)",
+    "stored-keys": "cost per key, memory and failover with 10,000,000 keys in the keyed store",
 }
 _ALIASES: Final = {f"W{number}": name for number, name in enumerate(_DESCRIPTIONS, start=1)}
 """Invariant: a new workload goes last in `_DESCRIPTIONS`, so that these keep their meaning."""

@@ -405,6 +405,11 @@ CASES: Final = (
         labels=_OUTBOX,
     ),
     Case(
+        "KeyedStoreNearlyFull",
+        fires=(Line("keyed_store_fill_ratio", "1x99"),),
+        quiet=(Line("keyed_store_fill_ratio", "0x99"),),
+    ),
+    Case(
         "SiteOutboxNearlyFull",
         fires=(Line("site_outbox_fill_ratio", "1x99", _OUTBOX),),
         quiet=(Line("site_outbox_fill_ratio", "0x80 1x2 0x20", _OUTBOX),),

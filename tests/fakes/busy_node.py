@@ -68,6 +68,8 @@ def _set_gauges(node: NodeMetrics) -> None:
             queue_oldest_s={("prod", "parcels"): 1},
             outbox_depth={("prod", "plant"): 1},
             outbox_oldest_s={("prod", "plant"): 1},
+            stored_keys={(): 1},
+            keyed_store_fill={(): 0.1},
             outbox_fill={("prod", "plant"): 1},
             outbox_missing={("prod", "plant"): 1},
             letters={(*_ORDERS, "data"): 1},

@@ -89,7 +89,7 @@ def router(api: ApiContext) -> APIRouter:
         openapi_extra=query_parameters.parameter_docs(PAGE),
     )
     async def rows(request: Request, environment: Name, table: Name) -> Response:
-        """List the rows of a key table, ordered by key."""
+        """List the rows of a key table, ordered by key. Rows in the keyed store come last."""
         return await api.read(request, LIST_ROWS, name=f"{environment}/{table}", query=PAGE)
 
     @routes.get(

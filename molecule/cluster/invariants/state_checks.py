@@ -411,13 +411,13 @@ def _check_tables(state: ClusterState) -> Iterator[str]:
     """Check that the unique indexes and sizes of key tables match their rows."""
     count: Counter[str] = Counter()
     for name, table in state.key_tables.items():
-        if not table.rows:
+        if not table.rows and not table.stored_rows:
             yield f"the table {name} is empty"
         pairs = [(pair, key) for key, row in table.rows.items() for pair in row.unique]
         if len(pairs) != len(table.unique_index) or dict(pairs) != table.unique_index:
             yield f"the unique keys of {name} and their index differ"
         count[name.environment] += sum(row.size_bytes(key) for key, row in table.rows.items())
-    if count != state.tables_bytes:
+    if +count != state.tables_bytes:
         yield f"bytes of tables: counted {state.tables_bytes}, recounted {count}"
 
 

@@ -1,6 +1,7 @@
 """Remember the idempotency keys of finished executions for each process's dedup window.
 
-The total number of keys is limited. A timestamped key is rejected once it may have been forgotten.
+The number of keys in memory is limited, and `stored_keys.py` keeps the others. A timestamped key is
+not stored, but rejected once it may have been forgotten.
 
 Invariant: a remembered key always returns the original execution, and a forgotten timestamped key
 is never accepted as new.
@@ -10,7 +11,12 @@ from collections import OrderedDict
 from typing import Final
 
 from molecule.cluster.rules.data import diff_baselines
-from molecule.cluster.rules.executions import child_executions, event_reruns, held_resources
+from molecule.cluster.rules.executions import (
+    child_executions,
+    event_reruns,
+    held_resources,
+    stored_keys,
+)
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, Version
 from molecule.cluster.state.entry_changes import Changes, DirtyMarks
 from molecule.cluster.state.execution import EndedExecution, Execution
@@ -97,6 +103,7 @@ def remember(state: ClusterState, execution: Execution, version: Version, change
             state.serial_last,
             signals=tuple(signal.body_digest for signal in signals.values()) if signals else (),
             rerun=event_reruns.first_status(execution),
+            key_kept_ms=execution.key_kept_ms,
         ),
     )
 
@@ -119,7 +126,7 @@ def renew(state: ClusterState, execution: ExecutionId, changes: Changes) -> None
     each window. To avoid a row write per resubmission, the window restarts at most once per half
     window.
     """
-    ended = state.ended.get(execution)
+    ended = stored_keys.find(state, execution)
     # Do not renew a straggler: stragglers are ordered by when they finished.
     if ended is None or execution in state.stragglers or state.rules_version < _RENEWAL_RULES:
         return
@@ -131,8 +138,11 @@ def renew(state: ClusterState, execution: ExecutionId, changes: Changes) -> None
 
 def erase_key(state: ClusterState, execution: ExecutionId, changes: Changes) -> None:
     """Replace a finished execution's idempotency key by a digest, which still detects a repeat."""
-    ended = state.ended.get(execution)
+    ended = stored_keys.find(state, execution)
     if ended is None or ended.is_erased:
+        return
+    if execution not in state.ended:
+        stored_keys.update(state, ended._replace(is_erased=True), changes.dirty)
         return
     digest = erased_form(ended.idempotency_key)
     if digest in state.keys:
@@ -145,6 +155,9 @@ def erase_key(state: ClusterState, execution: ExecutionId, changes: Changes) -> 
 
 
 def _restart_window(state: ClusterState, dirty: DirtyMarks, ended: EndedExecution) -> None:
+    if ended.id not in state.ended:
+        stored_keys.update(state, ended._replace(ended_at_ms=state.time_ms), dirty)
+        return
     dirty.mark("ended", ended.id)
     state.serial_last += 1
     del state.ended[ended.id]
@@ -153,7 +166,7 @@ def _restart_window(state: ClusterState, dirty: DirtyMarks, ended: EndedExecutio
 
 
 def expire(state: ClusterState, dirty: DirtyMarks, *, commands_now: int) -> None:
-    """Forget a batch of expired idempotency keys, and the oldest if there are too many."""
+    """Remove from memory a batch of keys whose window has passed, or that are too many."""
     left = 2 * commands_now + _EXPIRED_PER_ENTRY
     # Sort so that every replica removes the same keys, whatever its dictionary order.
     for window in sorted(state.windows):
@@ -193,6 +206,8 @@ def _try_remove(state: ClusterState, dirty: DirtyMarks, oldest: EndedExecution) 
     state.keys.erased.pop(oldest.idempotency_key, None)
     if created_ms:
         _record_forgotten(state, dirty, oldest, created_ms)
+    else:
+        stored_keys.add(state, oldest)
     return True
 
 

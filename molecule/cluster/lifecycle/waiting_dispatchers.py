@@ -9,7 +9,7 @@ even if it finished before the wait started.
 from collections.abc import Mapping
 
 from molecule.cluster.rules.data import document_refs, retention
-from molecule.cluster.rules.executions import data_loss_window, dispatched_records
+from molecule.cluster.rules.executions import data_loss_window, dispatched_records, stored_keys
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
@@ -38,7 +38,8 @@ def wait_for(
     """
     other = state.executions.get(started)
     if other is None:
-        _send_signal(state, caller, started, _summarize_ended(state, state.ended[started]), changes)
+        summary = _summarize_ended(state, stored_keys.require(state, started))
+        _send_signal(state, caller, started, summary, changes)
     elif caller.id not in other.callers:
         changes.touch(other)
         open_ = (caller_id for caller_id in other.callers if caller_id in state.executions)

@@ -12,7 +12,6 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import (
     AwaitedSignal,
     CachedResult,
-    EndedExecution,
     Execution,
     Intent,
     Progress,
@@ -184,6 +183,7 @@ def execution_row(execution: Execution) -> state_pb2.ExecutionRow:
         expires_at_ms=execution.expires_at_ms,
         is_late=execution.is_late,
         trace=execution.trace,
+        key_kept_ms=execution.key_kept_ms or None,
         is_rerunnable=execution.is_rerunnable,
         item_queue=execution.item_key.queue if execution.item_key else "",
         item_key=execution.item_key.key if execution.item_key else "",
@@ -214,24 +214,7 @@ def encode_ended(state: ClusterState, key: str) -> bytes | None:
     ended = state.ended.get(ExecutionId(key))
     if ended is None:
         return None
-    return state_pb2.EndedRow(
-        id=ended.id,
-        state=ended.state,
-        environment=ended.environment,
-        process=ended.process,
-        window_ms=ended.window_ms,
-        idempotency_key=ended.idempotency_key,
-        body_digest=ended.body_digest,
-        token=ended.token,
-        token_ended=ended.token_ended,
-        ended_at_ms=ended.ended_at_ms,
-        serial=ended.serial,
-        late_words=ended.stale_commands,
-        signals=ended.signals or None,
-        rerun=ended.rerun,
-        successor=ended.successor,
-        is_erased=ended.is_erased,
-    ).SerializeToString(deterministic=True)
+    return row_codec.encode_ended(ended)
 
 
 def _decode_intent(row: state_pb2.IntentRow) -> Intent:
@@ -351,6 +334,7 @@ def restore(state: ClusterState, key: str, value: bytes) -> None:
         expires_at_ms=row.expires_at_ms,
         is_late=row.is_late,
         trace=row.trace,
+        key_kept_ms=row.key_kept_ms,
         is_rerunnable=row.is_rerunnable,
         item_key=ItemKey(row.item_queue, row.item_key) if row.item_key else None,
         lasting_effects=row.lasting_effects,
@@ -375,22 +359,4 @@ def restore(state: ClusterState, key: str, value: bytes) -> None:
 
 def restore_ended(state: ClusterState, key: str, value: bytes) -> None:
     """Load the record of a finished execution from its row."""
-    row = state_pb2.EndedRow.FromString(value)
-    state.ended[ExecutionId(key)] = EndedExecution(
-        id=ExecutionId(key),
-        state=_S(row.state),
-        environment=sys.intern(row.environment),
-        process=ProcessName(sys.intern(row.process)),
-        window_ms=row.window_ms,
-        idempotency_key=IdempotencyKey(row.idempotency_key),
-        body_digest=row.body_digest,
-        token=Token(row.token),
-        token_ended=Token(row.token_ended),
-        ended_at_ms=row.ended_at_ms,
-        serial=row.serial,
-        stale_commands=row.late_words,
-        signals=tuple(row.signals),
-        rerun=row.rerun,
-        successor=row.successor,
-        is_erased=row.is_erased,
-    )
+    state.ended[ExecutionId(key)] = row_codec.decode_ended(key, value)

@@ -3,12 +3,10 @@
 Loading a row also updates its indexes.
 """
 
-from sys import intern
-
 from molecule.cluster.rules.data import key_claims, key_sets, key_table_changes
 from molecule.cluster.state import row_codec
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.records.key_table import Claim, KeyRow, KeySet, TableName
+from molecule.cluster.state.records.key_table import Claim, KeySet, KeyTable, TableName
 from molecule.model.document import DocumentRef
 from molecule.model.naming.ids import Digest, ExecutionId
 from molecule.wire.v1 import commands_pb2, state_pb2
@@ -27,23 +25,42 @@ def encode(state: ClusterState, key: str) -> bytes | None:
     row = key_table.rows.get(row_key) if key_table is not None else None
     if row is None:
         return None
-    return state_pb2.TableRow(
-        environment=environment,
-        table=table,
-        key=row_key,
-        value=row.value,
-        tags=row.tags,
-        unique=row_codec.encode_labels(row.unique),
-        changed_at_ms=row.changed_at_ms,
-    ).SerializeToString(deterministic=True)
+    return row_codec.encode_table_row(TableName(environment, table), row_key, row)
 
 
 def restore(state: ClusterState, _key: str, value: bytes) -> None:
     """Load a row of a key table."""
     row = state_pb2.TableRow.FromString(value)
-    unique = tuple((pair.name, pair.value) for pair in row.unique)
-    key_row = KeyRow(row.value, unique, row.changed_at_ms, intern(row.tags))
+    key_row = row_codec.decode_table_row(row)
     key_table_changes.put(state, TableName(row.environment, row.table), row.key, key_row)
+
+
+def stored_table_keys(state: ClusterState) -> list[str]:
+    """Return the row keys of the tables that have rows in the keyed store."""
+    tables = state.key_tables.items()
+    return [row_codec.join_row_key(name) for name, table in tables if table.stored_rows]
+
+
+def encode_stored_table(state: ClusterState, key: str) -> bytes | None:
+    """Encode the totals of a table's rows in the keyed store; return None if it has none."""
+    table = state.key_tables.get(TableName(*row_codec.split_row_key(key)))
+    if table is None or not table.stored_rows:
+        return None
+    unique = sorted(table.stored_unique.items())
+    return state_pb2.StoredTableRow(
+        rows=table.stored_rows,
+        size_bytes=table.stored_bytes,
+        unique=[state_pb2.Counted(name=name, count=count) for name, count in unique],
+    ).SerializeToString(deterministic=True)
+
+
+def restore_stored_table(state: ClusterState, key: str, value: bytes) -> None:
+    """Load the totals of a table's rows in the keyed store."""
+    row, name = state_pb2.StoredTableRow.FromString(value), TableName(*row_codec.split_row_key(key))
+    table, sizes = state.key_tables.setdefault(name, KeyTable()), state.stored_tables_bytes
+    table.stored_rows, table.stored_bytes = row.rows, row.size_bytes
+    table.stored_unique = {counted.name: counted.count for counted in row.unique}
+    sizes[name.environment] = sizes.get(name.environment, 0) + row.size_bytes
 
 
 def encode_claim(state: ClusterState, key: str) -> bytes | None:
@@ -63,7 +80,9 @@ def restore_claim(state: ClusterState, key: str, value: bytes) -> None:
     """Load a claim from its row."""
     row = state_pb2.ClaimRow.FromString(value)
     others = tuple(ExecutionId(execution_id) for execution_id in row.others)
-    key_claims.put(state, key, Claim(row.effect, ExecutionId(row.execution), row.until_ms, others))
+    key_claims.insert(
+        state, key, Claim(row.effect, ExecutionId(row.execution), row.until_ms, others)
+    )
 
 
 def key_set_keys(state: ClusterState) -> list[str]:

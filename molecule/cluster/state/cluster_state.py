@@ -499,6 +499,8 @@ class ClusterState:
     key_tables: dict[TableName, KeyTable] = field(default_factory=dict)
     claims: dict[str, Claim] = field(default_factory=dict)
     tables_bytes: dict[str, int] = field(default_factory=dict)
+    stored_tables_bytes: dict[str, int] = field(default_factory=dict)
+    """The size of the rows in the keyed store, by environment. `tables_bytes` has the others."""
     claim_ends: list[tuple[int, str]] = field(default_factory=list)
     subscribers: dict[DeploymentName, tuple[DeploymentName, ...]] = field(default_factory=dict)
     """Subscribers of each process, as computed by `subscriptions.build_index`."""
@@ -533,6 +535,9 @@ class ClusterState:
     """Resolved dead letters, in order of resolution."""
     windows: dict[int, Ids] = field(default_factory=dict)
     """Finished executions by the deduplication window of their version, in completion order."""
+
+    def __post_init__(self) -> None:
+        self.keys.store = self.keyed
 
     def waits_of(self, reason: str) -> DueTimes:
         """Return the index of the executions that wait for this reason."""

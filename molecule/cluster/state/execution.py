@@ -372,6 +372,7 @@ class Execution:
     """True once a breach of the process deadline has been reported."""
     trace: bytes = b""
     """The packed trace context of the parent span; see `model/encoding/trace_context.py`."""
+    key_kept_ms: int = 0  # see `EndedExecution`
     is_rerunnable: bool = False
     """True if its trigger may run it again after a failure; see `event_reruns.py`."""
     lasting_effects: int = 0
@@ -441,6 +442,10 @@ class Execution:
         return self.progress.held_for if self.progress is not None else NO_NODE
 
 
+RERUN_RUNNING: Final = "running"
+"""The value of `EndedExecution.rerun` while a successor is unfinished."""
+
+
 class EndedExecution(NamedTuple):
     """The record of a finished execution, stored while its idempotency key is remembered.
 
@@ -469,6 +474,8 @@ class EndedExecution(NamedTuple):
     """The latest execution that processed the whole event again."""
     is_erased: bool = False
     """True if its data was erased. `idempotency_key` is then a digest; see `key_index.py`."""
+    key_kept_ms: int = 0
+    """The lifetime of the idempotency key, if the keyed store keeps it beyond the window."""
 
 
 def ensure_progress(execution: Execution) -> Progress:

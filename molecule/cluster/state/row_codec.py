@@ -3,12 +3,15 @@
 Invariant: equal values give equal bytes, regardless of insertion order.
 """
 
+import sys
 from collections.abc import Iterable, Mapping, Sequence
 
 from molecule.cluster.state.cluster_state import Labels
-from molecule.cluster.state.execution import PayloadSummary, inline_summary
+from molecule.cluster.state.execution import EndedExecution, PayloadSummary, inline_summary
+from molecule.cluster.state.records.key_table import KeyRow, TableName
 from molecule.cluster.state.replicated_limits import clamp_duration
-from molecule.model.naming.ids import Digest
+from molecule.model.naming.ids import Digest, ExecutionId, IdempotencyKey, ProcessName, Token
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.settings.connection_gate_policy import (
     AT_ONCE_MAX,
     FAILURES_MAX,
@@ -79,3 +82,69 @@ def decode_gate(row: commands_pb2.GatePolicy) -> GatePolicy:
         rate_burst=min(max(row.rate_burst, 0), RATE_LIMIT_MAX) if limit else 0,
         at_once=min(max(row.at_once, 0), AT_ONCE_MAX),
     )
+
+
+def encode_ended(ended: EndedExecution) -> bytes:
+    """Encode the record of a finished execution."""
+    return state_pb2.EndedRow(
+        id=ended.id,
+        state=ended.state,
+        environment=ended.environment,
+        process=ended.process,
+        window_ms=ended.window_ms,
+        idempotency_key=ended.idempotency_key,
+        body_digest=ended.body_digest,
+        token=ended.token,
+        token_ended=ended.token_ended,
+        ended_at_ms=ended.ended_at_ms,
+        serial=ended.serial,
+        late_words=ended.stale_commands,
+        signals=ended.signals or None,
+        rerun=ended.rerun,
+        successor=ended.successor,
+        is_erased=ended.is_erased,
+        key_kept_ms=ended.key_kept_ms,
+    ).SerializeToString(deterministic=True)
+
+
+def decode_ended(execution: str, value: bytes) -> EndedExecution:
+    """Decode the record of a finished execution."""
+    row = state_pb2.EndedRow.FromString(value)
+    return EndedExecution(
+        id=ExecutionId(execution),
+        state=ExecutionState(row.state),
+        environment=sys.intern(row.environment),
+        process=ProcessName(sys.intern(row.process)),
+        window_ms=row.window_ms,
+        idempotency_key=IdempotencyKey(row.idempotency_key),
+        body_digest=row.body_digest,
+        token=Token(row.token),
+        token_ended=Token(row.token_ended),
+        ended_at_ms=row.ended_at_ms,
+        serial=row.serial,
+        stale_commands=row.late_words,
+        signals=tuple(row.signals),
+        rerun=row.rerun,
+        successor=row.successor,
+        is_erased=row.is_erased,
+        key_kept_ms=row.key_kept_ms,
+    )
+
+
+def encode_table_row(name: TableName, key: str, row: KeyRow) -> bytes:
+    """Encode a row of a key table."""
+    return state_pb2.TableRow(
+        environment=name.environment,
+        table=name.table,
+        key=key,
+        value=row.value,
+        tags=row.tags,
+        unique=encode_labels(row.unique),
+        changed_at_ms=row.changed_at_ms,
+    ).SerializeToString(deterministic=True)
+
+
+def decode_table_row(row: state_pb2.TableRow) -> KeyRow:
+    """Decode a row of a key table, without its key."""
+    unique = tuple((pair.name, pair.value) for pair in row.unique)
+    return KeyRow(row.value, unique, row.changed_at_ms, sys.intern(row.tags))

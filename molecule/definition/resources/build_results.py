@@ -270,6 +270,7 @@ class ProcessStamper:
     """The trigger's component instance."""
     default_order: DefaultOrder = "none"
     may_reorder: bool = False
+    key_kept_ms: int = 0
     _admits: bool = field(init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:

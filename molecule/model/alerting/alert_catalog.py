@@ -138,6 +138,15 @@ _PAGES: Final = (
         "Free disk space now, starting with `molecule retention purge --plan`.",
     ),
     Alert(
+        "KeyedStoreNearlyFull",
+        "page",
+        "platform",
+        _MINUTE,
+        Threshold("molecule_keyed_store_fill_ratio", 0.8),
+        "The keyed store is over 80% full; at 100% it refuses new keys.",
+        "Check the free disk space of every voter, then raise `limits.stored_keys_max` on each.",
+    ),
+    Alert(
         "AdmissionRefusing",
         "page",
         "platform",

@@ -79,12 +79,16 @@ class Limits(Settings):
     """How long a finished execution's idempotency key is remembered, unless its process sets
     `dedup_window`.
     """
+    listener_dedup_window_ms: int = 30 * 86_400_000
+    """How long a listener's `dedup` key is remembered if its process appends or sends, and sets no
+    `dedup_window`. If only `dedup_window_ms` is changed, that setting applies instead.
+    """
     dedup_window_ms_min: int = 10_000
     """Shortest `dedup_window` that a process may set."""
     dedup_window_ms_max: int = 30 * 86_400_000
     """Longest `dedup_window` that a process may set."""
     dedup_keys_max: int = 200_000
-    """Remembered keys of finished executions. Beyond this, the oldest are forgotten early."""
+    """Idempotency keys of finished executions in memory. Older ones move to the keyed store."""
     submissions_in_flight_max: int = 512
     """Unanswered submission requests on one gateway while work is queueing. After half a second at
     this limit, further submissions get 429.
@@ -257,13 +261,15 @@ class Limits(Settings):
 
     # ---- Tables, queues, caches and credentials
     table_rows_max: int = 50_000
-    """Rows in one key table."""
+    """Rows of one key table in memory. Further rows go to the keyed store."""
     table_row_bytes_max: int = 4 * 1024
     """Size of one row of a key table."""
     tables_bytes_max: int = 16 * 1024 * 1024
-    """Total size of an environment's key tables."""
+    """Size of an environment's key tables in memory. Further rows go to the keyed store."""
     claims_max: int = 100_000
-    """Keys that all `dedup` steps of the cluster remember, apart from those of long lists."""
+    """Keys that the `dedup` steps of unfinished executions hold, apart from those of long lists.
+    Above half this number, the keys of finished executions move to the keyed store.
+    """
     stored_keys_max: int = 100_000_000
     """Keys in the keyed store on each voter's disk. At this limit, new keys are refused."""
     queue_items_max: int = 50_000

@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from molecule.access.grants import CLUSTER, Resource
+from molecule.cluster.rules.executions import stored_keys
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.operator_controls import BulkAction
 from molecule.model.encoding import dead_letter_batches
@@ -39,6 +40,7 @@ class ResourceLocator:
             state.executions.get(execution)
             or state.ended.get(execution)
             or await self._store.history_one(name)
+            or stored_keys.find(state, execution)
         )
         return None if known is None else Resource(known.environment, known.process)
 

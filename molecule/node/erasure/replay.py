@@ -23,7 +23,7 @@ from molecule.node.erasure.eraser import Eraser
 from molecule.node.erasure.findings import TEMPORARY
 from molecule.node.erasure.records import ERASURES, Erasure
 from molecule.node.erasure.search import EXECUTIONS_MAX, Search
-from molecule.node.erasure.shared_data import paced
+from molecule.node.erasure.shared_data import paced, paced_rows
 from molecule.node.erasure.sources import Sources
 from molecule.node.erasure.subject import Subject, key_digest, scalar_fields
 
@@ -150,8 +150,8 @@ class ErasureReplay:
         await self._sources.until_flushed()
         async for values in store.erasure.key_values(key_name):
             yield values
-        for name, table in list(state.key_tables.items()):
-            for key, row in list(table.rows.items()) if name.environment == environment else ():
+        for name in [name for name in state.key_tables if name.environment == environment]:
+            async for key, row in paced_rows(state, name):
                 yield (key, *(value for _, value in row.unique), *_scalars(row.value))
         for (owner, _), queue in list(state.item_queues.items()):
             for item in list(queue.items.values()) if owner == environment else ():

@@ -4,8 +4,10 @@ import asyncio
 from collections.abc import AsyncIterator, Iterable, Iterator
 from typing import Any, Final, TypeVar
 
+from molecule.cluster.rules.data import key_table_changes
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.hashing import fingerprint
+from molecule.cluster.state.records.key_table import KeyRow, TableName
 from molecule.cluster.state.records.queue_item import QueueName
 from molecule.data.codec import payload, shared_values
 from molecule.node.erasure import stored_responses
@@ -27,6 +29,13 @@ async def paced(values: Iterable[_T]) -> AsyncIterator[_T]:
         yield value
 
 
+async def paced_rows(state: ClusterState, name: TableName) -> AsyncIterator[tuple[str, KeyRow]]:
+    """Iterate over the keys and rows of a key table, and let the event loop run in between."""
+    for page in key_table_changes.pages(state, name):
+        async for pair in paced(page):
+            yield pair
+
+
 async def search(sources: Sources, subject: Subject, links: ForwardedItems) -> list[Finding]:
     """Return the shared data that contains the subject's key, and the items with `links`."""
     state = sources.state()
@@ -41,10 +50,9 @@ async def search(sources: Sources, subject: Subject, links: ForwardedItems) -> l
 
 
 async def _table_rows(state: ClusterState, subject: Subject) -> AsyncIterator[Finding]:
-    for (environment, name), table in list(state.key_tables.items()):
-        async for key, row in paced(
-            table.rows.items() if environment == subject.environment else ()
-        ):
+    for table in [one for one in state.key_tables if one.environment == subject.environment]:
+        name = table.table
+        async for key, row in paced_rows(state, table):
             match = subject.match(name, row.value, (key, *(value for _, value in row.unique)))
             if match is Match.NONE or row.changed_at_ms > subject.until_ms:
                 continue

@@ -201,6 +201,8 @@ class ClusterMetricsCollector:
             quarantined=counts.quarantined,
             environment_usage=usage,
             environment_quota=quota,
+            stored_keys={(): state.keyed.total},
+            keyed_store_fill={(): state.keyed.total / state.keyed.keys_max},
             queue_depth=depths,
             queue_oldest_s=oldest_s,
             edi_overdue=await edi_exchanges.count_overdue(state, now_ms),

@@ -3,25 +3,20 @@
 import asyncio
 import contextlib
 from collections import Counter
-from typing import Final
 
+from molecule.cluster.rules.data import key_table_changes
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.records.key_table import KeyTable, TableName
+from molecule.cluster.state.records.key_table import TableName
 from molecule.model.runtime.edi_exchanges import EXCHANGES_TABLE, Exchange
-
-_SLICE: Final = 500
 
 
 async def read_exchanges(
     state: ClusterState, environment: str, *, containing: str = ""
 ) -> dict[str, Exchange]:
     """Return the exchanges by row key. Only rows whose JSON has `containing` are parsed."""
-    rows = list(
-        state.key_tables.get(TableName(environment, EXCHANGES_TABLE), KeyTable()).rows.items()
-    )
     exchanges = {}
-    for start in range(0, len(rows), _SLICE):
-        for key, row in rows[start : start + _SLICE]:
+    for page in key_table_changes.pages(state, TableName(environment, EXCHANGES_TABLE)):
+        for key, row in page:
             if containing in row.value:
                 with contextlib.suppress(ValueError):  # An operator can store any value.
                     exchanges[key] = Exchange.model_validate_json(row.value)

@@ -2,8 +2,9 @@
 
 from collections.abc import Callable, Mapping
 
+from molecule.cluster.rules.data import key_table_changes
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.records.key_table import KeyTable, TableName
+from molecule.cluster.state.records.key_table import TableName
 from molecule.cluster.views import key_table_views
 from molecule.model.errors import NotFound
 from molecule.model.operations.tables_queues_triggers import GET_ROW, LIST_ROWS, LIST_TABLES
@@ -30,11 +31,11 @@ class TableQueries:
 
     @handles_read(LIST_ROWS)
     async def rows(self, name: str, query: Mapping[str, str]) -> View:
-        """Return a page of rows. The cursor is the last key of the previous page."""
-        key_table = self._table(*name.split("/", 1))
+        """Return a page of rows."""
+        table = self._table(*name.split("/", 1))
         limit = execution_search.page_size(query, default=100, maximum=self._page_size_max)
         items, after = key_table_views.list_rows(
-            key_table, after=query.get("cursor", ""), limit=limit
+            self._state(), table, after=query.get("cursor", ""), limit=limit
         )
         return {"items": items, "next": after}
 
@@ -42,16 +43,16 @@ class TableQueries:
     async def row(self, name: str, _query: Mapping[str, str]) -> View:
         """Return one row."""
         environment, table, key = name.split("/", 2)
-        row = self._table(environment, table).rows.get(key)
+        row = key_table_changes.find(self._state(), self._table(environment, table), key)
         if row is None:
             raise NotFound(f"table {table} in environment {environment} has no row {key}")
         return {"environment": environment, "table": table, **key_table_views.row_view(key, row)}
 
-    def _table(self, environment: str, table: str) -> KeyTable:
-        key_table = self._state().key_tables.get(TableName(environment, table))
-        if key_table is None:
+    def _table(self, environment: str, table: str) -> TableName:
+        name = TableName(environment, table)
+        if name not in self._state().key_tables:
             raise NotFound(
                 f"environment {environment} has no table {table}; a table is created with its "
                 "first row"
             )
-        return key_table
+        return name

@@ -58,6 +58,13 @@ ERRORS: Final[Mapping[str, tuple[type[MoleculeError], str]]] = {
         "another execution already has the ID {execution}: submit again",
     ),
     "overloaded": (Overloaded, "the number of open executions has reached the limit {limit}"),
+    "store_full": (
+        Overloaded,
+        (
+            "the keyed store is full, so the idempotency key cannot be remembered: raise "
+            "limits.stored_keys_max on every voter"
+        ),
+    ),
     "quota_tenant_share": (
         Overloaded,
         (
@@ -326,6 +333,8 @@ def rejection_error(
         reason = _KEY_IN_FUTURE
     if facts.get("limit") == quotas.TENANT_SHARE:
         facts["quota"] = quotas.TENANT_SHARE
+    if reason == "overloaded" and facts.get("limit") == "stored_keys_max":
+        reason = "store_full"
     if reason == "overloaded" and "quota" in facts:
         reason = f"quota_{facts['quota']}"
     error_type, template = ERRORS.get(

@@ -15,6 +15,7 @@ import structlog
 
 from molecule.access import policy
 from molecule.access.policy import Actor, ActorKind
+from molecule.cluster.rules.executions import stored_keys
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.cluster.state.records.listener import Listener
 from molecule.component.listener_protocols import CHECKED_AUTHS
@@ -195,7 +196,7 @@ def effective_key(state: ClusterState, request: d.SubmitRequest, actor: Actor, k
     if policy.allows(actor, SUBMIT):
         return key
     execution = state.keys.get(IdempotencyKey(key))
-    known = execution and (state.executions.get(execution) or state.ended.get(execution))
+    known = execution and (state.executions.get(execution) or stored_keys.find(state, execution))
     if not known:
         # Only an unchanged key can be rejected as too old.
         return limited if key_or_batch_created_at_ms(key) is None else key

@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 
 from molecule.access.policy import Actor, ActorKind
+from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.executions import data_loss_window
 from molecule.cluster.rules.scheduling import maintenance_mode, quotas
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
@@ -192,6 +193,8 @@ class Submitter:
             submit_command.trace, submit_command.idempotency_key = request.credentials.trace, key
             submit_command.has_waiting_caller = request.wait_ms > 0
             self._backdate_before_finalizing(submit_command)
+            if stamp.key_kept_ms and position in derived_keys:
+                self._keep_key(submit_command, stamp.key_kept_ms)
             commands.append(
                 await self._run_first(request, submit_command, version)
                 or self._with_hint(submit_command, hinted)
@@ -216,6 +219,13 @@ class Submitter:
                     replace(result, idempotency_key=derived_key) if derived_key else result
                 )
         return answers, index
+
+    def _keep_key(self, command: c.SubmitExecution, kept_ms: int) -> None:
+        """Have a listener's `dedup` key outlive the deduplication window."""
+        if self._state().rules_version >= feature_gates.RECORD_GUARANTEES:
+            command.key_kept_ms = kept_ms
+            # Otherwise, resending a request that failed would do nothing for all that time.
+            command.rerun_failed_before_ms = wall_ms()
 
     def _backdate_before_finalizing(self, command: c.SubmitExecution) -> None:
         """Have a possible retry verified even if the backup came from an earlier release."""

@@ -10,7 +10,7 @@ from typing import Any, Final
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.handlers.executions import submission_commands
 from molecule.cluster.rules import standby_protection
-from molecule.cluster.rules.data import item_queues
+from molecule.cluster.rules.data import item_queues, key_table_changes
 from molecule.cluster.rules.executions import fencing
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome
@@ -206,11 +206,10 @@ class WorkerStateReader:
     async def row(self, get: w.RowGet) -> Mapping[str, Any] | None:
         """Return a key table row with its primary and unique keys, or None (linearizable read)."""
         await self._read_barrier()
-        table = self._state().key_tables.get(TableName(get.environment, get.table))
-        if table is None:
-            return None
-        key = table.unique_index.get((get.by, get.key), "") if get.by else get.key
-        row = table.rows.get(key)
+        state, name, key = self._state(), TableName(get.environment, get.table), get.key
+        if get.by:
+            key = key_table_changes.key_with(state, name, (get.by, key)) or ""
+        row = key_table_changes.find(state, name, key)
         return None if row is None else {**key_table_views.row_view(key, row), "tags": row.tags}
 
 

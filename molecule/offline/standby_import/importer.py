@@ -16,7 +16,7 @@ import orjson
 
 from molecule.access.policy import ActorKind
 from molecule.cluster.rules import standby_protection
-from molecule.cluster.rules.executions import imported_executions, repairs
+from molecule.cluster.rules.executions import imported_executions, repairs, stored_keys
 from molecule.cluster.state.records.access import AccessRecord
 from molecule.model.errors import MoleculeError, NotFound
 from molecule.model.naming import part_ids
@@ -134,7 +134,7 @@ class Importer:
         was_protected = standby_protection.is_protected(state)
         if was_protected and cluster.was_protected and not cluster.was_promoted_again:
             past.once.clear()  # Each intent was still waiting for the standby.
-        record = state.executions.get(name) or state.ended.get(name)
+        record = state.executions.get(name) or stored_keys.find(state, name)
         kind, _, actor = view["actor"].partition(":")
         loses_key = rest.names_person(key := view["idempotency_key"])
         is_open = any(map(self._is_open, attempts))
@@ -162,6 +162,7 @@ class Importer:
         return c.SubmitExecution(
             execution=name,
             idempotency_key=imported_executions.substitute_key(name) if loses_key else key,
+            key_kept_ms=record.key_kept_ms if record is not None else 0,
             concurrency_key="" if rest.names_person(ordering_key) else ordering_key,
             track={} if any(map(rest.names_person, view["track"].values())) else view["track"],
             actor=c.Actor(kind=kind, name=actor),

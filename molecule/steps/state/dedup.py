@@ -54,7 +54,8 @@ from molecule.model.errors import StepError
         errors=(
             "`transient.definite` (`under_way`): an unfinished execution holds the key, "
             "and `in_progress` is `fail`; or a cancelled one has not stopped yet. `limit`: the "
-            "number of claimed keys has reached `claims_max`. `data`: the key is not a string."
+            "number of claimed keys has reached `claims_max` or `stored_keys_max`. "
+            "`data`: the key is not a string."
         ),
         across_failover=(
             "The document keeps its claim on the key after a failover or a redrive, so "

@@ -41,6 +41,8 @@ class ClusterGauges:
     queue_depth: Values = field(default_factory=dict)
     queue_oldest_s: Values = field(default_factory=dict)
     edi_overdue: Values = field(default_factory=dict)
+    stored_keys: Values = field(default_factory=dict)
+    keyed_store_fill: Values = field(default_factory=dict)
     outbox_depth: Values = field(default_factory=dict)
     outbox_oldest_s: Values = field(default_factory=dict)
     outbox_fill: Values = field(default_factory=dict)
@@ -131,6 +133,8 @@ _GAUGES: Final[Mapping[str, tuple[str, Labels, str]]] = {
         _OUTBOX,
         "Delivered events that a site no longer had, for a day after the last such gap",
     ),
+    "stored_keys": ("keyed_store_keys", (), "Keys in the keyed store"),
+    "keyed_store_fill": ("keyed_store_fill_ratio", (), "Stored keys relative to stored_keys_max"),
     "voters": ("raft_voters", ("state",), "Voters, by whether they are up or down"),
     "standby_waiting": (
         "standby_waiting_executions",

@@ -1550,6 +1550,7 @@ class ExecutionRow(_message.Message):
     CALLERS_FIELD_NUMBER: _builtins.int
     IS_LATE_FIELD_NUMBER: _builtins.int
     TRACE_FIELD_NUMBER: _builtins.int
+    KEY_KEPT_MS_FIELD_NUMBER: _builtins.int
     IS_RERUNNABLE_FIELD_NUMBER: _builtins.int
     LASTING_EFFECTS_FIELD_NUMBER: _builtins.int
     ITEM_QUEUE_FIELD_NUMBER: _builtins.int
@@ -1589,6 +1590,7 @@ class ExecutionRow(_message.Message):
     """Its deadline breach has been reported."""
     trace: _builtins.bytes
     """As in SubmitExecution."""
+    key_kept_ms: _builtins.int
     is_rerunnable: _builtins.bool
     """Its trigger may run it again after a failure."""
     lasting_effects: _builtins.int
@@ -1647,6 +1649,7 @@ class ExecutionRow(_message.Message):
         callers: _abc.Iterable[_builtins.str] | None = ...,
         is_late: _builtins.bool = ...,
         trace: _builtins.bytes = ...,
+        key_kept_ms: _builtins.int = ...,
         is_rerunnable: _builtins.bool = ...,
         lasting_effects: _builtins.int = ...,
         item_queue: _builtins.str = ...,
@@ -1656,7 +1659,7 @@ class ExecutionRow(_message.Message):
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["input", b"input", "progress", b"progress"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted_at_ms", b"accepted_at_ms", "accepted_serial", b"accepted_serial", "actor", b"actor", "attempts", b"attempts", "begins_at", b"begins_at", "body_digest", b"body_digest", "callers", b"callers", "changed_at_ms", b"changed_at_ms", "concurrency_key", b"concurrency_key", "deadline_at_ms", b"deadline_at_ms", "depth", b"depth", "environment", b"environment", "expires_at_ms", b"expires_at_ms", "group", b"group", "has_waiting_caller", b"has_waiting_caller", "id", b"id", "idempotency_key", b"idempotency_key", "incarnation", b"incarnation", "input", b"input", "is_late", b"is_late", "is_rerunnable", b"is_rerunnable", "item_key", b"item_key", "item_queue", b"item_queue", "lasting_effects", b"lasting_effects", "node", b"node", "origin", b"origin", "priority", b"priority", "process", b"process", "progress", b"progress", "ready_serial", b"ready_serial", "reason", b"reason", "started_at_ms", b"started_at_ms", "state", b"state", "timeline_rows", b"timeline_rows", "token", b"token", "token_ended", b"token_ended", "token_owner", b"token_owner", "trace", b"trace", "track", b"track", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted_at_ms", b"accepted_at_ms", "accepted_serial", b"accepted_serial", "actor", b"actor", "attempts", b"attempts", "begins_at", b"begins_at", "body_digest", b"body_digest", "callers", b"callers", "changed_at_ms", b"changed_at_ms", "concurrency_key", b"concurrency_key", "deadline_at_ms", b"deadline_at_ms", "depth", b"depth", "environment", b"environment", "expires_at_ms", b"expires_at_ms", "group", b"group", "has_waiting_caller", b"has_waiting_caller", "id", b"id", "idempotency_key", b"idempotency_key", "incarnation", b"incarnation", "input", b"input", "is_late", b"is_late", "is_rerunnable", b"is_rerunnable", "item_key", b"item_key", "item_queue", b"item_queue", "key_kept_ms", b"key_kept_ms", "lasting_effects", b"lasting_effects", "node", b"node", "origin", b"origin", "priority", b"priority", "process", b"process", "progress", b"progress", "ready_serial", b"ready_serial", "reason", b"reason", "started_at_ms", b"started_at_ms", "state", b"state", "timeline_rows", b"timeline_rows", "token", b"token", "token_ended", b"token_ended", "token_owner", b"token_owner", "trace", b"trace", "track", b"track", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -1682,6 +1685,7 @@ class EndedRow(_message.Message):
     RERUN_FIELD_NUMBER: _builtins.int
     SUCCESSOR_FIELD_NUMBER: _builtins.int
     IS_ERASED_FIELD_NUMBER: _builtins.int
+    KEY_KEPT_MS_FIELD_NUMBER: _builtins.int
     id: _builtins.str
     state: _builtins.str
     idempotency_key: _builtins.str
@@ -1700,6 +1704,7 @@ class EndedRow(_message.Message):
     successor: _builtins.str
     """The latest execution that processed the same event again."""
     is_erased: _builtins.bool
+    key_kept_ms: _builtins.int
     @_builtins.property
     def signals(self) -> _containers.RepeatedScalarFieldContainer[_builtins.bytes]:
         """Fingerprints of the id and content of each signal it received."""
@@ -1723,10 +1728,11 @@ class EndedRow(_message.Message):
         rerun: _builtins.str = ...,
         successor: _builtins.str = ...,
         is_erased: _builtins.bool = ...,
+        key_kept_ms: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["body_digest", b"body_digest", "ended_at_ms", b"ended_at_ms", "environment", b"environment", "id", b"id", "idempotency_key", b"idempotency_key", "is_erased", b"is_erased", "late_words", b"late_words", "process", b"process", "rerun", b"rerun", "serial", b"serial", "signals", b"signals", "state", b"state", "successor", b"successor", "token", b"token", "token_ended", b"token_ended", "window_ms", b"window_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["body_digest", b"body_digest", "ended_at_ms", b"ended_at_ms", "environment", b"environment", "id", b"id", "idempotency_key", b"idempotency_key", "is_erased", b"is_erased", "key_kept_ms", b"key_kept_ms", "late_words", b"late_words", "process", b"process", "rerun", b"rerun", "serial", b"serial", "signals", b"signals", "state", b"state", "successor", b"successor", "token", b"token", "token_ended", b"token_ended", "window_ms", b"window_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2314,6 +2320,34 @@ class TableRow(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___TableRow: _TypeAlias = TableRow  # noqa: Y015
+
+@_typing.final
+class StoredTableRow(_message.Message):
+    """The totals of the rows that a key table has in the keyed store."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ROWS_FIELD_NUMBER: _builtins.int
+    SIZE_BYTES_FIELD_NUMBER: _builtins.int
+    UNIQUE_FIELD_NUMBER: _builtins.int
+    rows: _builtins.int
+    size_bytes: _builtins.int
+    @_builtins.property
+    def unique(self) -> _containers.RepeatedCompositeFieldContainer[Global___Counted]: ...
+    def __init__(
+        self,
+        *,
+        rows: _builtins.int = ...,
+        size_bytes: _builtins.int = ...,
+        unique: _abc.Iterable[Global___Counted] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["rows", b"rows", "size_bytes", b"size_bytes", "unique", b"unique"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___StoredTableRow: _TypeAlias = StoredTableRow  # noqa: Y015
 
 @_typing.final
 class ClaimRow(_message.Message):

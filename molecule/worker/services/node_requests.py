@@ -306,6 +306,7 @@ async def _evaluate_admission(
                 concurrency_key=stamp.concurrency_key,
                 track=dict(stamp.track),
                 idempotency_key=stamp.idempotency_key,
+                key_kept_ms=admission.key_kept_ms if request.is_listener_request else 0,
                 input=converted,
             )
         )

@@ -203,3 +203,19 @@ async def test_a_person_names_the_backup_and_the_instant(
     assert replica_reader.count_by_state((await replica_reader.read(tmp_path / "n1")).machine) == {
         "HELD": 1
     }
+
+
+async def test_stored_keys_return_from_the_backup_and_from_the_log(tmp_path: Path) -> None:
+    replica, folder = LoggedReplica(dedup_keys_max=1), tmp_path / "backups"
+    for name in ("e1", "e2"):
+        replica.end(name, replica.start(name))
+    replica.commit()
+    file, backed_up = await write_backup(replica, folder), replica.applied_index
+    replica.end("e3", replica.start("e3"))
+    replica.submit("repeat", idempotency_key="key of e1")
+    await archive(replica, folder, backed_up)
+    given = config(tmp_path / "n1")
+    await restore.restore(file, [KEY], given, sandbox=False, now_ms=NOW_MS, target=LATEST)
+    state = (await replica_reader.read(tmp_path / "n1")).machine.state
+    assert (list(state.ended), state.executions) == (["e3"], {})
+    assert [state.keys.get(f"key of {name}") for name in ("e1", "e2")] == ["e1", "e2"]

@@ -19,6 +19,7 @@ from molecule.cluster.rules.data import (
     once_per_record,
     record_removal,
     retention,
+    stored_rows,
 )
 from molecule.cluster.rules.executions import child_executions, dead_letter_resolution
 from molecule.cluster.state import collection_timers
@@ -158,7 +159,8 @@ def _erase_rows(state: ClusterState, command: wire.EraseData, changes: Changes) 
         digests = {row.key_digest for row in command.rows if row.table == table}
         times = {row.changed_at_ms for row in command.rows if row.table == table}
         rows = state.key_tables.get(name, KeyTable()).rows
-        candidates = [key for key, row in rows.items() if row.changed_at_ms in times]
+        stored = filter(None, (stored_rows.find(state, name, one) for one in sorted(digests)))
+        candidates = [key for key, row in (*rows.items(), *stored) if row.changed_at_ms in times]
         for key in sorted(key for key in candidates if fingerprint(key) in digests):
             change = wire.TableChange(action="delete", key=key)
             key_table_changes.apply_change(state, name, change, changes)

@@ -81,7 +81,7 @@ def claim_key_set(state: ClusterState, command: wire.ClaimKeySet, changes: Chang
     key_sets.put(state, group, name, own, changes)
     sets = key_reservations.binding_sets(state, execution, group)
     older = [_describe(state, one) for one in sets if one.serial < serial]
-    return _answer({"sets": older, "has_claims": bool(state.claims)})
+    return _answer({"sets": older, "has_claims": key_claims.any_exist(state)})
 
 
 def unchecked_sets(
@@ -126,7 +126,7 @@ def _convert(
 ) -> bool:
     """Turn the entries into single claims, which are cheaper to check, if there is room."""
     count = len(command.entries) // encoding.ENTRY_BYTES
-    if not count or len(state.claims) + count > state.bounds.claims_max // 2:
+    if not count or not key_claims.has_room_for_list(state, count):
         return False
     changes.touch(execution)
     ensure_progress(execution)

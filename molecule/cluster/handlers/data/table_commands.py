@@ -158,9 +158,9 @@ def claim_key(state: ClusterState, command: wire.ClaimKey, changes: Changes) -> 
     if (
         current_claim is None
         and name not in state.claims
-        and len(state.claims) >= state.bounds.claims_max
+        and (limit := key_claims.limit_reached(state))
     ):
-        return Rejected("limit", {"limit": "claims_max"})
+        return Rejected("limit", {"limit": limit})
     if current_claim is not None and current_claim.effect != effect:
         # A document must not be dropped as the duplicate of an execution that was cancelled.
         holders = (current_claim.execution, *current_claim.others)

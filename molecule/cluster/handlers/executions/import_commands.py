@@ -11,7 +11,12 @@ import orjson
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.lifecycle import dedup_window, transitions
 from molecule.cluster.rules.data import document_refs, retention
-from molecule.cluster.rules.executions import data_loss_window, imported_executions, repairs
+from molecule.cluster.rules.executions import (
+    data_loss_window,
+    imported_executions,
+    repairs,
+    stored_keys,
+)
 from molecule.cluster.rules.reporting import audit_log
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -24,6 +29,7 @@ from molecule.cluster.state.execution import (
     ensure_progress,
 )
 from molecule.cluster.state.hashing import fingerprint
+from molecule.cluster.state.replicated_limits import clamp_duration
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId, IdempotencyKey, ProcessName, VersionId
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
@@ -93,7 +99,7 @@ def _present_as(state: ClusterState, command: wire.SubmitExecution) -> str:
         return name
     if (other := state.keys.get(command.idempotency_key)) is None:
         return ""
-    record = state.executions.get(other) or state.ended[other]
+    record = state.executions.get(other) or stored_keys.require(state, other)
     return other if record.body_digest == command.imported.body_fingerprint else ""
 
 
@@ -128,6 +134,7 @@ def _new_execution(
             imported_executions.substitute_key(name) if key in state.keys else key
         ),
         body_digest=imported.body_fingerprint or fingerprint(""),
+        key_kept_ms=clamp_duration(command.key_kept_ms),
         concurrency_key=command.concurrency_key,
         group=NO_GROUP,
         origin="",

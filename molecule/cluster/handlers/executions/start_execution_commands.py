@@ -16,6 +16,7 @@ from molecule.cluster.rules.executions import (
     fencing,
     repairs,
     state_effect_results,
+    stored_keys,
 )
 from molecule.cluster.rules.scheduling import overlap_policy, run_queues
 from molecule.cluster.state.cluster_state import ClusterState
@@ -151,7 +152,7 @@ def _retry_key(state: ClusterState, key: str) -> str:
     candidate = key
     for number in range(2, _RESTARTS_MAX):
         execution_id = state.keys.get(IdempotencyKey(candidate))
-        ended = state.ended.get(execution_id) if execution_id is not None else None
+        ended = stored_keys.find(state, execution_id)
         if ended is None or ended.state is ExecutionState.COMPLETED:
             break
         candidate = f"{key}~{number}"

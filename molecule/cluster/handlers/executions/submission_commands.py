@@ -25,6 +25,7 @@ from molecule.cluster.rules.executions import (
     imported_executions,
     repairs,
     resume_points,
+    stored_keys,
 )
 from molecule.cluster.rules.scheduling import (
     maintenance_mode,
@@ -237,7 +238,7 @@ def _outcome_for_known_key(state: ClusterState, command: wire.SubmitExecution) -
     execution_id = state.keys.get(IdempotencyKey(command.idempotency_key))
     if execution_id is None:
         return None
-    original = state.executions.get(execution_id) or state.ended[execution_id]
+    original = state.executions.get(execution_id) or stored_keys.require(state, execution_id)
     if original.body_digest != fingerprint(command.body_digest):
         return Rejected("key_conflict", {"execution": original.id})
     if (successor := event_reruns.successor_outcome(state, original.id, command)) is not None:
@@ -298,6 +299,8 @@ def _validate(
         if command.next_through != (group.through if group is not None else 0) + 1:
             return Rejected("position_moved")
     limit = limit_reached(state, name)
+    if not limit and stored_keys.lacks_room(state, command):
+        limit = "stored_keys_max"
     return Rejected("overloaded", {"limit": limit}) if limit else None
 
 
@@ -366,6 +369,7 @@ def new_execution(
         origin=command.origin,
         actor=sys.intern(actor_text(command.actor)),
         token_owner=sys.intern(command.token_owner),
+        key_kept_ms=clamp_duration(command.key_kept_ms),
         has_waiting_caller=command.has_waiting_caller,
         track=_business_keys(command) if command.track else (),
         input=payload,

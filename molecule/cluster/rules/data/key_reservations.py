@@ -16,7 +16,7 @@ from molecule.cluster.state.records.key_table import Claim, KeySet
 from molecule.cluster.state.replicated_limits import clamp_instant
 from molecule.model.naming.ids import ExecutionId
 
-_SUFFIX: Final = ".reserved"
+_SUFFIX: Final = key_claims.RESERVED_SUFFIX
 
 
 def reserve(state: ClusterState, execution: Execution, changes: Changes) -> None:

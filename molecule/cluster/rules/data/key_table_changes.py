@@ -2,17 +2,20 @@
 
 `table_commands.py` checks who may make a change.
 
-Invariant: each key and each value of a unique key belongs to at most one row, and row counts and
-sizes stay within their limits.
+Invariant: each key and each value of a unique key belongs to at most one row, and the rows in
+memory stay within their limits.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from sys import intern
 from typing import Final
 
+from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules.data import stored_rows
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.cluster.state.entry_changes import Changes
+from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.records.key_table import KeyRow, KeyTable, TableName
 from molecule.cluster.state.row_codec import join_row_key
 from molecule.wire.v1 import commands_pb2 as wire
@@ -24,6 +27,7 @@ TAKEN: Final = "taken"
 """Result when a value of a unique key belongs to another row."""
 MISSING: Final = "missing"
 
+_PAGE_ROWS: Final = 250
 _ACTIONS: Final = ("get", "put", "delete")
 _CONDITIONS: Final = ("", "absent", "present", "equals")
 
@@ -55,29 +59,67 @@ def _check_limits(
     size_bytes = _new_row(state, change).size_bytes(change.key)
     if size_bytes > bounds.table_row_bytes_max:
         return Rejected("limit", {"limit": "table_row_bytes_max"})
-    table = state.key_tables.get(name)
-    existing = table.rows.get(change.key) if table is not None else None
+    limit = _memory_limit(state, name, change.key, size_bytes)
+    if limit and state.rules_version >= feature_gates.RECORD_GUARANTEES:
+        is_allowed = state.keyed.has_room(1 + len(change.unique)) or find(state, name, change.key)
+        limit = "" if is_allowed else "stored_keys_max"
+    return Rejected("limit", {"limit": limit}) if limit else None
+
+
+def _memory_limit(state: ClusterState, name: TableName, key: str, size_bytes: int) -> str:
+    """Return the name of the limit that keeps a row out of memory, or an empty string."""
+    bounds, table = state.bounds, state.key_tables.get(name)
+    existing = table.rows.get(key) if table is not None else None
     if existing is None and table is not None and len(table.rows) >= bounds.table_rows_max:
-        return Rejected("limit", {"limit": "table_rows_max"})
-    added_bytes = size_bytes - (existing.size_bytes(change.key) if existing is not None else 0)
-    if state.tables_bytes.get(name.environment, 0) + added_bytes > bounds.tables_bytes_max:
-        return Rejected("limit", {"limit": "tables_bytes_max"})
-    return None
+        return "table_rows_max"
+    added_bytes = size_bytes - (existing.size_bytes(key) if existing is not None else 0)
+    is_full = state.tables_bytes.get(name.environment, 0) + added_bytes > bounds.tables_bytes_max
+    return "tables_bytes_max" if is_full else ""
+
+
+def find(state: ClusterState, name: TableName, key: str | None) -> KeyRow | None:
+    """Return the row with this key, from memory or from the keyed store."""
+    table = state.key_tables.get(name)
+    if table is None or key is None:
+        return None
+    row = table.rows.get(key)
+    if row is not None or not table.stored_rows:
+        return row
+    stored = stored_rows.find(state, name, fingerprint(key))
+    return stored[1] if stored else None
+
+
+def key_with(state: ClusterState, name: TableName, unique: tuple[str, str]) -> str | None:
+    """Return the key of the row that has this name and value of a unique key."""
+    table = state.key_tables.get(name)
+    if table is None:
+        return None
+    key = table.unique_index.get(unique)
+    if key is None and unique[0] in table.stored_unique:
+        return stored_rows.key_with(state, name, unique)
+    return key
+
+
+def pages(state: ClusterState, name: TableName) -> Iterator[list[tuple[str, KeyRow]]]:
+    """Yield all keys and rows of a table in short lists. The state may change between them."""
+    rows = list(state.key_tables.get(name, KeyTable()).rows.items())
+    for start in range(0, len(rows), _PAGE_ROWS):
+        yield rows[start : start + _PAGE_ROWS]
+    after = ""
+    while page := stored_rows.page(state, name, after=after, limit=_PAGE_ROWS):
+        yield page
+        after = page[-1][0]
 
 
 def lookup(state: ClusterState, name: TableName, change: wire.TableChange) -> KeyRow | None:
     """Return the row that a `get` requests, by primary or unique key."""
-    table = state.key_tables.get(name)
-    if table is None:
-        return None
-    key = table.unique_index.get((change.by, change.key)) if change.by else change.key
-    return table.rows.get(key) if key is not None else None
+    key = key_with(state, name, (change.by, change.key)) if change.by else change.key
+    return find(state, name, key)
 
 
 def evaluate(state: ClusterState, name: TableName, change: wire.TableChange) -> tuple[str, str]:
     """Return the result a put or delete would have (`done`, `conflict`, `taken`) and a detail."""
-    table = state.key_tables.get(name) or KeyTable()
-    row = table.rows.get(change.key)
+    row = find(state, name, change.key)
     holds: Mapping[str, bool] = {
         "": True,
         "absent": row is None,
@@ -88,7 +130,7 @@ def evaluate(state: ClusterState, name: TableName, change: wire.TableChange) -> 
         return CONFLICT, "there is a row" if row is not None else "there is no row"
     if change.action == "put":
         for pair in sorted(change.unique.items()):
-            if table.unique_index.get(pair, change.key) != change.key:
+            if key_with(state, name, pair) not in (None, change.key):
                 return TAKEN, f"{pair[0]} belongs to another row"
     return DONE, ""
 
@@ -98,17 +140,25 @@ def apply_change(
 ) -> None:
     """Apply a put or delete for which `evaluate` returned `done`."""
     changes.dirty.mark("key_tables", join_row_key((*name, change.key)))
-    table = state.key_tables.get(name)
-    if table is not None:
-        _remove_row(state, name, table, change.key)
-    if change.action == "put":
-        put(state, name, change.key, _new_row(state, change))
-    elif table is not None and not table.rows:
+    table, key, was_stored = state.key_tables.get(name), change.key, False
+    row = _new_row(state, change) if change.action == "put" else None
+    size_bytes = row.size_bytes(key) if row is not None else 0
+    limit = _memory_limit(state, name, key, size_bytes)
+    if table is not None and key in table.rows:
+        _remove_row(state, name, table, key)
+    elif table is not None and table.stored_rows:
+        was_stored = stored_rows.remove(state, name, key, changes.dirty)
+    # A stored row never returns to memory, where a listing that is under way would miss it.
+    if row is not None and (was_stored or limit):
+        stored_rows.put(state, name, key, row, changes.dirty)
+    elif row is not None:
+        put(state, name, key, row)
+    elif table is not None and not table.rows and not table.stored_rows:
         del state.key_tables[name]
 
 
 def put(state: ClusterState, name: TableName, key: str, row: KeyRow) -> None:
-    """Insert a row under an unused key and update the indexes."""
+    """Insert a row into memory under an unused key and update the indexes."""
     table = state.key_tables.setdefault(name, KeyTable())
     table.rows[key] = row
     table.unique_index.update(dict.fromkeys(row.unique, key))
@@ -124,9 +174,7 @@ def lookup_facts(row: KeyRow | None) -> Mapping[str, str]:
 
 
 def _remove_row(state: ClusterState, name: TableName, table: KeyTable, key: str) -> None:
-    row = table.rows.pop(key, None)
-    if row is None:
-        return
+    row = table.rows.pop(key)
     for pair in row.unique:
         del table.unique_index[pair]
     state.tables_bytes[name.environment] -= row.size_bytes(key)

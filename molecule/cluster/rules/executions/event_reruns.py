@@ -9,12 +9,12 @@ performed a `once` effect or ran a compensation.
 
 from typing import Final
 
-from molecule.cluster.rules.executions import child_executions, repairs
+from molecule.cluster.rules.executions import child_executions, repairs, stored_keys
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.cluster.state.entry_changes import Changes
-from molecule.cluster.state.execution import EndedExecution, Execution
+from molecule.cluster.state.execution import RERUN_RUNNING, EndedExecution, Execution
 from molecule.cluster.state.hashing import fingerprint
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId, IdempotencyKey
@@ -23,7 +23,7 @@ from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
 ALLOWED: Final = "allowed"
-RUNNING: Final = "running"
+RUNNING: Final = RERUN_RUNNING
 BLOCKED: Final = "blocked"
 COMPLETED: Final = "completed"
 """The values of `EndedExecution.rerun`. It is empty unless the submission set
@@ -37,18 +37,21 @@ def as_rerun(state: ClusterState, command: wire.SubmitExecution) -> wire.SubmitE
     if not command.rerun_failed_before_ms:
         return command
     known = state.keys.get(IdempotencyKey(command.idempotency_key))
-    original = state.ended.get(known) if known is not None else None
+    original = stored_keys.find(state, known)
+    before_ms = command.rerun_failed_before_ms
+    if command.key_kept_ms:  # Within the window, a caller gets the first result, even a failure.
+        before_ms = state.time_ms - state.bounds.dedup_window_ms
     if (
         original is None
         or original.rerun != ALLOWED
         # A later failure belongs to this same delivery, whose command was sent twice.
-        or original.ended_at_ms >= command.rerun_failed_before_ms
+        or original.ended_at_ms >= before_ms
         or original.body_digest != fingerprint(command.body_digest)
     ):
         return command
     rerun = wire.SubmitExecution()
     rerun.CopyFrom(command)
-    rerun.origin = original.id
+    rerun.origin, rerun.key_kept_ms = original.id, 0
     rerun.idempotency_key = f"{command.idempotency_key}/rerun/{command.execution}"
     return rerun
 
@@ -57,8 +60,8 @@ def successor_outcome(
     state: ClusterState, original: ExecutionId, command: wire.SubmitExecution
 ) -> Applied | None:
     """Return the outcome of a repeated submission that a successor of `original` takes care of."""
-    ended = state.ended.get(original)
-    if ended is None or not command.rerun_failed_before_ms:
+    ended = stored_keys.find(state, original) if command.rerun_failed_before_ms else None
+    if ended is None:
         return None
     running = state.executions.get(ExecutionId(ended.successor))
     if ended.rerun == COMPLETED:
@@ -76,7 +79,7 @@ def superseded_by(state: ClusterState, origin: str, execution: str) -> str:
 
     That execution has processed the documents of the earlier dead letters, or left its own.
     """
-    ended = state.ended.get(ExecutionId(origin))
+    ended = stored_keys.find(state, origin)
     successor = ended.successor if ended is not None else ""
     # Execution ids sort by their time of creation.
     return successor if successor > (part_ids.parent_of(execution) or execution) else ""
@@ -100,7 +103,7 @@ def on_accepted(
             traits = run_queues.version_of(state, execution).traits
             execution.lasting_effects += version_traits.MAY_REMOVE_OWN_ROWS in traits
         return
-    original = state.ended.get(ExecutionId(execution.origin))
+    original = stored_keys.find(state, execution.origin)
     if original is not None and original.rerun in (ALLOWED, RUNNING, BLOCKED):
         if command.rerun_failed_before_ms:
             repairs.on_redelivered(state, original.successor or original.id, execution, changes)
@@ -134,7 +137,7 @@ def on_finished(
     state: ClusterState, execution: Execution, changes: Changes
 ) -> EndedExecution | None:
     """Record a successor's result with its origin. Return the origin's record if it changed."""
-    original = state.ended.get(ExecutionId(execution.origin))
+    original = stored_keys.find(state, execution.origin)
     if original is None or original.rerun in ("", COMPLETED) or part_ids.parent_of(execution.id):
         return None
     is_completed = execution.state is ExecutionState.COMPLETED
@@ -170,6 +173,6 @@ def _update(
     successor: str,
     changes: Changes,
 ) -> EndedExecution:
-    changes.dirty.mark("ended", original.id)
-    updated = state.ended[original.id] = original._replace(rerun=status, successor=successor)
+    updated = original._replace(rerun=status, successor=successor)
+    stored_keys.update(state, updated, changes.dirty)
     return updated

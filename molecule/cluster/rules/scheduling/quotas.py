@@ -86,6 +86,7 @@ def storage_bytes(state: ClusterState, environment: str) -> int:
         + state.items_bytes.get(environment, 0)
         + state.items_bytes.get(item_queues.outbox_budget(environment), 0)
         + state.tables_bytes.get(environment, 0)
+        + state.stored_tables_bytes.get(environment, 0)
     )
 
 

@@ -1,4 +1,4 @@
-"""In-memory key tables and key claims, which are small rows with a total size limit.
+"""The parts of key tables and key claims that are in memory.
 
 `key_table_changes.py` and `key_claims.py` change them.
 
@@ -42,6 +42,11 @@ class KeyTable:
     rows: dict[str, KeyRow] = field(default_factory=dict)
     unique_index: dict[tuple[str, str], str] = field(default_factory=dict)
     """Secondary index: (unique key name, value) -> row key."""
+    stored_rows: int = 0
+    """The number of further rows, which are in the keyed store; see `stored_rows.py`."""
+    stored_bytes: int = 0
+    stored_unique: dict[str, int] = field(default_factory=dict)
+    """The number of stored rows that have each unique key."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,6 +6,7 @@ from typing import Any
 import orjson
 
 from molecule.access.policy import Actor
+from molecule.cluster.rules.data import key_table_changes
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.cluster.state.records.key_table import TableName
@@ -87,8 +88,8 @@ class TableActions:
         return its stored form.
         """
         text = lossless_json.canonical_json(value)
-        table = self._state().key_tables.get(TableName(environment, change.table))
-        row = table.rows.get(change.key) if table is not None else None
+        name = TableName(environment, change.table)
+        row = key_table_changes.find(self._state(), name, change.key)
         if (
             row is None
             or lossless_json.canonical_json(lossless_json.loads_stored(row.value)) != text
@@ -107,8 +108,7 @@ class TableActions:
     async def delete(self, actor: Actor, name: str, *, within_s: float) -> None:
         """Delete a row. Raises `NotFound` if it is not in this node's replica."""
         environment, table, key = name.split("/", 2)
-        key_table = self._state().key_tables.get(TableName(environment, table))
-        if key_table is None or key not in key_table.rows:
+        if key_table_changes.find(self._state(), TableName(environment, table), key) is None:
             raise NotFound(f"table {table} in environment {environment} has no row {key}")
         change = c.TableChange(table=table, key=key, action="delete")
         await self._propose(actor, environment, change, within_s=within_s)

@@ -11,7 +11,7 @@ import contextlib
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from molecule.cluster.rules.executions import http_responses
+from molecule.cluster.rules.executions import http_responses, stored_keys
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.views import volatile_execution_views
 from molecule.config import Limits
@@ -107,7 +107,7 @@ class CompletionWaiter:
         except NotFound:
             if not accepted:
                 raise
-            ended = self._replica.state.ended.get(ExecutionId(result.execution))
+            ended = stored_keys.find(self._replica.state, result.execution)
             if ended is None:
                 # The leader has just accepted it, and this node's replica is lagging.
                 result.state = ExecutionState.PENDING.value
@@ -135,7 +135,7 @@ class CompletionWaiter:
             return active.state not in ACTIVE or (listens and _has_responded(active))
         # The execution has either finished, or been accepted by the leader but not applied here
         # yet.
-        return ExecutionId(execution) in self._replica.state.ended or (
+        return stored_keys.find(self._replica.state, execution) is not None or (
             await self._store.history_one(execution) is not None
         )
 

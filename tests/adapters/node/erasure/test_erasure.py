@@ -122,6 +122,17 @@ async def test_cancelling_keeps_claims_and_spares_an_effect_in_doubt(site):
     assert await claim("second") == "duplicate"
 
 
+async def test_a_row_in_the_keyed_store_is_erased(site):
+    state = site.node.state
+    state.bounds = replace(state.bounds, tables_bytes_max=1)
+    await put_row(site.node, PERSON, TRACK)
+    await put_row(site.node, "other", {})
+    assert state.keyed.total == 2
+    assert (await site.act(ERASE, **KEY))["complete"]
+    ((_, remaining),) = state.keyed.between()
+    assert b"other" in remaining.value
+
+
 async def test_data_that_may_be_someone_elses_is_reported_and_kept(site):
     await site.finish("batch", rejected=[TRACK, {"patient": "other"}])
     await put_row(site.node, "other", {"contact": PERSON})

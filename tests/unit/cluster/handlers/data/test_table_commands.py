@@ -126,8 +126,10 @@ def test_a_unique_key_finds_its_row_and_belongs_to_one() -> None:
     assert state_checks.violations(replica.state) == []
 
 
-def test_rows_and_bytes_are_bounded() -> None:
-    replica, (token,) = started("e1", table_rows_max=2, table_row_bytes_max=10, tables_bytes_max=14)
+def test_rows_and_bytes_are_bounded_without_the_keyed_store() -> None:
+    replica, (token,) = started(
+        "e1", rules=10, table_rows_max=2, table_row_bytes_max=10, tables_bytes_max=14
+    )
     assert reason(replica.change("e1", token, "f1", value="x" * 10)) == "limit"
     for number, key in enumerate("ab"):
         assert answer(replica.change("e1", token, f"g{number}", key=key, value="12345")) == "done"

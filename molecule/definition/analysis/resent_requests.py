@@ -1,0 +1,36 @@
+"""Decide how long a listener's `dedup` key must stop a resent request."""
+
+from typing import Final
+
+from molecule.component.writes import declared_by
+from molecule.config import Limits
+from molecule.definition.analysis import step_roles
+from molecule.definition.process.model import ProcessDefinition, StepNode
+from molecule.model.effect import Effect, WriteKind
+
+_SETS_STATE: Final = frozenset(
+    {WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.CLEAR, WriteKind.REPLACE}
+)
+_DEFAULTS: Final = Limits()
+
+
+def key_kept_ms(definition: ProcessDefinition, limits: Limits) -> int:
+    """Return the lifetime of the key, or 0 if the deduplication window alone decides it."""
+    has_cluster_window = (
+        limits.dedup_window_ms != _DEFAULTS.dedup_window_ms
+        and limits.listener_dedup_window_ms == _DEFAULTS.listener_dedup_window_ms
+    )
+    if definition.options.dedup_window_ms or has_cluster_window:
+        return 0
+    # If every write only sets state, a later request for the same record is an update that
+    # must run, and running it duplicates nothing.
+    may_duplicate = any(map(_may_duplicate, step_roles.nested(definition.steps)))
+    return limits.listener_dedup_window_ms if may_duplicate else 0
+
+
+def _may_duplicate(step: StepNode) -> bool:
+    if step.paths and step.kind != "operation":
+        return False  # A block has only the effects of its steps.
+    return step_roles.delivers(step) and (
+        step.effect is Effect.ONCE or declared_by(step.component).kind not in _SETS_STATE
+    )

@@ -1,0 +1,90 @@
+"""The README's process writes each line once, also when the shop resends an order days later."""
+
+import re
+import sqlite3
+from contextlib import asynccontextmanager, closing
+from types import SimpleNamespace
+
+import pytest
+
+from molecule.config import Limits
+from molecule.node.replication import storage_rows
+from tests.fakes.working_node import working_node
+from tests.tidy.source import ROOT
+
+DAY_MS = 86_400_000
+EXAMPLE = re.findall(r"```yaml\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)[0]
+
+
+def order(quantity=3):
+    return {"id": 1, "items": [{"sku": sku, "quantity": quantity, "price": 2} for sku in "ab"]}
+
+
+@asynccontextmanager
+async def shop(folder, process=EXAMPLE, **limits):
+    def sql(statement="SELECT sku, CAST(total AS INTEGER) FROM order_lines ORDER BY sku"):
+        with closing(sqlite3.connect(folder / "erp.db")) as database, database:
+            return database.execute(statement).fetchall()
+
+    async def post(value, *, after_days=0):
+        node = working.node
+        node.at_ms += after_days * DAY_MS
+        await node.deploy("unrelated")
+        node.store.stage(storage_rows.snapshot_batch(node.replica._machine.take_dirty()))
+        node.state.keyed.release((await node.store.flush()).index)
+        await working.post(value)
+        await working.settle()
+
+    sql("VACUUM")
+    settings = f"connections: {{erp: {{url: 'sqlite:///{folder}/erp.db'}}}}"
+    async with working_node(folder, Limits(**limits)) as working:
+        await working.apply(
+            {
+                "processes/job.yaml": re.sub("(shop-)?orders", "job", process),
+                "connections/erp.yaml": "connection: erp\nconnector: sql\n",
+                "environments/dev.yaml": f"environment: dev\n{settings}\ntriggers: {{job: on}}\n",
+            }
+        )
+        yield SimpleNamespace(post=post, sql=sql)
+
+
+async def test_an_order_that_is_resent_three_days_later_is_written_once(tmp_path):
+    async with shop(tmp_path) as erp:
+        await erp.post(order())
+        await erp.post(order(), after_days=3)
+        with pytest.raises(AssertionError, match="already used with a different body"):
+            await erp.post(order(4), after_days=26)
+        assert erp.sql() == [("A", 6), ("B", 6)]
+
+
+async def test_resending_a_failed_order_writes_the_missing_lines(tmp_path):
+    async with shop(tmp_path) as erp:
+        erp.sql("CREATE TABLE order_lines (order_no, sku, total)")
+        erp.sql(
+            "CREATE TRIGGER refuse BEFORE INSERT ON order_lines WHEN new.sku = 'B' "
+            "BEGIN SELECT RAISE(ABORT, 'unknown article'); END"
+        )
+        await erp.post(order())
+        assert ("B", 6) not in erp.sql()
+        erp.sql("DROP TRIGGER refuse")
+        for _ in range(2):
+            await erp.post(order(), after_days=3)
+            assert erp.sql() == [("A", 6), ("B", 6)]
+
+
+@pytest.mark.parametrize(
+    ("options", "limits"), [("options: {dedup_window: 1h}", {}), ("", {"dedup_window_ms": 60_000})]
+)
+async def test_an_explicit_window_still_applies(tmp_path, options, limits):
+    async with shop(tmp_path, EXAMPLE + options, **limits) as erp:
+        await erp.post(order())
+        await erp.post(order(), after_days=1)
+        assert len(erp.sql()) == 4
+
+
+async def test_a_process_that_only_overwrites_accepts_a_later_update(tmp_path):
+    process = EXAMPLE.replace("insert", "upsert").replace("exactly_once: true", "match: [sku]")
+    async with shop(tmp_path, process) as erp:
+        await erp.post(order())
+        await erp.post(order(4), after_days=1)
+        assert erp.sql() == [("A", 8), ("B", 8)]
