@@ -106,6 +106,19 @@ groups:
       first: Free disk space now, starting with `molecule retention purge --plan`.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/DiskReserveInUse.md'
+  - alert: KeyedStoreNearlyFull
+    expr: max without (instance, pod) (molecule_keyed_store_fill_ratio) > 0.8
+    for: 60s
+    keep_firing_for: 60s
+    labels:
+      severity: page
+      owner: platform
+      product: molecule
+    annotations:
+      summary: The keyed store is over 80% full; at 100% it refuses new keys.
+      first: Check the free disk space of every voter, then raise `limits.stored_keys_max` on each.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/KeyedStoreNearlyFull.md'
   - alert: AdmissionRefusing
     expr: max without (instance, pod) (molecule_storage_level) > 1
     for: 60s
