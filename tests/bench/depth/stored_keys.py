@@ -10,12 +10,10 @@ import time
 from contextlib import closing
 from statistics import median
 from typing import Final, NamedTuple
+from zlib import crc32
 
-from molecule.cluster.apply import StateMachine
-from molecule.model.runtime.keyed_entries import Entry
 from molecule.node.replication import storage_rows
 from molecule.node.wiring.startup import restore_state_machine
-from molecule.storage.keyed import table
 from molecule.storage.row_types import Batch, SnapshotRow
 from molecule.storage.state_store import StateStore
 from tests.bench import machine
@@ -37,6 +35,8 @@ _VALUE: Final = bytes(46)
 _HOUR_MS: Final = 3_600_000
 _LIST_KEYS: Final = 150
 _STORE_KEYS: Final = 5_000
+_FILL_ROWS: Final = 10_000
+_FILL: Final = "INSERT OR FAIL INTO keyed SELECT column1, ?, '', ?, column2 FROM (VALUES {})"
 _PROCESS: Final = """steps:
   - {id: rows, type: split, path: rows}
   - {id: new, type: dedup, key: key}
@@ -82,13 +82,20 @@ async def _sample(site: BenchCluster, count: int, scale: Scale) -> _Sample:
 async def _fill(store: StateStore, count: int) -> None:
     """Add evenly spread keys in ascending order, which is fastest, until `count` exist."""
     state = (await restore_state_machine(store)).state
-    added, entry = count - state.keyed.count(_SPACE), Entry(_VALUE, state.time_ms + _HOUR_MS)
+    added, until_ms = count - state.keyed.count(_SPACE), state.time_ms + _HOUR_MS
     prefix, step = f"{_SPACE}\0".encode(), 2**128 // (added + 1)
-    rows = (table.columns(prefix + (n * step).to_bytes(16), entry) for n in range(1, added + 1))
+    checked = b"\0%d\0''\0%b" % (until_ms, _VALUE)  # The rest of `row_checksums.checksum`.
     with closing(sqlite3.connect(store._path)) as connection:
-        with connection:
-            connection.executemany(table.PUT, rows)
+        connection.execute("PRAGMA synchronous=OFF")
+        for start in range(1, added + 1, _FILL_ROWS):
+            numbers, values = range(start, min(start + _FILL_ROWS, added + 1)), [until_ms, _VALUE]
+            for number in numbers:
+                key = prefix + (number * step).to_bytes(16)
+                values += key, crc32(key + checked)
+            with connection:
+                connection.execute(_FILL.format(",".join(["(?,?)"] * len(numbers))), values)
         connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+    store.keyed.read(prefix + step.to_bytes(16))  # Verifies the checksum.
     total = SnapshotRow("keyed_counts", _SPACE.encode(), b"%d" % count)
     store.stage(Batch(mark=store.mark, rows=(total,)))
     await store.flush()
@@ -96,7 +103,7 @@ async def _fill(store: StateStore, count: int) -> None:
 
 async def _store_us(store: StateStore, seed: int) -> float:
     """Return the CPU time of looking up, adding and flushing a new key, in flushes of 100."""
-    restored: StateMachine = await restore_state_machine(store)
+    restored = await restore_state_machine(store)
     keyed, until_ms = restored.state.keyed, restored.state.time_ms + 2 * _HOUR_MS
     started_s = time.process_time()
     for start in range(0, _STORE_KEYS, 100):
