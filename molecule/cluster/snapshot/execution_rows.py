@@ -183,7 +183,7 @@ def execution_row(execution: Execution) -> state_pb2.ExecutionRow:
         expires_at_ms=execution.expires_at_ms,
         is_late=execution.is_late,
         trace=execution.trace,
-        key_kept_ms=execution.key_kept_ms or None,
+        key_kept_ms=execution.key_kept_ms,
         is_rerunnable=execution.is_rerunnable,
         item_queue=execution.item_key.queue if execution.item_key else "",
         item_key=execution.item_key.key if execution.item_key else "",
