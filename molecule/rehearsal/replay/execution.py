@@ -22,6 +22,7 @@ from molecule.engine.protocol.instructions import (
     Finish,
     JointWrite,
     PerformRequest,
+    PlannedIntent,
     RunBatches,
     RunStep,
 )
@@ -29,6 +30,8 @@ from molecule.engine.state.run_state import ExecutionFacts
 from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.naming.ids import EffectKey
+from molecule.model.records.record_keys import Refusal
 from molecule.model.replay_skips import NotReplayable, Skip
 from molecule.model.runtime import failed_steps
 from molecule.model.runtime.execution_states import ExecutionState
@@ -109,6 +112,9 @@ class _Cluster(InMemoryCluster):
             super().checkpoint(sequence)
         if self._state is not None:
             self._state.checkpoint(sequence)
+
+    def intend(self, intents: Sequence[PlannedIntent]) -> dict[EffectKey, Refusal]:
+        return self._state.intend(intents) if self._state is not None else {}
 
     async def ask(self, command: c.Command) -> w.WordOutcome:
         if self._state is not None and command.WhichOneof("kind") in COMMANDS:

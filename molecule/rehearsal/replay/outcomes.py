@@ -81,7 +81,9 @@ class BothRuns:
         A real claim from before the replay's first execution expires earlier than its copy.
         """
         old, new = self.before, self.after
-        is_confirmed = not old.writes and len(old.result.steps) == self.execution["steps"]
+        # A step with `once_per` is counted whether or not it sends.
+        is_idle = not (old.writes or old.state.records)
+        is_confirmed = is_idle and len(old.result.steps) == self.execution["steps"]
         is_edited = old.version.behaviour != new.version.behaviour
         return old.state.has_duplicates and is_edited and not is_confirmed
 

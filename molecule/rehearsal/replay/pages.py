@@ -123,7 +123,12 @@ class Page:
         )
         facts = attempt_start.execution_facts(order, settle_ms=self.services.settle_ms)
         facts = replace(
-            facts, spreads=False, keeps_journal=False, has_key_sets=False, keeps_failures=True
+            facts,
+            spreads=False,
+            keeps_journal=False,
+            has_key_sets=False,
+            inherits_keys=False,
+            keeps_failures=True,
         )
         reads, is_new = self._shared_reads(), baseline.trigger != candidate.trigger
         reads.recorded.update(recorded_responses.of_execution(baseline, execution, self.files))

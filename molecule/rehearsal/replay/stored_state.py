@@ -1,4 +1,4 @@
-"""Carry a version's key tables, claims, baselines and caches from one execution to the next.
+"""Carry a version's rows, claims, record keys, baselines and caches from one execution to the next.
 
 The cluster keeps no history of this state, so some of it has to be guessed. Each run reports its
 guesses, and `outcomes.py` calls no result the same that could depend on one.
@@ -6,13 +6,15 @@ guesses, and `outcomes.py` calls no result the same that could depend on one.
 Invariant: starting again with empty state can hide a difference only behind a reported guess.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
 from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits
-from molecule.model.naming.ids import ExecutionId
+from molecule.engine.protocol.instructions import Confirmed, PlannedIntent
+from molecule.model.naming.ids import EffectKey, ExecutionId
+from molecule.model.records.record_keys import Ending, RecordOutcome, Refusal
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.rehearsal.in_memory_cluster import InMemoryCluster
 from molecule.rehearsal.replay.reads import SharedReads
@@ -42,9 +44,11 @@ class StateUse:
     has_baseline: bool = False
     """Like `has_duplicates`, this can explain that the run wrote nothing."""
     filters: list[object] = field(default_factory=list)
-    """The claims and comparisons. Equal ones drop the same documents, whatever is stored."""
+    """The keys and compared lists. Equal ones drop the same documents, whatever is stored."""
     rows: dict[_Row, bytes] = field(default_factory=dict)
     """The last change to each row."""
+    records: list[bytes] = field(default_factory=list)
+    """The digests of the `once_per` keys that it asked for."""
     baselines: set[str] = field(default_factory=set)
 
 
@@ -84,11 +88,13 @@ class StoredState(InMemoryCluster):
         self.next_owner()
 
     def end(self, *, is_delivered: bool, is_exact: bool) -> None:
-        """Keep the claims and baselines only if every document was delivered.
+        """Keep the claims, record keys and baselines only if every document was delivered.
 
         Otherwise the real execution may have released some, and its successor got those documents
         again. `is_exact` says that it compared the same lists as this run.
         """
+        if not is_delivered:
+            self._free_records()
         state = ExecutionState.COMPLETED if is_delivered else ExecutionState.FAILED
         end = c.EndAttempt(execution=self._execution, token=self._token, state=state.value)
         self._must_apply(end_attempt=end)
@@ -97,6 +103,27 @@ class StoredState(InMemoryCluster):
         digests = {digest for one in baselines for digest in one.digests}
         self._stored = {digest: contents[digest] for digest in digests if digest in contents}
         del self._reads
+
+    def _free_records(self) -> None:
+        intents = self._machine.state.executions[self._execution].intents
+        unsent = [Confirmed(key, "failed_definitely") for key in intents if intents[key].is_open]
+        undone = (RecordOutcome(digest, "", Ending.UNDONE) for digest in self.use.records)
+        self.confirm((*unsent, *(Confirmed(EffectKey(""), "", one) for one in undone)))
+
+    def intend(self, intents: Sequence[PlannedIntent]) -> dict[EffectKey, Refusal]:
+        """Return the intents for records that this or an earlier execution has sent."""
+        for key in filter(None, (intent.record for intent in intents)):
+            self.use.records.append(key.digest)
+            self.use.filters.append((key.digest, key.keep_ms))
+        refusals = super().intend(intents)
+        self.use.has_duplicates |= bool(refusals)
+        return refusals
+
+    def confirm(self, confirmations: tuple[Confirmed, ...]) -> None:
+        """Confirm effects, and store the results of those that have a record's key."""
+        records = filter(None, (one.record for one in confirmations))
+        self._added_bytes += sum(_ENTRY_BYTES + len(one.result) for one in records)
+        super().confirm(confirmations)
 
     def miss_execution(self) -> None:
         """Take note of an execution that was not replayed, and may have replaced any baseline."""

@@ -116,6 +116,8 @@ class Version:
 
 def _uses_state(step: StepNode) -> bool:
     """Return whether the step may read what an earlier execution stored."""
+    if step.once_per is not None:
+        return True
     only_sends = step.capabilities.hands_over or step.capabilities.notifies_people
     return step.spec.inside in ("cluster", "worker") and not only_sends
 

@@ -130,3 +130,35 @@ async def test_the_baseline_of_a_long_list_is_carried(shop):
         result["summary"]
         == "3 executions: 1 the same, 1 differs in `note`, 1 could not be replayed"
     )
+
+
+PAY = """\
+  - {id: pay, type: sql.execute, connection: db, effect: once, once_per: {payment: id},
+     statement: 'INSERT INTO payments VALUES (:n)', parameters: {n: id + 0}, output: keep}
+"""
+
+
+async def test_record_keys_are_carried(shop):
+    shop.sql("CREATE TABLE payments (n)")
+    names = await run_orders(shop, PAY)
+    assert shop.sql("SELECT n FROM payments") == [(0,), (1,), (2,), (3,)]
+    for old, new, different, verdict in (
+        ("payment: id", "payment: customer", [2, 3], "different"),
+        (" once_per: {payment: id},", "", [4], "different"),
+        ("id + 0", "id + 1", [0, 1, 2, 3], "different"),
+        ("payment: id", "transfer: id", [], "incomplete"),
+        ("id + 0", "id * 1", [], "same"),
+    ):
+        result = await shop.replay(files=shop.edited(old, new))
+        assert (changed(result, names), result["verdict"]) == (different, verdict)
+    stopped = await shop.replay(files=shop.edited("output: keep", "output: {into: paid}"))
+    assert reasons(stopped) == {"needs_response": 5}
+
+
+async def test_a_payment_that_really_failed_leaves_its_key_free(shop):
+    shop.sql("CREATE TABLE payments (n CHECK (n > 0))")
+    names = await run_orders(
+        shop, PAY.replace("id + 0", "n + 0"), [{"id": 1, "n": n} for n in (0, 5)]
+    )
+    assert shop.sql("SELECT n FROM payments") == [(5,)]
+    assert changed(await shop.replay(files=shop.edited("n + 0", "n * 2")), names) == [1]
