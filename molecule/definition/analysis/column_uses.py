@@ -36,11 +36,25 @@ def find(definition: ProcessDefinition, steps: Sequence[StepNode]) -> Iterator[C
         # A mask may overwrite its column without reading it.
         named = read | guessed | set(step.data_flow.sets or ())
         optional = named if options.missing_fields == "allow" else set(options.optional_fields)
+        needed = (
+            (read | guessed.difference(_optional(own))) - optional - set(_tested((step.when, own)))
+        )
         # Without its column, a condition would remove rows even if it allows for the absence.
-        if step.data_flow.records is Records.KEEPS:
-            optional = optional | set(_tested((step.when, own)))
-        needed = (read | guessed) - optional
+        if step.data_flow.records is Records.FILTERS:
+            needed |= read
         yield ColumnUse(step.path, frozenset(named), frozenset(needed))
+
+
+def _optional(settings: Sequence[object]) -> Iterator[str]:
+    """Yield the fields that a schema or a list of fields declares without requiring them."""
+    for setting in settings:
+        if isinstance(setting, Schema):
+            fields = setting.shape.innermost.fields
+            yield from (name for name, field in fields.items() if not field.required)
+        elif isinstance(setting, dict):
+            for name, field in setting.items():
+                if not (isinstance(field, dict) and field.get("required")):
+                    yield name
 
 
 def _tested(settings: object) -> Iterator[str]:
