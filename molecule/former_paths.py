@@ -10,10 +10,6 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 
 MOVED: dict[str, str] = {
-    "connectors.sql.bulk.later_rows": "connectors.sql.bulk.retries.later_rows",
-    "connectors.sql.bulk.refusal_log": "connectors.sql.bulk.retries.refusal_log",
-    "connectors.sql.bulk.replaced_rows": "connectors.sql.bulk.retries.replaced_rows",
-    "connectors.sql.bulk.replays": "connectors.sql.bulk.retries.replays",
     "storage.history_reports": "storage.history.history_reports",
     "storage.history_search": "storage.history.history_search",
     "storage.search_index": "storage.history.search_index",

@@ -54,6 +54,7 @@ from molecule.cluster.handlers.executions import (
     submission_commands,
     timeout_commands,
     volatile_execution_commands,
+    write_order_commands,
 )
 from molecule.cluster.lifecycle import deadline_breaches
 from molecule.cluster.node_handlers import (
@@ -76,6 +77,7 @@ from molecule.cluster.state.entry_changes import Alarm, Changes
 from molecule.cluster.state.keyed_store import StoreUnreadable
 from molecule.cluster.state.records.operator_controls import ChangeRecord
 from molecule.wire.v1 import commands_pb2 as wire
+from molecule.wire.v1 import write_log_pb2
 
 VERSION: Final = 1
 """The command format version that this software understands."""
@@ -300,6 +302,9 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         wire.RecordCheckpoint, execution_commands.record_checkpoint, Sender.ANY_NODE
     ),
     "stage_journal": define(wire.StageJournal, journal_commands.stage, Sender.ANY_NODE, since=9),
+    "claim_writes": define(
+        write_log_pb2.ClaimWrites, write_order_commands.claim_writes, Sender.ANY_NODE, since=11
+    ),
     "record_intents": define(wire.RecordIntents, effect_commands.record_intents, Sender.ANY_NODE),
     "confirm_effects": define(
         wire.ConfirmEffects, effect_commands.confirm_effects, Sender.ANY_NODE

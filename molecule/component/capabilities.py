@@ -202,8 +202,6 @@ class CoreCapabilities(Capabilities):
     """`perform_rows` also takes documents whose request body is a list of rows."""
 
     # Message batches
-    looks_ahead: bool = False
-    """A repeat skips written documents, which others may overwrite; see `LookAheadOperation`."""
     writes_in_order: bool = False
     """The operation implements `OrderedOperation` for this configuration."""
 

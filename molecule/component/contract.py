@@ -448,7 +448,7 @@ class CallContext:
     lineage: Lineage | None = field(default=None, kw_only=True)
     """The relation to earlier attempts and executions. None in offline runs."""
     later_rows: LaterRows | None = field(default=None, kw_only=True)
-    """For a repeated `sql.upsert`, the rows that follow a document and may have its key."""
+    """Always None. The worker removes outdated rows before it calls the operation."""
     replays_writes: bool = field(default=False, kw_only=True)
     """True if the process has `outdated_writes: replay`."""
     step_path: str = field(default="", kw_only=True)

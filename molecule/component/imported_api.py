@@ -27,7 +27,7 @@ STEP_FIELDS: Final = frozenset(
         *("id", "type", "label", "when", "when_empty", "output", "retry", "timeout", "on_error"),
         *("effect", "effect_key", "target_honours_key", "verify", "undo", "connection"),
         *("once_per", "once_for"),
-        *("intents_per_commit", "write_kind"),
+        *("intents_per_commit", "write_kind", "record_key"),
     }
 )
 """The fields that every operation step has, and that an input therefore cannot be named."""

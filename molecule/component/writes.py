@@ -1,8 +1,8 @@
-"""The declaration of what an operation writes, from which repairs are planned."""
+"""The declaration of what an operation writes, by which writes are ordered and repaired."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Final, NamedTuple, Protocol, runtime_checkable
+from typing import Any, Final, NamedTuple, Protocol, runtime_checkable
 
 from molecule.component.contract import Request
 from molecule.model.effect import WriteKind
@@ -37,6 +37,16 @@ class Writes:
     """True if no two executions write the same record."""
     consumes: bool = False
     """True if the operation may remove what the process has read, such as an input file."""
+    key_sources: tuple[object, ...] = ()
+    """The expressions, or the names of the document's fields, that make up a record's key."""
+    is_partial: bool = False
+    """True if `records` may be unable to say which fields a request replaces."""
+    is_tabular: bool = False
+    """True if a request's body is a row or a list of rows, and rows and columns may be left out."""
+    skipped_result: tuple[object, ...] = ()
+    """The values of the reply to a request that is left out. Without them, `output` needs it."""
+    equates_spellings: Callable[[Any, Sequence[Mapping[str, Any]]], Awaitable[bool]] | None = None
+    """Given a client and some keys of a table, says whether it ignores case or leading zeros."""
 
 
 APPENDS: Final = Writes(WriteKind.APPEND)

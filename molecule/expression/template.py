@@ -79,6 +79,12 @@ class Template:
     keeps_by_value: bool = False
     """Whether the process has `keep_types: by_value`."""
 
+    @property
+    def interpolated(self) -> tuple[Expression, ...]:
+        """The expressions of a template that is one string."""
+        parts = self.shape.parts if isinstance(self.shape, StringTemplate) else ()
+        return tuple(one for one in parts if not isinstance(one, str))
+
     def includes(self, expression: str) -> bool:
         """Return whether the template is a string, one of whose parts is this very expression."""
         parts = self.shape.parts if isinstance(self.shape, StringTemplate) else ()

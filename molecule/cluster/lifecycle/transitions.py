@@ -28,6 +28,7 @@ from molecule.cluster.rules.executions import (
 )
 from molecule.cluster.rules.reporting import balance_postings, failure_notifications
 from molecule.cluster.rules.scheduling import connection_gates, run_queues
+from molecule.cluster.rules.write_order import record_queues, writers
 from molecule.cluster.state.cluster_state import ClusterState, Node, Version
 from molecule.cluster.state.entry_changes import Changes, HistoryRow, Transition
 from molecule.cluster.state.execution import (
@@ -61,6 +62,7 @@ def accept(state: ClusterState, execution: Execution, changes: Changes) -> None:
     deadline_breaches.record_acceptance(state, execution, changes)
     state.counts[_S.PENDING] += 1
     run_queues.count_open(state, execution, 1)
+    writers.on_accepted(state, execution, changes)
     execution.changed_at_ms = state.time_ms
     if execution.deadline_at_ms:
         state.deadlines.add(execution.deadline_at_ms, execution.id)
@@ -91,6 +93,7 @@ def assign(
     execution.started_at_ms = execution.started_at_ms or state.time_ms
     failover_hold.unpin(state, execution)
     node.held[execution.id] = None
+    writers.on_assigned(state, execution, changes)
     run_queues.charge_share(state, execution)
     changes.nodes[node.id] = None
     assignment_facts = {"node": node.id, "token": execution.token, "attempt": execution.attempts}
@@ -144,6 +147,8 @@ def wait(
         facts["connection"] = gate
     _enter_state(state, execution, _S.WAITING, changes, facts)
     connection_gates.enqueue(state, execution, gate)
+    if awaited or reason in record_queues.OWN_WAITS:
+        record_queues.release_key(state, execution, changes)
     if step and state.rules_version >= _WAITING_STEP_RULES:
         facts = {**facts, "step": step}
     changes.add_event(state, execution, "waiting", facts)
@@ -240,6 +245,7 @@ def park(
     _enter_state(state, execution, target, changes, {"reason": reason, **facts})
     changes.add_event(state, execution, target.value.lower(), {"reason": reason, **facts})
     failure_notifications.notify_outcome(state, execution, changes, facts)
+    record_queues.release_key(state, execution, changes)
     if not run_queues.is_queued_for_key(state, execution):
         in_doubt_until_ms = in_flight_until_ms(state, execution)
         straggler_key_locks.register_parked(
@@ -428,6 +434,7 @@ def _remove_finished(
     del state.executions[execution.id]
     concurrent_retries.remove(state, execution)
     run_queues.count_open(state, execution, -1)
+    writers.on_finished(state, execution, changes)
     dedup_window.remember(state, execution, run_queues.version_of(state, execution), changes)
     retention.retain(state, execution, changes, result=result, serial=state.serial_last)
     group = state.groups.get(execution.group)
@@ -451,6 +458,7 @@ def _leave_state(state: ClusterState, execution: Execution, changes: Changes) ->
         case _S.ASSIGNED:
             node = state.nodes[execution.node]
             del node.held[execution.id]
+            writers.on_attempt_ended(state, execution, changes)
             run_queues.release_share(state, execution)
             changes.nodes[node.id] = None
             if execution.progress is not None:

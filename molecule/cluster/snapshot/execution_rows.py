@@ -6,6 +6,7 @@
 import sys
 from typing import Final
 
+from molecule.cluster.rules.write_order import writers
 from molecule.cluster.snapshot import baseline_rows
 from molecule.cluster.state import row_codec
 from molecule.cluster.state.cluster_state import ClusterState
@@ -35,6 +36,7 @@ from molecule.model.naming.ids import (
 from molecule.model.runtime import destination_totals
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2, state_pb2
+from molecule.wire.v1.write_log_pb2 import DataAge
 
 _S: Final = ExecutionState
 
@@ -175,6 +177,8 @@ def execution_row(execution: Execution) -> state_pb2.ExecutionRow:
         actor=execution.actor,
         token_owner=execution.token_owner,
         has_waiting_caller=execution.has_waiting_caller,
+        record_label=execution.record_label,
+        data_age=DataAge(**execution.data_age._asdict()) if execution.data_age else None,
         track=row_codec.encode_labels(execution.track) if execution.track else None,
         input=row_codec.encode_summary(execution.input),
         priority=execution.priority,
@@ -326,6 +330,8 @@ def restore(state: ClusterState, key: str, value: bytes) -> None:
         actor=sys.intern(row.actor),
         token_owner=sys.intern(row.token_owner),
         has_waiting_caller=row.has_waiting_caller,
+        record_label=row.record_label,
+        data_age=writers.decode_age(row.data_age) if row.HasField("data_age") else None,
         track=tuple((sys.intern(pair.name), pair.value) for pair in row.track),
         input=row_codec.decode_summary(row.input),
         priority=row.priority,

@@ -16,6 +16,7 @@ from molecule.cluster.rules.data import item_queues, retention
 from molecule.cluster.rules.executions import concurrent_retries
 from molecule.cluster.rules.reporting import audit_log
 from molecule.cluster.rules.scheduling import connection_gates, run_queues, trigger_index
+from molecule.cluster.rules.write_order import writers
 from molecule.cluster.snapshot import (
     access_rows,
     alert_rows,
@@ -31,6 +32,7 @@ from molecule.cluster.snapshot import (
     queue_rows,
     repair_rows,
     straggler_rows,
+    write_log_rows,
 )
 from molecule.cluster.state import replicated_limits, row_codec
 from molecule.cluster.state.cluster_state import (
@@ -345,6 +347,7 @@ READERS: Final[Mapping[str, Callable[[ClusterState, str, bytes], None]]] = {
     "losses": failover_rows.restore,
     "key_holds": dead_letter_rows.restore_hold,
     "repairs": repair_rows.restore,
+    "write_logs": write_log_rows.restore,
     "letters": dead_letter_rows.restore,
     "stragglers": straggler_rows.restore,
     "leftovers": straggler_rows.restore_leftovers,
@@ -387,6 +390,7 @@ def _rebuild_indexes(state: ClusterState) -> None:
         state.counts[execution.state] += 1
         run_queues.count_open(state, execution, 1)
         concurrent_retries.add(state, execution)
+        writers.count_label(state, execution, 1)
         item_queues.count_key(
             state, execution.environment, execution.item_key, execution.process, 1
         )

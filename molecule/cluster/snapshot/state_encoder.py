@@ -28,6 +28,7 @@ from molecule.cluster.snapshot import (
     queue_rows,
     repair_rows,
     straggler_rows,
+    write_log_rows,
 )
 from molecule.cluster.state import replicated_limits, row_codec
 from molecule.cluster.state.cluster_state import ClusterState
@@ -77,6 +78,7 @@ def all_rows(state: ClusterState) -> Iterator[Row]:
         ("collections", [row_codec.join_row_key(name) for name in state.collections]),
         ("letters", list(state.letters)),
         ("repairs", list(state.repairs)),
+        ("write_logs", ["/".join(name) for name in state.write_logs]),
         ("credentials", [row_codec.join_row_key(name) for name in state.credentials]),
         ("access", access_rows.keys(state)),
         ("audit_chain", [""] if state.audit.last else []),
@@ -405,6 +407,7 @@ _ENCODERS: Final[Mapping[str, Callable[[ClusterState, str], bytes | None]]] = {
     "stored_tables": key_table_rows.encode_stored_table,
     "claims": key_table_rows.encode_claim,
     "repairs": repair_rows.encode,
+    "write_logs": write_log_rows.encode,
     "items": queue_rows.encode,
     "collections": queue_rows.encode_collection,
     "key_sets": key_table_rows.encode_key_set,

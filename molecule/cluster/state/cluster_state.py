@@ -50,6 +50,7 @@ from molecule.cluster.state.records.restore import (
 )
 from molecule.cluster.state.records.retained_documents import DocumentUse, RetainedExecution
 from molecule.cluster.state.records.upgrade import Upgrade
+from molecule.cluster.state.records.write_log import WriteLog
 from molecule.cluster.state.replicated_limits import Bounds
 from molecule.model.alerting.deadline import Breaches, Deadline
 from molecule.model.encoding.audit_chain import AuditChain
@@ -529,6 +530,7 @@ class ClusterState:
     collections: dict[QueueName, Collection] = field(default_factory=dict)
     collection_ends: list[tuple[int, QueueName]] = field(default_factory=list)
     """When each list that a `collect` step is building times out, earliest first."""
+    write_logs: dict[DeploymentName, WriteLog] = field(default_factory=dict)
     repairs: OrderedDict[str, RepairRecord] = field(default_factory=OrderedDict)
     """The repairs of finished executions, least recently changed first."""
     resolved_letters: OrderedDict[LetterId, None] = field(default_factory=OrderedDict)

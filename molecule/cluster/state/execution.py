@@ -9,6 +9,7 @@ from functools import lru_cache
 from typing import Final, NamedTuple
 
 from molecule.cluster.state.records.queue_item import ItemKey
+from molecule.cluster.state.records.write_log import DataAge
 from molecule.model.document import DocumentRef
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import (
@@ -384,6 +385,10 @@ class Execution:
     token_owner: str = ""
     """The user who created the API token in `actor`, which may since have been revoked."""
     progress: Progress | None = None
+    data_age: DataAge | None = None
+    """None while its data is as old as its acceptance."""
+    record_label: str = ""
+    """Names the only record that it can write, if that is known; see `record_queues.py`."""
 
     @property
     def intents(self) -> dict[EffectKey, Intent]:

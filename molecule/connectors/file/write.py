@@ -92,6 +92,7 @@ class BaseWrite(CoreCapabilities):
             WriteKind.OVERWRITE if is_repeatable else WriteKind.APPEND,
             records=named_by("path", is_whole=self._if_exists == "replace"),
             is_private=self._path.includes("$execution.id"),
+            key_sources=self._path.interpolated,
         )
         if not is_repeatable:
             self.effect = Effect.ONCE

@@ -14,8 +14,7 @@ from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.component.writes import SENDS, Writes, WrittenRecord
-from molecule.connectors.http import body_errors, request_bodies
+from molecule.connectors.http import body_errors, declared_writes, request_bodies
 from molecule.connectors.http.connector import SAFE_METHODS, Http
 from molecule.connectors.http.content_types import ContentType
 from molecule.connectors.http.error_responses import client_status_error
@@ -29,19 +28,13 @@ from molecule.connectors.http.response_bodies import (
 )
 from molecule.data.types.field_types import NO_TYPES, nest
 from molecule.data.types.shapes import UNKNOWN
-from molecule.expression.template import StringTemplate, Template
 from molecule.formats.schema_field import schema_of
 from molecule.model.document import Document
-from molecule.model.effect import Effect, ErrorClass, WriteKind
+from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 
 _METHODS: Final = ("GET", "HEAD", "OPTIONS", "PUT", "DELETE", "POST", "PATCH")
 _GONE: Final = (404, 410)
-_KINDS: Final = {
-    "PUT": WriteKind.OVERWRITE,
-    "PATCH": WriteKind.OVERWRITE,
-    "DELETE": WriteKind.DELETE,
-}
 _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
 
 
@@ -173,7 +166,7 @@ class HttpRequest(CoreCapabilities):
             Effect.PURE if self._method in SAFE_METHODS else _EFFECTS.get(self._method, Effect.ONCE)
         )
         self.reapplies_writes = self._method in ("PUT", "DELETE")
-        self.writes = _declared_writes(self._method, config.optional_template("path"))
+        self.writes = declared_writes.of_request(self._method, config.optional_template("path"))
         self.default_output = "replace" if self._method in SAFE_METHODS else "keep"
         if self._method in SAFE_METHODS and self._body is not None:
             raise InvalidConfig(f"body: not allowed with {self._method}")
@@ -267,19 +260,3 @@ def _read_statuses(listed: Any) -> frozenset[int]:
     if not all(isinstance(status, int) and status in range(200, 600) for status in statuses):
         raise InvalidConfig("accept_status: must list HTTP statuses, such as [404, 409]")
     return frozenset(statuses)
-
-
-def _declared_writes(method: str, path: Template | None) -> Writes:
-    if method not in _KINDS:
-        return SENDS
-    # A path that does not end with a value may be a collection, whose key is in the body.
-    parts = path.shape.parts if path and isinstance(path.shape, StringTemplate) else ("",)
-    is_whole = method != "PATCH" and not isinstance(parts[-1], str)
-
-    def records(request: Request) -> list[WrittenRecord]:
-        is_conditional = any(name.lower().startswith("if-") for name in request.body["headers"])
-        return [
-            WrittenRecord(request.body["path"], () if is_whole and not is_conditional else None)
-        ]
-
-    return Writes(_KINDS[method], records=records)

@@ -1,12 +1,17 @@
 """Declare what the SQL operations write."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
 from molecule.component.contract import Request
 from molecule.component.writes import UNDECLARED, Writes, WrittenRecord
+from molecule.connectors.sql.bulk import match_keys
+from molecule.connectors.sql.bulk.target_table import TargetTable
+from molecule.connectors.sql.row_source import RowSource
+from molecule.expression.expression import Expression
 from molecule.model.effect import WriteKind
 
 _CLEARING: Final = re.compile(
@@ -23,16 +28,30 @@ def of_table(kind: WriteKind, table: str, match: tuple[str, ...] = ()) -> Writes
     return Writes(kind, (_canonical(table),), records, key, by_row=True)
 
 
-def of_replacement(table: str, parent: tuple[str, ...]) -> Writes:
-    """Return the declaration of a replacement. With `parent`, each document is one whole record."""
-    if not parent:
+def of_rows(kind: WriteKind, table: TargetTable, source: RowSource) -> Writes:
+    """Return the declaration of an insert, an upsert or a delete."""
+    return replace(
+        of_table(kind, table.name, source.match),
+        key_sources=source.key_sources,
+        is_tabular=True,
+        skipped_result=({"rows": 0, "repeated": False},) if source.match else (),
+        equates_spellings=partial(match_keys.equates_spellings, table),
+    )
+
+
+def of_replacement(table: str, where: Mapping[str, Expression], *, has_children: bool) -> Writes:
+    """Return the declaration of a replacement. Each value of `where` is one whole record."""
+    if not has_children and all(one.is_constant for one in where.values()):
         return of_table(WriteKind.REPLACE, table)
-    key = tuple(sorted(parent, key=str.casefold))
+    key = tuple(sorted(where, key=str.casefold))
 
     def records(request: Request) -> Iterator[WrittenRecord]:
-        return _records(WriteKind.DELETE, key, Request(request.target, request.body["where"]))
+        parent = request.body.get("where", [])
+        return _records(WriteKind.DELETE, key, Request(request.target, parent))
 
-    return Writes(WriteKind.OVERWRITE, (_canonical(table),), records, key)
+    kind = WriteKind.OVERWRITE if has_children else WriteKind.REPLACE
+    sources = tuple(where[name] for name in key)
+    return Writes(kind, (_canonical(table),), records, key, not has_children, key_sources=sources)
 
 
 def inferred(statement: str, *, exactly_once: bool) -> Writes:

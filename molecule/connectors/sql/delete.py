@@ -69,9 +69,7 @@ class SqlDelete(WriteOperation):
         match = tuple(self._source.match)
         self.table_action = self.table_action._replace(match=match, deletes=True)
         self.row_mapping = self._source.mapping
-        self.writes = declared_writes.of_table(
-            WriteKind.DELETE, self._target.name, self._source.match
-        )
+        self.writes = declared_writes.of_rows(WriteKind.DELETE, self._target, self._source)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the values of the `match` columns."""

@@ -82,7 +82,7 @@ class SqlInsert(TableWriteOperation):
             check_column_name(name, "returning")
             for name in dict.fromkeys(config.texts("returning"))
         )
-        self.writes = declared_writes.of_table(WriteKind.APPEND, self._target.name)
+        self.writes = declared_writes.of_rows(WriteKind.APPEND, self._target, self._source)
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
         self.returns_results = bool(self._returning)
         self.writes_in_order = not self._returning

@@ -115,7 +115,7 @@ class SqlReplace(time_rules.DateOrderTraits, CoreCapabilities):
         self.needs_all_rows = not source.has_children
         self.reapplies_writes = True
         self.writes = declared_writes.of_replacement(
-            self._target.name, tuple(source.where) if source.has_children else ()
+            self._target.name, source.where, has_children=source.has_children
         )
         self.accepts_lost_rows = config.text("if_incomplete") == "replace"
         is_shared = self.needs_all_rows and all(one.is_constant for one in source.where.values())

@@ -42,6 +42,14 @@ class RowSource:
         """The expression of each column, if the step lists them."""
         return self._values
 
+    @property
+    def key_sources(self) -> tuple[object, ...]:
+        """The value for `Writes.key_sources`."""
+        names = sorted(self.match, key=str.casefold)
+        if self._values:
+            return tuple(map(self._as_in_match(dict(self._values.items)).get, names))
+        return (self._expression,) if self._expression and names else tuple(names)
+
     def rows(self, document: Document, context: StepContext) -> tuple[Row | list[Row], FieldTypes]:
         """Return the document's row or list of rows with their types, or raise a data error."""
         value, types = self._evaluate(document, context)

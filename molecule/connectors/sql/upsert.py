@@ -70,9 +70,7 @@ class SqlUpsert(TableWriteOperation):
 
     def __init__(self, config: Config) -> None:
         super().__init__(config, RowSource(config))
-        self.writes = declared_writes.of_table(
-            WriteKind.OVERWRITE, self._target.name, self._source.match
-        )
+        self.writes = declared_writes.of_rows(WriteKind.OVERWRITE, self._target, self._source)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the row or list of rows."""

@@ -7,24 +7,18 @@ Invariant: a request that reports refused rows has written nothing.
 
 import asyncio
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
 from dataclasses import replace
-from functools import partial
 from itertools import compress
 from typing import Final
 
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
-from molecule.component.contract import CallContext, LaterRows, Receipt, Reply, Request, StepContext
-from molecule.component.look_ahead import ListPart
+from molecule.component.contract import CallContext, Receipt, Reply, Request, StepContext
 from molecule.connectors.sql import stored_results
 from molecule.connectors.sql.bulk import effect_ledger, interleaving, tables, writing
 from molecule.connectors.sql.bulk.claims import Claims
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.request_rows import RequestRows, bodies_of
-from molecule.connectors.sql.bulk.retries import later_rows, replaced_rows, replays
-from molecule.connectors.sql.bulk.retries.refusal_log import RefusalLog
-from molecule.connectors.sql.bulk.retries.replaced_rows import Replaced, ReplacedFields
 from molecule.connectors.sql.bulk.table_writer import Refusals
 from molecule.connectors.sql.bulk.target_table import TargetTable
 from molecule.connectors.sql.bulk.writing import Written
@@ -36,12 +30,10 @@ from molecule.connectors.sql.time_rules import DateOrderTraits, TimeRules, with_
 from molecule.data.batches.contract import blame_row, refuse_batches, refuse_rows, refused_rows
 from molecule.data.batches.ordered_writes import OrderedReply, OrderedRequest
 from molecule.data.rows.row_batches import Rows
-from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
 _ROW_CODES: Final = frozenset({"value", "integrity", "statement"})
 """The errors that a row can cause. A trigger's own error counts as a rejected statement."""
-_REFUSALS: Final = (ErrorClass.DATA, ErrorClass.PERMANENT)
 _LISTED_ROWS_MAX: Final = 100
 """If the documents have more rows on average, each is worth a transaction of its own."""
 
@@ -61,7 +53,6 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
         self.table_action = interleaving.TableAction(
             target, self.time_rules, self._exactly_once, tuple(target.key)
         )
-        self.looks_ahead = self._logs_refusals = self._exactly_once and bool(target.key)
 
     @with_time_rules
     async def perform(self, client: Sql, request: Request, call: CallContext) -> Reply:
@@ -88,12 +79,6 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
     ) -> OrderedReply:
         """Write the documents of several steps in the given order."""
         return await interleaving.write(client, request, call)
-
-    async def find_later_rows(
-        self, client: Sql, parts: Sequence[ListPart], timeout_s: float
-    ) -> LaterRows:
-        """Return the written rows that follow each unwritten document and may have its key."""
-        return await later_rows.find(client, parts, self._target.key, timeout_s)
 
     @abstractmethod
     async def _apply(self, write: TableWrite, rows: Rows) -> list[TypedResult] | None:
@@ -131,72 +116,28 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
             given = await asyncio.to_thread(RequestRows.of, bodies)
         if not alone and len(given.rows) > _LISTED_ROWS_MAX * len(bodies):
             raise refuse_batches("each document is a long list of rows already")
-        try:
-            written = await self._write_rows(client, given, call, alone=alone)
-        except StepError as error:
-            if self._logs_refusals and call.lineage and error.error_class in _REFUSALS:
-                log = RefusalLog(client, self._target, given, call, call.lineage)
-                refused = {0} if alone else set(refused_rows(error))
-                await _record_refusals(log, refused)
-                replays.record_refusals(call, refused)
-                await self._restore(client, given, call, is_committed=False)
-            raise
-        await self._restore(client, given, call, is_committed=True)
-        return written
-
-    async def _restore(
-        self, client: Sql, given: RequestRows, call: CallContext, *, is_committed: bool
-    ) -> None:
-        for rows in replays.take_lost(call, given, self._target.key, is_committed=is_committed):
-            try:
-                async with self._target.transaction(client, call, rows) as write:
-                    await self._apply(write, rows)
-            except StepError as error:
-                # The step has warned already, and the request must report its own result.
-                if not is_committed and error.error_class not in _REFUSALS:
-                    raise
-
-    async def _write_rows(
-        self, client: Sql, given: RequestRows, call: CallContext, *, alone: bool
-    ) -> Written:
         # A prepared statement claims only the call's own effect key.
-        is_plain = alone and not (call.later_rows or self._refusal_log(client, given, call))
-        if (is_plain or not self._exactly_once) and (
+        if (alone or not self._exactly_once) and (
             written := await self._run_prepared(client, given.rows, call)
         ):
             return written
-        return await self._write_or_refuse(client, given, call, {}, alone=alone)
-
-    async def _write_or_refuse(
-        self,
-        client: Sql,
-        given: RequestRows,
-        call: CallContext,
-        omitted: ReplacedFields,
-        *,
-        alone: bool,
-    ) -> Written:
         try:
-            return await self._transact(client, given, call, omitted, alone=alone)
+            return await self._transact(client, given, call, alone=alone)
         except StepError as cause:
             if alone or cause.error_code not in _ROW_CODES or "row" in cause.facts:
                 raise
-            return await self._transact(client, given, call, omitted, alone=False, cause=cause)
+            return await self._transact(client, given, call, alone=False, cause=cause)
 
     async def _transact(
         self,
         client: Sql,
         given: RequestRows,
         call: CallContext,
-        omitted: ReplacedFields,
         *,
         alone: bool,
         cause: StepError | None = None,
     ) -> Written:
-        """Commit one transaction. With the `cause` of an earlier failure, it tries each row.
-
-        If it has overwritten later rows, it is rolled back and repeated with those fields omitted.
-        """
+        """Commit one transaction. With the `cause` of an earlier failure, it tries each row."""
         async with self._target.transaction(client, call, given.rows) as write:
             connection, counts = write.writer.connection, write.writer.counts
             if not alone and not await self._can_roll_back(write):
@@ -205,10 +146,9 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
             if self._exactly_once:
                 claim = effect_ledger.claim if alone else effect_ledger.claim_rows
                 claims = await claim(client, connection, call)
-                may_replace = call.later_rows or self._refusal_log(client, given, call)
-                if may_replace and alone and not await self._can_roll_back(write):
-                    omitted, _ = await self._replaced(client, write, given, claims, call)
-                new = await _unwritten(write, given, claims, omitted)
+                new = given.where(claims.is_new)
+                counts.is_new = claims.is_new
+                counts.already_written = len(given.rows) - len(new.rows)
             try:
                 if new.rows and cause is not None:
                     await self._try_each(write, new.rows, cause)
@@ -220,54 +160,12 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
                 if alone:
                     raise refused[min(refused)] from None
                 raise _of_documents(dict(refused), new, claims) from None
-            # The check follows the write, so that a row which is still bad reports its own cause.
-            replaced = Replaced({})
-            if claims and new.rows:
-                replaced = await self._replaced(client, write, given, claims, call)
             results = new.by_document(results or []) if self.returns_results else []
             if self.returns_results and claims is not None:
                 results = await stored_results.complete(client.dialect, connection, claims, results)
             receipt = await self._receipt(write, len(given.rows))
-            if replaced.omitted and not omitted:
-                await connection.rollback()
-        if replaced.omitted and not omitted:
-            return await self._write_or_refuse(client, given, call, replaced.omitted, alone=alone)
-        if claims:
-            done = Replaced(omitted, replaced.replayed)
-            replays.record_commit(call, given, self._target.key, claims.is_new, done)
-        is_repeat = not (new.rows if omitted else new.bodies)
+        is_repeat = not new.bodies
         return Written(receipt, counts.changed, counts.updated, write.detail(), is_repeat, results)
-
-    def _refusal_log(self, client: Sql, given: RequestRows, call: CallContext) -> RefusalLog | None:
-        """Return the log, unless it certainly has no entries."""
-        if self._logs_refusals and call.lineage and call.lineage.may_have_failed:
-            return RefusalLog(client, self._target, given, call, call.lineage)
-        return None
-
-    async def _replaced(
-        self, client: Sql, write: TableWrite, given: RequestRows, claims: Claims, call: CallContext
-    ) -> Replaced:
-        """Return the new rows that would overwrite the fields of a later, written row."""
-        log = self._refusal_log(client, given, call)
-        replaced = await log.record_writes(write, claims.is_new) if log else {}
-        in_list = await later_rows.replaced(write, given, claims.is_new, call)
-        if not call.row_keys or call.row_keys.scope:
-            for at, fields in in_list.items():
-                replaced.setdefault(at, set()).update(fields)
-        elif in_list.keys() - replaced.keys():
-            # If another execution has claimed the later row, a first run would write this one too.
-            write.notes = (*write.notes, replaced_rows.WARNING)
-        if replaced:
-            in_request = partial(
-                replaced_rows.lasting, replaced, given, claims.is_new, write.match_fields
-            )
-            replaced = await tables.computed(len(given.rows), in_request)
-        if not (replaced and call.replays_writes):
-            return Replaced(replaced)
-        lasting = await later_rows.replaced(write, given, claims.is_new, call, only_lasting=True)
-        if replayed := replaced.keys() - lasting.keys():
-            write.notes = (*write.notes, replaced_rows.REPLAY_WARNING)
-        return Replaced({at: replaced[at] for at in replaced.keys() - replayed}, replayed)
 
     async def _try_each(self, write: TableWrite, rows: Rows, cause: StepError) -> None:
         """Write the rows strictly in order, or raise an error with all that are refused."""
@@ -311,30 +209,6 @@ class TableWriteOperation(WriteOperation):
         self, write: TableWrite, rows: Rows, cause: StepError, /
     ) -> Refusals | None:
         return await writing.find_refused(write, rows, cause)
-
-
-async def _unwritten(
-    write: TableWrite, given: RequestRows, claims: Claims, omitted: ReplacedFields
-) -> RequestRows:
-    """Return the rows that need a statement, and count those that were written before."""
-    new, counts = given.where(claims.is_new), write.writer.counts
-    counts.is_new, counts.already_written = claims.is_new, len(given.rows) - len(new.rows)
-    if not omitted:
-        return new
-    write.notes = (*write.notes, replaced_rows.OMISSION_WARNING)
-    return await tables.computed(
-        len(given.rows), lambda: given.without_fields(claims.is_new, omitted, write.match_fields)
-    )
-
-
-async def _record_refusals(log: RefusalLog, documents: set[int]) -> None:
-    try:
-        if documents:
-            await log.record_refusals(documents)
-    except StepError as error:
-        # If the ledger itself is refused, no later row can be written either.
-        if error.error_class not in _REFUSALS:
-            raise
 
 
 def _of_documents(refused: Refusals, new: RequestRows, claims: Claims | None) -> StepError:

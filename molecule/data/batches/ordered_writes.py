@@ -63,8 +63,6 @@ class OrderedRequest(Request):
     """A request for `perform_in_order`."""
 
     changes: Sequence[Change] = ()
-    later: Sequence[Change] = ()
-    """The rest of the batch, if an earlier attempt may have written some of it."""
     scope: str = ""
     """If set, the target must apply each change's `number` only once within this scope."""
 

@@ -124,6 +124,13 @@ _COMMON: Final[dict[str, Schema]] = {
         "maximum": INTENTS_PER_COMMIT_MAX,
         "description": "How many `once` requests may share a commit. A crash leaves all in doubt.",
     },
+    "record_key": {
+        "type": "object",
+        "additionalProperties": _EXPRESSION,
+        "minProperties": 1,
+        "maxProperties": 1,
+        "description": "A name, such as `order`, with the key of the record that is overwritten.",
+    },
     "write_kind": {
         "enum": list(WRITE_KINDS),
         "description": "What the step does to its target's data, so that repairs can be planned.",

@@ -11,6 +11,7 @@ from molecule.definition.process.model import OnError, Output, OutputMode, Retry
 from molecule.definition.syntax.findings import did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
+from molecule.expression.expression import Expression
 from molecule.model.effect import Effect, ErrorClass, WriteKind
 
 OPERATION_FIELDS: Final = (
@@ -22,6 +23,7 @@ OPERATION_FIELDS: Final = (
     "verify",
     "intents_per_commit",
     "write_kind",
+    "record_key",
 )
 """The common fields that only steps with an external effect may have."""
 COMMON_FIELDS: Final = frozenset(
@@ -221,7 +223,30 @@ class CommonFieldReader:
         field_node = self.node.items.get("write_kind")
         where = f"{self.where}.write_kind"
         kind = self.reader.choice(field_node, where, WRITE_KINDS) if field_node else None
+        if (key := self.node.items.get("record_key")) is not None:
+            declared = Writes(
+                WriteKind.OVERWRITE,
+                tuple(key.items),
+                consumes=declared.consumes or declared.kind is WriteKind.UNKNOWN,
+            )
+            if kind not in (None, WriteKind.OVERWRITE):
+                self.reader.report(key, where, "must be overwrite in a step with `record_key`")
         return replace(declared, kind=WriteKind(kind)) if kind else declared
+
+    def record_key(self, declared: Writes, *, takes_list: bool) -> Expression | None:
+        """Return the expression that names the record which the step overwrites."""
+        node, where = self.node.items.get("record_key"), f"{self.where}.record_key"
+        if node is None:
+            return None
+        if takes_list or declared.is_tabular:
+            what = "is only for a step that sends one statement or request for each document"
+            self.reader.report(node, where, what, "remove it; `match` already names a row's key")
+        if node.kind != "map" or len(node.items) != 1:
+            hint = "write it like `record_key: {order: id}`, and join several fields with `&`"
+            self.reader.report(node, where, "must have exactly one name with its key", hint)
+            return None
+        ((name, source),) = node.items.items()
+        return self.reader.expression(source, f"{where}.{name}", "record_key")
 
     def effect(self, declared: Effect, *, is_operation: bool) -> Effect:
         """Return the effect class after applying `effect` and `target_honours_key`."""

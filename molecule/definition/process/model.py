@@ -26,6 +26,7 @@ from molecule.formats.schemas.json_schema import Schema
 from molecule.model.alerting.deadline import Deadline
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import ProcessName, StepId
+from molecule.model.records.record_labels import InputKey
 from molecule.model.records.tally import StepFacts
 from molecule.model.settings import node_software, optional_extras
 from molecule.model.settings.connection_gate_policy import NO_GATE, GatePolicy
@@ -150,6 +151,8 @@ class StepNode:
     effect_key: Expression | None = None
     verify: Verify | None = None
     once_per: OncePer | None = field(default=None, kw_only=True)
+    record_key: Expression | None = field(default=None, kw_only=True)
+    """The key of the record that the step overwrites. Its name is in `writes.targets`."""
     intents_per_commit: int | None = field(default=None, kw_only=True)
     writes: Writes = field(default=UNDECLARED, kw_only=True)
     """The operation's declaration, after applying `write_kind`."""
@@ -562,6 +565,47 @@ class BatchingPlan:
     """The text for the plan of a deployment. Empty for `per: message` and for other triggers."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OrderedWrite:
+    """A step whose requests are checked against the write log."""
+
+    step: StepNode
+    index: int
+    target: str
+    is_tabular: bool
+    key: frozenset[str]
+    """The case-folded columns of a table's key."""
+    parent_key: frozenset[str]
+    """The columns by which an earlier step deletes the rows that this one writes."""
+    follows_read: bool
+    """Whether its data is as new as the execution's read, however old the input is."""
+    follows_list: bool
+    """Whether its documents are numbered by a read, so that a rerun may number them differently."""
+    is_repeated: bool
+    is_reordered: bool
+    """Whether the ids of its documents may not show the order in which they are written."""
+    is_interleaved: bool
+    takes_list: bool
+    """Whether all rows of one input together are the new state."""
+    reapplies: bool
+    can_skip: bool
+    """Whether the later steps need nothing from its response."""
+    is_opaque: bool
+    """Whether it is unknown what a write replaces, whatever the operation declares."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WriteOrder:
+    """How a process keeps the writes of each record in order."""
+
+    writes: Mapping[str, OrderedWrite] = field(default_factory=dict)
+    reads: frozenset[str] = frozenset()
+    """The steps whose results make an execution's data current."""
+    input_key: InputKey | None = None
+    allows_overlap: bool = False
+    has_messages: bool = False
+
+
 @dataclass(frozen=True, slots=True)
 class ProcessDefinition:
     """A complete process. `connections` and `tables` are the names of those it uses."""
@@ -592,6 +636,7 @@ class ProcessDefinition:
     progress: ProgressPlan = field(default_factory=ProgressPlan)
     field_checks: FieldChecks = field(default_factory=FieldChecks, init=False, compare=False)
     batching: BatchingPlan = field(default=BatchingPlan(), kw_only=True)
+    write_order: WriteOrder = field(default_factory=WriteOrder, kw_only=True, compare=False)
     row_shape: RowShape | None = field(default=None, kw_only=True)
     versioned_settings: tuple[VersionedSetting, ...] = ()
     """The settings whose defaults depend on the language version, also in called processes."""

@@ -13,7 +13,13 @@ from molecule.component.registry import Registry
 from molecule.component.spec import Spec, former_names
 from molecule.component.triggering import PER_MESSAGE
 from molecule.config import Limits
-from molecule.definition.analysis import progress_plan, record_flow, rereads, row_reports
+from molecule.definition.analysis import (
+    progress_plan,
+    record_flow,
+    rereads,
+    row_reports,
+    write_order,
+)
 from molecule.definition.process import (
     compensation,
     fast_failover,
@@ -220,10 +226,12 @@ class _ProcessParser:
                 self.root, self.steps, options=options, trigger=trigger, steps=steps
             ),
         )
-        if not is_batch or self.reader.findings.errors:
+        if self.reader.findings.errors:
             return definition
-        batching = message_batches.plan(definition, is_automatic=self.auto_batches)
-        return replace(definition, batching=batching)
+        if is_batch:
+            batching = message_batches.plan(definition, is_automatic=self.auto_batches)
+            definition = replace(definition, batching=batching)
+        return replace(definition, write_order=write_order.plan(definition))
 
     def _check_language_version(self) -> None:
         field_node = self.root.items.get("molecule")

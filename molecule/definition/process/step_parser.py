@@ -296,6 +296,11 @@ class StepParser:
                 effect,
                 takes_list=bool(spec.inside) or capabilities_of(instance).joins_rows,
             ),
+            record_key=fields.record_key(
+                declared_by(instance), takes_list=capabilities_of(instance).joins_rows
+            )
+            if "record_key" in node.items
+            else None,
             intents_per_commit=fields.intents_per_commit(),
             writes=fields.writes(declared_by(instance) if is_operation else UNDECLARED),
             output=_output(fields, instance, is_operation=is_operation, inside=scope),

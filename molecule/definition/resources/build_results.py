@@ -116,7 +116,7 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
         - rereads.refreshed
     )
     reads = rereads.reads if once or rereads.keyed else {}
-    track = definition.options.track
+    track, order = definition.options.track, definition.write_order
     trigger = definition.trigger
     times = trigger.component.description if trigger.capabilities.is_schedule else ""
     traits = {
@@ -141,6 +141,8 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
         version_traits.READS_LIST: trigger.capabilities.replicates
         or any(rereads.reads.values())
         or any(step.reads_batches for step in steps),
+        version_traits.ORDERS_WRITES: bool(order.writes),
+        **({order.input_key.trait(): True} if order.input_key else {}),
         version_traits.MAY_BLOCK: any(step.spec.may_block for step in steps),
         version_traits.USES_WORKER_CACHE: any(step.spec.inside == "worker" for step in steps),
     }

@@ -37,6 +37,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("*", "once_per"): 11,
     ("*", "intents_per_commit"): 10,
     ("*", "write_kind"): 10,
+    ("*", "record_key"): 11,
     ("sql.execute", "detect_refresh"): 10,
     ("*", "keep_effects"): 8,
     ("*", "layout.line_end=keep"): 8,

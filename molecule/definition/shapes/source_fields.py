@@ -202,6 +202,7 @@ def _settings(step: StepNode) -> list[object]:
     return [
         step.effect_key,
         step.once_key,
+        step.record_key,
         *map(config.anything, own),
         *list(config.named.values())[:1],
     ]

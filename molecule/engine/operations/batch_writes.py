@@ -8,7 +8,6 @@ Invariant: documents are written in list order, and none is written after a fail
 step.
 """
 
-from functools import partial
 from typing import Final
 
 from molecule.component.contract import Request
@@ -18,8 +17,8 @@ from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.definition.process.model import OutputMode, StepNode, WhenEmpty
 from molecule.engine.flow import error_catching, step_contexts
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.protocol.instructions import BatchWrite, RemainingList
-from molecule.engine.state.frames import Batching, Effects, Foreach, Repeat, Sequence, Streamed
+from molecule.engine.protocol.instructions import BatchWrite
+from molecule.engine.state.frames import Batching, Effects, Sequence
 from molecule.engine.state.run_state import Run
 from molecule.engine.windowing import windows
 from molecule.model.document import Batch, Document, Stored, count_documents, is_batch
@@ -137,29 +136,6 @@ def describe(run: Run, frame: Effects) -> BatchWrite | None:
     """Return what the shell needs to write the current request, if it has several documents."""
     documents = current(frame)
     return _write_of(run, frame, documents) if documents else None
-
-
-def remaining(run: Run, frame: Effects) -> RemainingList | None:
-    """Return the rest of the list for a request that may repeat, if its operation looks ahead."""
-    if frame.remaining is None and run.facts.batches and frame.node.capabilities.looks_ahead:
-        frame.remaining = RemainingList(
-            partial(_describe_remaining, run, frame), _is_only_list(run, frame)
-        )
-    return frame.remaining
-
-
-def _is_only_list(run: Run, frame: Effects) -> bool:
-    block = frame.sequence.parent
-    while block is not None:
-        if isinstance(block, Repeat | Streamed) or (isinstance(block, Foreach) and block.items > 1):
-            return False
-        block = block.sequence.parent
-    return run.facts.part_of is None
-
-
-def _describe_remaining(run: Run, frame: Effects) -> BatchWrite | None:
-    documents = tuple(frame.sequence.documents.items[frame.next :])
-    return _write_of(run, frame, documents) if count_documents(documents) > 1 else None
 
 
 def _write_of(run: Run, frame: Effects, documents: tuple[Document, ...]) -> BatchWrite:

@@ -57,6 +57,7 @@ from molecule.engine.operations import (
     shared_effect_keys,
     table_writes,
     waits,
+    write_facts,
 )
 from molecule.engine.operations.in_doubt import EffectOutcome
 from molecule.engine.protocol.events import (
@@ -271,7 +272,7 @@ def perform(run: Run, frame: Effects) -> None:
             upcoming_keys=keys or (),
             waits_for_target=frame.waits_for_target,
             day_first_fields=frame.day_first_fields,
-            remaining=batch_writes.remaining(run, frame) if may_repeat else None,
+            facts=write_facts.describe(run, frame),
         ),
     )
 

@@ -287,14 +287,20 @@ class BatchWrite:
     """The batch that the next request will probably write."""
 
 
-@dataclass(frozen=True, eq=False)
-class RemainingList:
-    """The unfinished documents of a step. All requests for one list share this object."""
+@dataclass(slots=True)
+class WriteFacts:
+    """Where the documents of a keyed write stand in their input."""
 
-    describe: Callable[[], BatchWrite | None]
-    """Returns the documents from the current request on, or None if there is only one."""
-    is_only_list: bool
-    """False if a loop may pass other lists to the step."""
+    document: Document
+    """The first document of the request."""
+    names: Names | None
+    """Its variables, if the step has a `record_key`."""
+    reading: str
+    """Changes when the same input is read again or edited."""
+    iteration: str
+    is_redrive: bool
+    has_failures: bool
+    """Whether an earlier document was set aside."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -357,8 +363,8 @@ class PerformRequest:
     waits_for_target: bool = False
     """Whether an outage delays the request; see `operations/outages.py`."""
     day_first_fields: tuple[str, ...] = ()
-    remaining: RemainingList | None = None
-    """Set if the request may repeat, and its operation has the capability `looks_ahead`."""
+    facts: WriteFacts | None = None
+    """Set if the step is in the `WriteOrder`."""
 
 
 @dataclass(slots=True)

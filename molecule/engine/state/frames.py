@@ -27,7 +27,6 @@ from molecule.data.types.field_types import (
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.events import Outcome
 from molecule.engine.protocol.failures import Failure
-from molecule.engine.protocol.instructions import RemainingList
 from molecule.engine.state.child_execution_steps import parent_steps
 from molecule.engine.state.id_set import IdSet
 from molecule.engine.state.parents import Parents
@@ -243,8 +242,6 @@ class Effects:
     """The reason why the current request is delayed."""
     day_first_fields: tuple[str, ...] = field(default=(), kw_only=True)
     """See `CallContext.day_first_fields`."""
-    remaining: RemainingList | None = field(default=None, kw_only=True)
-    """See `PerformRequest.remaining`. Each attempt has its own."""
     waits_for_target: bool = field(default=False, kw_only=True)
     """Whether the latest try was allowed to wait for an unreachable target."""
     held_at: str = ""

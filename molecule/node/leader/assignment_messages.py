@@ -12,6 +12,7 @@ from molecule.cluster.rules import feature_gates, standby_protection
 from molecule.cluster.rules.data.document_refs import signal_slot
 from molecule.cluster.rules.executions import child_executions, data_loss_window
 from molecule.cluster.rules.scheduling import run_queues
+from molecule.cluster.rules.write_order import writers
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Node, TriggerAssignment
 from molecule.cluster.state.execution import Execution, Intent, Signal
 from molecule.cluster.state.records.concurrency_key import Straggler
@@ -135,6 +136,9 @@ def run_message(
     )
     if whole := child_executions.parent_or_self(state, execution).progress:
         run.skipped.extend(whole.skipped)
+    run.writes_exclusively = writers.is_exclusive(state, execution)
+    if age := child_executions.parent_or_self(state, execution).data_age:
+        run.may_overwrite, run.set_aside_from = age.may_overwrite, age.set_aside_from
     input_row = rows.get((execution.id, "input"))
     if input_row is not None:
         if input_row.inline is not None:

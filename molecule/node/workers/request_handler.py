@@ -51,6 +51,7 @@ WORKER_COMMANDS = frozenset(
         "record_checkpoint",
         "record_intents",
         "stage_journal",
+        "claim_writes",
         "confirm_effects",
         "end_attempt",
         "settle_group",

@@ -75,6 +75,7 @@ class TableDelete(CoreCapabilities):
             WriteKind.DELETE,
             (config.text("table"),),
             named_by("key", is_whole=config.text("if") == "always"),
+            key_sources=(config.expression("key"),),
         )
         self._key = config.expression("key")
         self._if = config.text("if")

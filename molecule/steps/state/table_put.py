@@ -110,6 +110,7 @@ class TablePut(CoreCapabilities):
             WriteKind.OVERWRITE,
             (config.text("table"),),
             named_by("key", is_whole=config.text("if") == "always"),
+            key_sources=(config.expression("key"),),
         )
         self._key = config.expression("key")
         self._by_value = config.keeps_by_value

@@ -1634,6 +1634,9 @@ class RunExecution(_message.Message):
     COUNTED_WRITES_FIELD_NUMBER: _builtins.int
     HAS_COUNTED_WRITES_FIELD_NUMBER: _builtins.int
     WORKLOAD_FIELD_NUMBER: _builtins.int
+    WRITES_EXCLUSIVELY_FIELD_NUMBER: _builtins.int
+    MAY_OVERWRITE_FIELD_NUMBER: _builtins.int
+    SET_ASIDE_FROM_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     attempt: _builtins.int
@@ -1688,6 +1691,12 @@ class RunExecution(_message.Message):
     has_counted_writes: _builtins.bool
     workload: _builtins.str
     """A value of `Workload`; empty from an earlier leader."""
+    writes_exclusively: _builtins.bool
+    """Its writes need no claims; see `ClaimWrites`."""
+    may_overwrite: _builtins.bool
+    """See `DataAge`."""
+    set_aside_from: _builtins.str
+    """See `DataAge`."""
     @_builtins.property
     def input_ref(self) -> _commands_pb2.Payload: ...
     @_builtins.property
@@ -1747,10 +1756,13 @@ class RunExecution(_message.Message):
         counted_writes: _abc.Mapping[_builtins.str, _builtins.int] | None = ...,
         has_counted_writes: _builtins.bool = ...,
         workload: _builtins.str = ...,
+        writes_exclusively: _builtins.bool = ...,
+        may_overwrite: _builtins.bool = ...,
+        set_aside_from: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["input_ref", b"input_ref", "position_ref", b"position_ref"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "counted_writes", b"counted_writes", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_counted_writes", b"has_counted_writes", "has_new_keys", b"has_new_keys", "input", b"input", "input_ref", b"input_ref", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "signals", b"signals", "skipped", b"skipped", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version", "waits_for_targets", b"waits_for_targets", "workload", b"workload"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "counted_writes", b"counted_writes", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_counted_writes", b"has_counted_writes", "has_new_keys", b"has_new_keys", "input", b"input", "input_ref", b"input_ref", "may_overwrite", b"may_overwrite", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "set_aside_from", b"set_aside_from", "signals", b"signals", "skipped", b"skipped", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version", "waits_for_targets", b"waits_for_targets", "workload", b"workload", "writes_exclusively", b"writes_exclusively"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2575,7 +2587,7 @@ class EvaluateDoor(_message.Message):
 
     @_builtins.property
     def predictions(self) -> _containers.RepeatedCompositeFieldContainer[Global___RunExecution]:
-        """Instead of `inputs`: list the records of these runs."""
+        """Unused."""
 
     def __init__(
         self,

@@ -24,10 +24,10 @@ from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest
 from molecule.engine.state.message_writes import MessageWrites
 from molecule.model.effect import ErrorClass
-from molecule.worker.attempts.request_sender import RequestSender
 from molecule.worker.attempts.write_preview import WritePreview, document_ids
 from molecule.worker.runtime.opened_process import OpenedProcess
 from molecule.worker.steps.long_lists import LongLists
+from molecule.worker.write_order.write_guard import Send
 
 RULES: Final = 10
 """The rules version from which every worker can continue such a batch."""
@@ -46,7 +46,7 @@ class OrderedSender:
 
     def __init__(
         self,
-        sender: RequestSender,
+        send: Send,
         preview: WritePreview,
         messages: Mapping[str, int],
         outcomes: MessageWrites,
@@ -55,7 +55,7 @@ class OrderedSender:
         lists: LongLists,
         now_ms: Callable[[], int],
     ) -> None:
-        self._sender, self._requests, self._outcomes = sender, preview.requests, outcomes
+        self._send, self._requests, self._outcomes = send, preview.requests, outcomes
         self.preview, self._lists, self._now_ms = preview, lists, now_ms
         inputs = {name: index for index, name in enumerate(messages)}
         steps = len(self._requests)
@@ -89,11 +89,10 @@ class OrderedSender:
                 self._needs_checkpoint = False
                 return RequestDelayed(item.call, self._now_ms(), needs_checkpoint=True)
             target = f"{len(changes)} writes in one transaction"
-            later = [one for _, one in self._pending[len(changes) :]] if item.may_repeat else []
             bodies = [one.body for one in changes]
-            request = OrderedRequest(target, bodies, changes, later, self._scope)
-            shared = replace(item, request=request, write=None, earlier=None, remaining=None)
-            event = await self._sender.perform(shared, opened)
+            request = OrderedRequest(target, bodies, changes, scope=self._scope)
+            shared = replace(item, request=request, write=None, earlier=None)
+            event = await self._send(shared, opened)
             if isinstance(event, RequestPerformed) and isinstance(event.reply, OrderedReply):
                 self._on_written(changes, event.reply)
             elif not isinstance(event, RequestFailed):

@@ -53,7 +53,6 @@ from molecule.worker.attempts.connection_gates import (
     SendGuard,
 )
 from molecule.worker.attempts.internal_clients import InternalClients
-from molecule.worker.attempts.look_ahead import LookAhead
 from molecule.worker.attempts.pool_queues import PoolWaiter
 from molecule.worker.attempts.rerouting import Rerouter
 from molecule.worker.monitoring.metrics import AttemptMetrics
@@ -109,7 +108,6 @@ class RequestSender:
         self._pool_waiter = pool_waiter
         self._rerouter = rerouter
         self._long_lists = long_lists
-        self._look_ahead = LookAhead(long_lists)
         self._report = report
         self._gates = gates
         self._slots = slots
@@ -265,7 +263,6 @@ class RequestSender:
                 await backoff.admit()
             write = await self._long_lists.prepare(item, item.write) if item.write else None
             client = self._internal_clients.client(item.step) or await opened.client_of(item.step)
-            later_rows = await self._look_ahead.later_rows(item, client)
         except StepError as error:
             result = failures.from_error(error).at(item.step.path)
         except CredentialUnavailable as error:
@@ -312,7 +309,6 @@ class RequestSender:
                 joint=self._long_lists.joint_requests(item),
                 row_keys=write.keys if write else _single_key(item),
                 lineage=self._lineage,
-                later_rows=later_rows,
                 replays_writes=opened.process.definition.options.replays_writes,
                 step_path=item.step.path,
                 exchange_baseline=self._internal_clients.exchange_baseline,
@@ -348,7 +344,6 @@ class RequestSender:
                 self.has_left_doubt = True
             result = opened.redact_failure(item.step, result)
             return RequestFailed(item.call, self._now_ms(), spent_us, result, guard.sent)
-        result = self._look_ahead.with_warning(item, result)
         if reading is not None and reading.builder.types:
             result = replace(result, types=reading.builder.types)
         result, quoted = await opened.inspect_reply(item.step, result)

@@ -49,6 +49,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.encoding.key_sets import KEEP_RULES
 from molecule.model.errors import Forbidden, MoleculeError, StepError
 from molecule.model.naming import part_ids
+from molecule.model.records import write_claims
 from molecule.model.runtime import scheduling_reasons
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as c
@@ -80,6 +81,8 @@ from molecule.worker.steps import component_calls
 from molecule.worker.steps.long_lists import LongLists
 from molecule.worker.steps.record_reader import RecordReader
 from molecule.worker.steps.step_executor import StepExecutor
+from molecule.worker.write_order.log_client import WriteLogClient
+from molecule.worker.write_order.write_guard import Send, WriteGuard
 
 _log = structlog.get_logger()
 
@@ -221,6 +224,8 @@ class ExecutionRunner:
             pool_waiter=self._pool_waiter,
             lineage=attempt_start.lineage(order),
         )
+        self._send: Send = self._sender.perform
+        self._write_log: WriteLogClient | None = None
 
     @property
     def token(self) -> int:
@@ -275,6 +280,8 @@ class ExecutionRunner:
         finally:
             for timer in self._timers.values():
                 timer.cancel()
+            if self._write_log is not None:
+                self._write_log.close()
             self._record_reader.close()
             self._long_lists.close()
 
@@ -307,6 +314,7 @@ class ExecutionRunner:
         self._pending.append(started)
         try:
             async with asyncio.TaskGroup() as group:
+                self._guard_writes(opened, group)
                 if opened.process.definition.batching.orders_writes:
                     await self._order_writes(opened, facts, started, interpreter, group=group)
                 self._interpreter = interpreter
@@ -338,6 +346,17 @@ class ExecutionRunner:
         opened.keep_sessions(ExecutionState.PENDING)
         await self._checkpoint_and_hand_back()
 
+    def _guard_writes(self, opened: OpenedProcess, group: asyncio.TaskGroup) -> None:
+        """Have keyed writes checked against the write log."""
+        order, plans = self._order, opened.process.definition.write_order
+        is_logged = plans.writes and self._is_durable and order.rules >= write_claims.RULES
+        if is_logged or order.writes_exclusively:
+            log = self._write_log = WriteLogClient(self._assignment, order, group)
+            guard = WriteGuard(
+                self._send, log, plans, order, lists=self._long_lists, now_ms=self._now_ms
+            )
+            self._send = guard.perform
+
     async def _order_writes(
         self,
         opened: OpenedProcess,
@@ -361,7 +380,7 @@ class ExecutionRunner:
         )
         outcomes = interpreter.message_writes
         self._ordered_sender = ordered_sender.OrderedSender(
-            self._sender,
+            self._send,
             preview,
             messages,
             outcomes,
@@ -369,6 +388,7 @@ class ExecutionRunner:
             lists=lists,
             now_ms=self._now_ms,
         )
+        self._send = self._ordered_sender.perform
 
     def _may_start(self, instruction: Instruction) -> bool:
         if self._hand_back_mode is HandBackMode.NOT:
@@ -438,6 +458,8 @@ class ExecutionRunner:
         is_final = is_completed or item.state in (ExecutionState.FAILED, ExecutionState.CANCELLED)
         if is_final and self._has_claims_to_keep:
             await self._keep_delivered_claims(self._assignment, is_completed=is_completed)
+        if self._write_log is not None:
+            await self._write_log.finish()
         is_part = part_ids.parent_of(self._order.execution) is not None
         item = await self._prepare_report(item, self._long_lists.pending(item))
         resume_point = await self._store_resume_point(item)
@@ -483,7 +505,7 @@ class ExecutionRunner:
             case PerformRequest():
                 if self._before_request is not None:
                     await self._before_request()
-                work = (self._ordered_sender or self._sender).perform(instruction, opened)
+                work = self._send(instruction, opened)
                 is_alone = is_alone and not reads_batches(instruction)
             case Commit():
                 work = self._commit(instruction, self._long_lists.pending(instruction))

@@ -53,6 +53,7 @@ from molecule.worker.node_client import (
 )
 from molecule.worker.node_client.destination_totals import SentTotals
 from molecule.worker.node_client.kernel_lease import Fenced
+from molecule.worker.node_client.write_reports import WriteReports
 from molecule.worker.security.redaction import Redactor
 
 _PAUSE_S: Final = 0.2
@@ -114,6 +115,7 @@ class AssignmentClient:
         self._encoded_references = b""
         self._standby_needs = 0 if is_protected else None
         """In protected mode, the latest checkpoint, until the standby is known to have it."""
+        self.writes = WriteReports()
         self.sent = SentTotals()
         """The requests that the next checkpoint or the end of the attempt will report."""
 
@@ -340,11 +342,11 @@ class AssignmentClient:
     ) -> Sequence[w.WordOutcome]:
         """Send commands. `report` is the one of them that carries the totals of sent requests."""
         sent = self.sent.take()
+        body = report.end_attempt if report.HasField("end_attempt") else report.record_checkpoint
         if sent:
-            body = (
-                report.end_attempt if report.HasField("end_attempt") else report.record_checkpoint
-            )
             body.sent_to.extend(sent)
+        if self.writes:
+            self.writes.fill(body.writes)
         outcomes: Sequence[w.WordOutcome] = ()
         message = w.FromWorker()
         for command in commands:
@@ -360,6 +362,8 @@ class AssignmentClient:
             if not any(command is report and outcome.applied for command, outcome in results):
                 self.sent.add(sent)  # The command that fails the execution reports them instead.
             raise
+        if self.writes:
+            self.writes.acknowledge(body.writes)
         return outcomes
 
     async def _store(self, blobs: Iterable[Blob]) -> None:

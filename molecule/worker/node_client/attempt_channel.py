@@ -15,6 +15,7 @@ from molecule.worker.node_client.assignment_client import NodeCalls
 
 _ATTEMPT_COMMANDS: Final = (
     "stage_journal",
+    "claim_writes",
     "record_checkpoint",
     "confirm_effects",
     "record_intents",

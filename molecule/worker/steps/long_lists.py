@@ -9,7 +9,6 @@ from itertools import count, islice
 from typing import Any, TypeVar
 
 from molecule.component.contract import JointRequests, PartStore, Reply
-from molecule.component.look_ahead import ListPart
 from molecule.data.lists.list_builder import ListBuilder
 from molecule.data.rows import long_results
 from molecule.engine.flow.delivered_claims import DeliveredRows
@@ -87,12 +86,12 @@ class LongLists:
         """Carry out an instruction."""
         store = self.store
         if isinstance(item, ContinueWithBatches):
-            await self._in_thread(item.work, store)
+            await self.in_thread(item.work, store)
             return StepOutcome()
         parts = self._part_store()
         if isinstance(item, MatchRows):
             matching = RowMatching(item, store, self._cluster.key_sets(item.name), parts.keep)
-            matched = await self._in_thread(matching.run)
+            matched = await self.in_thread(matching.run)
             return matched if isinstance(matched, Failure) else StepOutcome(list(matched))
         item = replace(item, context=replace(item.context, parts=parts))
         exchanges = count()
@@ -107,7 +106,7 @@ class LongLists:
             )
             return store.wait_for(compare)
 
-        return await self._in_thread(
+        return await self.in_thread(
             partial(step_calls.run, cluster=self._cluster),
             item,
             store,
@@ -120,7 +119,7 @@ class LongLists:
         self, delivered: Sequence[DeliveredRows], cluster: ClusterOperations
     ) -> None:
         """Commit the `dedup` claims of these rows."""
-        await self._in_thread(kept_claims.keep, delivered, self.store, cluster)
+        await self.in_thread(kept_claims.keep, delivered, self.store, cluster)
 
     def with_parts(self, item: RunStep) -> RunStep:
         """Return the instruction with access to stored content, if its step uses that."""
@@ -135,16 +134,14 @@ class LongLists:
 
     async def prepare(self, item: PerformRequest, write: BatchWrite) -> PreparedWrite:
         """Prepare the documents of a write. Raises `StepError`."""
-        prepared = await self._in_thread(write_preparation.prepare, item.step, write, self.store)
+        if isinstance(write, write_preparation.ReadyWrite):
+            prepared = write.prepared
+        else:
+            prepared = await self.in_thread(write_preparation.prepare, item.step, write, self.store)
         if write.following is not None and self._thread is not None and not self._is_closed:
             # This runs while the target works. If it fails, the next request reports the error.
             self._thread.submit(self.store.load_ahead, write.following)
         return prepared
-
-    def list_parts(self, item: PerformRequest, write: BatchWrite) -> list[ListPart]:
-        """Return the parts of a list, which are prepared as they are read."""
-        prepare = partial(write_preparation.prepare_valid, item.step, store=self.store)
-        return [partial(self._in_thread, prepare, one) for one in write_preparation.divided(write)]
 
     def joint_requests(self, item: PerformRequest) -> JointRequests | None:
         """Return the requests of a joint write, which are prepared as they are read."""
@@ -172,7 +169,7 @@ class LongLists:
             except StepError:
                 return None  # The values stay in memory, where they are already.
 
-        return await self._in_thread(build)
+        return await self.in_thread(build)
 
     def pending(self, item: Commit | Finish) -> list[SpilledBytes]:
         """Return the batches that must be uploaded before the instruction is carried out.
@@ -214,9 +211,10 @@ class LongLists:
     ) -> tuple[Document, ...]:
         """Return the documents that a list stands for, or the first `count` of them."""
         expanded = step_calls.expanded(documents, self.store)
-        return await self._in_thread(lambda: tuple(islice(expanded, count)))
+        return await self.in_thread(lambda: tuple(islice(expanded, count)))
 
-    async def _in_thread(self, work: Callable[..., _Result], *arguments: Any) -> _Result:
+    async def in_thread(self, work: Callable[..., _Result], *arguments: Any) -> _Result:
+        """Run work in the only thread that may use `store`."""
         if self._thread is None:
             self._thread = ThreadPoolExecutor(1, thread_name_prefix="batches")
         return await asyncio.get_running_loop().run_in_executor(self._thread, work, *arguments)

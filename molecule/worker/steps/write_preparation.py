@@ -1,13 +1,12 @@
 """Prepare the documents of a request that writes several, and compute their effect keys."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
-from itertools import compress, groupby
+from dataclasses import dataclass, fields, replace
+from itertools import compress
 
 from molecule.component.contract import Reply, Request, RowKeys
 from molecule.data.batches.contract import refuse_batches, refuse_rows
 from molecule.data.batches.mapping import keys_and_errors
-from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_equality import is_identical
 from molecule.definition.process.model import StepNode
@@ -16,7 +15,7 @@ from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import BatchWrite, JointWrite, PerformRequest
 from molecule.expression.expression import data_error
-from molecule.model.document import Stored, is_batch
+from molecule.model.document import is_batch
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.worker.spilling.batch_store import BatchStore
@@ -53,9 +52,25 @@ class PreparedWrite:
         )
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReadyWrite(BatchWrite):
+    """A write that is prepared already."""
+
+    prepared: PreparedWrite
+
+    @classmethod
+    def of(cls, write: BatchWrite, prepared: PreparedWrite) -> "ReadyWrite":
+        """Return the write with these rows."""
+        return cls(*(getattr(write, one.name) for one in fields(BatchWrite)), prepared=prepared)
+
+
 def prepare(step: StepNode, write: BatchWrite, store: BatchStore) -> PreparedWrite:
     """Prepare the write. Raises `StepError`, which lists the documents that are the cause."""
-    rows = _load(write, store)
+    return prepare_loaded(step, write, load(write, store))
+
+
+def prepare_loaded(step: StepNode, write: BatchWrite, rows: Rows) -> PreparedWrite:
+    """Like `prepare`, given the result of `load`."""
     indexes: Sequence[int] = range(len(rows))
     if write.refused:
         indexes = [index for index in indexes if index not in write.refused]
@@ -70,25 +85,8 @@ def prepare(step: StepNode, write: BatchWrite, store: BatchStore) -> PreparedWri
     return by_column or _prepare_each(step, write, rows, indexes)
 
 
-def divided(write: BatchWrite) -> Iterator[BatchWrite]:
-    """Yield a write for each batch of a list, and for each run of ordinary documents."""
-    for are_batches, run in groupby(write.documents, is_batch):
-        items = tuple(one for one in run if are_batches or not isinstance(one.value, Stored))
-        size = 1 if are_batches else BATCH_ROWS
-        for start in range(0, len(items), size):
-            yield replace(write, documents=items[start : start + size])
-
-
-def prepare_valid(step: StepNode, write: BatchWrite, store: BatchStore) -> tuple[Rows, RowKeys]:
-    """Return the request bodies and keys of the documents that can be prepared."""
-    rows = _load(write, store)
-    indexes = range(len(rows))
-    by_column = _prepare_columns(step, write, rows, indexes)
-    prepared = by_column or _prepare_each(step, write, rows, indexes, is_sent=False)
-    return prepared.rows, prepared.keys
-
-
-def _load(write: BatchWrite, store: BatchStore) -> Rows:
+def load(write: BatchWrite, store: BatchStore) -> Rows:
+    """Return the documents of a write."""
     first = write.documents[0]
     return store.load(first) if is_batch(first) else Rows.of_documents(write.documents)
 
@@ -150,7 +148,7 @@ def _key(write: BatchWrite, document_id: str) -> EffectKey:
 
 
 def _prepare_each(
-    step: StepNode, write: BatchWrite, rows: Rows, indexes: Sequence[int], *, is_sent: bool = True
+    step: StepNode, write: BatchWrite, rows: Rows, indexes: Sequence[int]
 ) -> PreparedWrite:
     requests, keys, errors = {}, [], {}
     context, properties = write.context, None
@@ -170,11 +168,11 @@ def _prepare_each(
         except StepError as error:
             errors[index] = error.with_traceback(None)
             continue
-        if is_sent and isinstance(request.body, list) and not step.capabilities.batches_lists:
+        if isinstance(request.body, list) and not step.capabilities.batches_lists:
             raise refuse_batches("each document is a list of rows already")
         requests[index] = request
         keys.append(EffectKey(own_key) or _key(write, document.id))
-    if errors and is_sent:
+    if errors:
         raise refuse_rows(errors)
     bodies, types = (
         [one.body for one in requests.values()],

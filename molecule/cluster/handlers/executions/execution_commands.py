@@ -37,6 +37,7 @@ from molecule.cluster.rules.executions import (
 )
 from molecule.cluster.rules.reporting import balance_postings, notification_outbox
 from molecule.cluster.rules.scheduling import connection_gates, placement, quotas, run_queues
+from molecule.cluster.rules.write_order import writers
 from molecule.cluster.state.cluster_state import ClusterState, Node
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -144,6 +145,9 @@ def record_checkpoint(
         previous=progress.position,
     )
     progress.sequence += 1
+    if command.HasField("writes"):
+        writers.apply_report(state, execution, command.writes, changes)
+    writers.on_checkpoint(state, execution, changes)
     step_records.record_sent(execution, command.sent_to)
     step_records.record_caught_errors(execution, command.caught_errors)
     balance_postings.record_tally(execution, command.tally)
@@ -215,6 +219,8 @@ def end_attempt(state: ClusterState, command: wire.EndAttempt, changes: Changes)
     step_records.record_caught_errors(execution, command.caught_errors)
     balance_postings.record_tally(execution, command.tally)
     held_resources.record_delivery(execution, command)
+    if command.HasField("writes"):
+        writers.apply_report(state, execution, command.writes, changes)
     if is_terminal and child_executions.any_unfinished(execution):
         foreach_child_commands.wait_for_children(state, execution, changes)
         return Applied(command.token, {"state": execution.state.value})

@@ -34,6 +34,7 @@ from molecule.cluster.rules.scheduling import (
     quotas,
     run_queues,
 )
+from molecule.cluster.rules.write_order import record_queues, writers
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, Group, Version
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -128,12 +129,14 @@ def submit_execution(
         else overlap_policy.executions_to_replace(state, version, command)
     ):
         _cancel_replaced(state, older, changes, replaced_by=command.execution)
+    label = record_queues.derive_key(state, version, command)
     node = None
     hint_refused = "no_hint"
     if command.HasField("hint"):
         node, hint_refused = placement.hinted_node(state, version, command)
     group = _join_group(state, command, changes)
     execution = new_execution(state, command, version, changes, group=group)
+    execution.record_label = label
     facts = {"actor": execution.actor, "hint": hint_refused}
     if is_resume:
         resume_points.start(state, execution, command.resume, changes)
@@ -141,6 +144,7 @@ def submit_execution(
         facts["letter"] = command.redrive.letter.id
     if execution.origin or is_redrive:
         _inherit_key_position(state, execution, command)
+        writers.inherit_age(state, execution, command.repair.age)
     queue = QueueName(command.environment, command.item.queue) if command.item.queue else None
     taken = item_queues.find(state, queue, command.item.serial) if queue is not None else None
     if (

@@ -16,6 +16,7 @@ from typing import Final
 
 from molecule.cluster.rules.data import document_refs, retention
 from molecule.cluster.rules.scheduling import run_queues
+from molecule.cluster.rules.write_order import writers
 from molecule.cluster.state import row_codec
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
@@ -170,6 +171,7 @@ def resolve(
         serial=state.serial_last,
     )
     state.resolved_letters[letter] = None
+    writers.count_failures(state, ref.environment, ref.process, -1, changes)
     _update_key_hold(state, _key(ref), ref.execution, changes)
     _purge_excess(state, changes)
 

@@ -13,6 +13,7 @@ from typing import Final
 
 from molecule.cluster.rules.data import retention
 from molecule.cluster.rules.executions import dead_letter_resolution, dispatched_records
+from molecule.cluster.rules.write_order import writers
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -155,6 +156,8 @@ def _record(state: ClusterState, execution: str, owner: _Owner) -> RepairRecord:
 
 def _store(state: ClusterState, execution: str, record: RepairRecord, changes: Changes) -> None:
     changes.dirty.mark("repairs", execution)
+    if record.is_closed and not is_closed(state, execution):
+        writers.count_failures(state, record.environment, record.process, -1, changes)
     state.serial_last += 1
     state.repairs[execution] = record._replace(at_ms=state.time_ms, serial=state.serial_last)
     state.repairs.move_to_end(execution)

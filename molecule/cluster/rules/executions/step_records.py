@@ -17,6 +17,7 @@ from molecule.cluster.rules.executions import (
     record_journals,
 )
 from molecule.cluster.rules.reporting import balance_postings, failover_tracking
+from molecule.cluster.rules.write_order import writers
 from molecule.cluster.state.cluster_state import ClusterState, Group
 from molecule.cluster.state.entry_changes import Changes, DeadLetterRow, PayloadRow
 from molecule.cluster.state.execution import Execution, ensure_progress
@@ -186,6 +187,9 @@ def _store_dead_letter(
     if letter.keys:
         record_journals.index_dead_letter(name, letter.keys, changes)
     state.totals["dead_letters"] += batch_size or 1
+    writers.count_failures(
+        state, origin["environment"], origin["process"], batch_size or 1, changes
+    )
     changes.dead_letters.append(
         DeadLetterRow(
             index=changes.index,

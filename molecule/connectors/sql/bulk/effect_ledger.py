@@ -94,14 +94,6 @@ async def is_claimed(client: Sql, connection: "AsyncConnection", key: str) -> bo
     return bool(await _existing(client, connection, [key]))
 
 
-async def claimed(client: Sql, connection: "AsyncConnection", keys: RowKeys) -> set[int]:
-    """Return the indexes of the keys that are committed, alone or in a group."""
-    covered = await _covered(client, connection, keys, _families(keys) if keys.scope else [])
-    others = {at: key for at, key in enumerate(keys.all()) if at not in covered}
-    own = await _existing(client, connection, list(others.values()))
-    return {*covered, *(at for at, key in others.items() if key in own)}
-
-
 async def between(
     client: Sql, connection: "AsyncConnection", ranges: Iterable[tuple[str, str]]
 ) -> list[str]:
@@ -113,23 +105,6 @@ async def between(
     wanted = ((key > _bound(client, low)) & (key < _bound(client, high)) for low, high in ranges)
     result = await connection.execute(table.select().where(or_(*wanted)))
     return list(map(_text, result.scalars()))
-
-
-async def add_entries(
-    client: Sql, connection: "AsyncConnection", lock: str, entries: Sequence[str]
-) -> None:
-    """Store keys that claim nothing, and that a concurrent request with this lock may store too."""
-    if not entries:
-        return
-    if isinstance(client.dialect, Postgresql):
-        statement = f"{_INSERT_ALL} ON CONFLICT DO NOTHING"
-        await connection.exec_driver_sql(statement, [(sorted(entries),)])
-    else:
-        await client.dialect.lock_row(connection, lock)
-        if missing := set(entries) - await _existing(client, connection, entries):
-            rows = [{"effect_key": _bound(client, entry)} for entry in missing]
-            await connection.execute(_table().insert(), rows)
-    await client.schedule_cleanup(connection, entries)
 
 
 async def claim_if_new(session: Session) -> bool:

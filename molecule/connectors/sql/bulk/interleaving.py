@@ -13,12 +13,10 @@ from typing import TYPE_CHECKING, NamedTuple
 from molecule.component.contract import CallContext, Receipt, Reply, RowKeys
 from molecule.connectors.sql.bulk import effect_ledger, tables, writing
 from molecule.connectors.sql.bulk.fitting import TableWrite
-from molecule.connectors.sql.bulk.retries import replaced_rows
 from molecule.connectors.sql.bulk.table_writer import StepRows
 from molecule.connectors.sql.bulk.target_table import TargetTable
 from molecule.connectors.sql.bulk.write_counts import WriteCounts
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.dialects.base import split_table_name
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.data.batches.contract import blame_row, refuse_batches, refuse_rows, refused_rows
 from molecule.data.batches.ordered_writes import Change, OrderedReply, OrderedRequest, WritingStep
@@ -28,9 +26,6 @@ from molecule.model.errors import StepError
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
-
-
-_WritesByTable = dict[str, list[replaced_rows.RowWrite]]
 
 
 class TableAction(NamedTuple):
@@ -122,27 +117,6 @@ class _Ledger:
             self.is_optional_claim_open = False
         return done
 
-    async def history(self, connection: "AsyncConnection", done: set[int]) -> _WritesByTable:
-        """Return the new and the written rows in order, or nothing unless both kinds exist."""
-        changes, later = self._request.changes, self._request.later
-        if len(done) == len(changes):
-            return {}
-        written: set[int] = set()
-        for keys, indexes in self._keys(later) if later else ():
-            claimed = await effect_ledger.claimed(self._client, connection, keys)
-            written.update(indexes[at] for at in claimed)
-        if not (done or written):
-            return {}
-        by_table: _WritesByTable = defaultdict(list)
-        for at, change in enumerate([*changes, *(later[at] for at in sorted(written))]):
-            action: TableAction = change.step.operation.table_action
-            is_new = at < len(changes) and at not in done
-            by_table[_full_name(connection, action.table)] += (
-                replaced_rows.RowWrite(at, row, change.types, action.match, is_new, action.deletes)
-                for row in change.rows
-            )
-        return by_table
-
     def _keys(self, changes: Sequence[Change]) -> list[tuple[RowKeys, Sequence[int]]]:
         """Return the keys of each scope with the indexes of their changes, in lock order."""
         if not self._uses_effect_keys:
@@ -191,33 +165,12 @@ async def _write(
                 raise refuse_batches("the table may have no transactions")
             own = replace(call, day_first_fields=part.step.day_first_fields)
             details.append((await part.fit(client, opened, own)).detail)
-        history = await ledger.history(connection, done)
-        # Keys are compared through their row, which exists before a delete and after an upsert.
-        await _refuse_replaced(connection, parts, history)
         missed = await _apply(parts, is_one_change=len(changes) == 1)
-        await _refuse_replaced(connection, parts, history)
         receipts = {at: one for part in parts for at, one in part.receipts(changes, missed).items()}
     for at in done:
         count = changes[at].row_count
         receipts[at] = Receipt(count, count, already_written=count)
     return OrderedReply(detail="; ".join(filter(None, details)), receipts=receipts)
-
-
-async def _refuse_replaced(
-    connection: "AsyncConnection", parts: Sequence[_Part], history: _WritesByTable
-) -> None:
-    """Refuse the new changes that would undo a later one, as in the retry of a refused one."""
-    if not history:
-        return
-    opened = {_full_name(connection, part.action.table): part.table for part in parts}
-    for name, table in opened.items():
-        if replaced := await replaced_rows.find(table, history[name]):
-            raise refuse_rows(dict.fromkeys(replaced, replaced_rows.error()))
-
-
-def _full_name(connection: "AsyncConnection", table: TargetTable) -> str:
-    schema, name = split_table_name(table.name)
-    return f"{schema or connection.dialect.default_schema_name}.{name}".casefold()
 
 
 def _parts(changes: Sequence[Change], done: set[int]) -> list[_Part]:

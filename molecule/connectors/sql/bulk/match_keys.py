@@ -1,42 +1,47 @@
 """Find out which `match` keys a table treats as equal, given its types and collations."""
 
-import re
-import unicodedata
+import asyncio
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
-from decimal import Decimal
 from typing import Any, Final
 
+from molecule.component.contract import CallContext
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.table_writer import TableWriter
+from molecule.connectors.sql.bulk.target_table import TargetTable
+from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.rows import table_clause
-from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import FieldTypes
+from molecule.data.types.field_types import NO_TYPES, FieldTypes
+from molecule.data.types.loose_keys import loose_text
+from molecule.model.errors import StepError
+from molecule.model.naming.ids import EffectKey
 
-_NUMBER: Final = re.compile(r"[+-]?[0-9]+(\.[0-9]*)?(e[+-]?[0-9]{1,3})?")
 _VALUES_PER_QUERY: Final = 100
+_PROBE_S: Final = 30.0
 
 
-def loose_text(value: Any) -> str:
-    """Return a string that is equal for values which a column's type or collation may equate."""
-    if isinstance(value, int):
-        return str(int(value))
-    text = str(value).strip().casefold()
-    if not text.isascii():
-        decomposed = unicodedata.normalize("NFKD", text)
-        text = "".join(one for one in decomposed if not unicodedata.combining(one))
-    if not _NUMBER.fullmatch(text):
-        return text
-    text = f"{Decimal(text):f}"
-    return text.rstrip("0").rstrip(".") if "." in text else text
+async def equates_spellings(
+    target: TargetTable, client: Sql, keys: Sequence[Mapping[str, Any]]
+) -> bool:
+    """Implement `Writes.equates_spellings`, by looking the keys up in other spellings."""
+    deadline = asyncio.get_running_loop().time() + _PROBE_S
+    # Nothing is written, so the transaction needs no fencing check.
+    call = CallContext(EffectKey(""), _PROBE_S, deadline, lambda: None)
+    async with client.write_transaction(call) as connection:
+        write = await target.join(client, connection, call)
+        for key in keys:
+            variants = [key, *({**key, x: y} for x in key for y in _respelled(key[x]))]
+            with suppress(StepError):  # The column cannot hold one of the spellings.
+                first, *others = await stored(write, [(one, NO_TYPES) for one in variants])
+                if first in others:
+                    return True
+    return False
 
 
-def loose(rows: Rows, match: Sequence[str]) -> list[tuple[str, ...]]:
-    """Return the `loose_text` of each row's key. Equal results are only candidates."""
-    if not rows:
-        return []
-    columns = rows.columns or {name: rows.as_column().field(name) for name in match}
-    return list(zip(*(map(loose_text, columns[name].values) for name in match), strict=True))
+def _respelled(value: Any) -> set[str]:
+    text, loose = str(value), loose_text(value)
+    return {loose, text.swapcase(), f"0{loose}" if loose.isdecimal() else text} - {text}
 
 
 async def stored(

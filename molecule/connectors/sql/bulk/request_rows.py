@@ -1,9 +1,9 @@
 """Relate the rows of a write to their documents, each of which has one row or a list of rows."""
 
 from bisect import bisect_right
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from itertools import accumulate, chain, compress, repeat
+from itertools import accumulate, chain, repeat
 from typing import Any, TypeVar
 
 from molecule.component.contract import Request
@@ -42,26 +42,6 @@ class RequestRows:
     def where(self, mask: Sequence[bool]) -> "RequestRows":
         """Return the rows of the documents whose entry in `mask` is true."""
         return self if all(mask) else self.of(self.bodies.where(mask))
-
-    def without_fields(
-        self, mask: Sequence[bool], fields: Mapping[int, Collection[str]], match: Collection[str]
-    ) -> "RequestRows":
-        """Like `where`, but remove case-folded fields from the rows at the given indexes.
-
-        If that leaves a row with only its `match` fields, the row is removed too.
-        """
-        values, types, sizes = [], [], [0] * len(mask)
-        rows = zip(self.owners(), self.rows.values(), self.rows.row_types(), strict=True)
-        for at, (owner, row, own) in enumerate(rows):
-            kept = row
-            if at in fields:
-                kept = {name: one for name, one in row.items() if name.casefold() not in fields[at]}
-            if mask[owner] and (kept is row or kept.keys() - match):
-                values.append(kept)
-                types.append(own if kept is row else {n: own[n] for n in kept if n in own})
-                sizes[owner] += 1
-        remaining = Rows(len(values)).with_typed_values(values, types)
-        return RequestRows(self.bodies.where(mask), remaining, list(compress(sizes, mask)))
 
     def document_of(self, row: int) -> int:
         """Return the index of the document that has a row."""

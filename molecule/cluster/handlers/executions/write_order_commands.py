@@ -1,0 +1,96 @@
+"""Handle the claim that precedes a write whose records other work may concern."""
+
+import base64
+from typing import Final
+
+from molecule.cluster.rules.executions import fencing
+from molecule.cluster.rules.write_order import pages, writers
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.command_outcome import Applied, Outcome
+from molecule.cluster.state.entry_changes import Changes
+from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.records.write_log import WriteLog
+from molecule.model.naming.ids import ExecutionId
+from molecule.model.records.write_claims import BUSY, GRANTED, SEARCHED_MAX, split_digests
+from molecule.wire.v1 import write_log_pb2 as wire
+
+_FILE_MS: Final = 86_400_000
+"""How long before a line was set aside the other lines of its file may have been accepted."""
+
+
+def claim_writes(state: ClusterState, command: wire.ClaimWrites, changes: Changes) -> Outcome:
+    """Lock a request's records, and return the logged writes that may be newer."""
+    execution = state.executions.get(ExecutionId(command.execution))
+    if execution is None or not fencing.may_intend(execution, command.token):
+        return fencing.reject_stale(
+            state, command.execution, command.token, changes, command_name="claim_writes"
+        )
+    writers.apply_report(state, execution, command.report, changes)
+    log, writer = writers.writer_of(state, execution, changes)
+    if command.stays_exclusive:
+        is_alone = writers.is_uncontested(state, log, execution)
+        return Applied(0, {"answer": GRANTED if is_alone else BUSY})
+    if writer.is_exclusive:
+        writer.is_exclusive = False
+        for entry in command.in_flight:
+            writer.claims[entry.number] = writers.stamped(state, execution, entry)
+    number = command.claim.number
+    # A delayed copy of the command must not lock the records of a request that has ended.
+    if number > writer.last_claim and not _is_locked(state, log, execution, command.claim):
+        writer.last_claim = number
+        writer.claims[number] = writers.stamped(state, execution, command.claim)
+    if number not in writer.claims:
+        return Applied(0, {"answer": BUSY})
+    answer = _newer_entries(state, log, execution, command, writer.claims[number])
+    answer.last_page = log.last_page
+    encoded = base64.b64encode(answer.SerializeToString(deterministic=True)).decode()
+    return Applied(0, {"answer": GRANTED, "value": encoded})
+
+
+def _is_locked(
+    state: ClusterState, log: WriteLog, execution: Execution, claim: wire.WriteEntry
+) -> bool:
+    wanted: frozenset[bytes] = frozenset()
+    for name, other in log.writers.items():
+        if name == execution.id:
+            continue
+        if other.is_exclusive and writers.may_share_records(execution, state.executions[name]):
+            return True
+        for held in other.claims.values():
+            if held.is_shared and claim.is_shared:
+                continue
+            wanted = wanted or frozenset(split_digests(claim.records))
+            if not (wanted and held.records and wanted.isdisjoint(split_digests(held.records))):
+                return True
+    return False
+
+
+def _newer_entries(
+    state: ClusterState,
+    log: WriteLog,
+    execution: Execution,
+    command: wire.ClaimWrites,
+    claim: wire.WriteEntry,
+) -> wire.WritePage:
+    position = (claim.at_ms, claim.serial)
+    since = position if command.wants_own_input else (claim.at_ms, claim.serial + 1)
+    file = writers.age_of(state, execution).set_aside_from
+    if log.newest < since and not file:
+        return wire.WritePage()
+
+    def is_wanted(entry: wire.WriteEntry) -> bool:
+        is_recent = (entry.at_ms, entry.serial) >= since
+        return entry.token != claim.token and (is_recent or (bool(file) and entry.group == file))
+
+    records = [] if command.wants_all else split_digests(claim.records)
+    answer = pages.search(
+        state,
+        (execution.environment, execution.process),
+        range(command.from_page or log.last_page, max(command.to_page, 1) - 1, -1),
+        since=(since[0] - _FILE_MS, 0) if file else since,
+        records=records if len(records) <= SEARCHED_MAX else [],
+        is_wanted=is_wanted,
+    )
+    for entry in answer.entries:
+        entry.is_newer = (entry.at_ms, entry.serial) > position
+    return answer

@@ -1,0 +1,1 @@
+"""Keep the writes of each record in the order of their data."""

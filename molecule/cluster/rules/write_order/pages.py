@@ -1,0 +1,99 @@
+"""Store and search the pages of a write log.
+
+An append costs one put however many records it has. Each page starts with the newest position of
+all earlier pages, so a search reads only what was logged since its data was accepted.
+"""
+
+import struct
+from collections.abc import Callable, Sequence
+from typing import Final
+
+from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
+from molecule.cluster.state.records.write_log import Position, WriteLog
+from molecule.wire.v1.write_log_pb2 import WriteEntry, WritePage
+
+KEPT_MS: Final = 90 * 86_400_000
+"""The default retention of the history, without which an execution cannot be repaired."""
+LOG_BYTES_MAX: Final = 64 * 1024 * 1024
+_SPACE: Final = "write_log"
+_PAGE_BYTES: Final = 16 * 1024
+_SEARCHED_BYTES_MAX: Final = 2 * 1024 * 1024
+_ANSWER_BYTES: Final = 128 * 1024
+_DROPPED_AT_ONCE: Final = 256
+_HEADER: Final = struct.Struct(">qq?")
+"""The position, and whether the page has an entry with unknown records."""
+
+
+def append(state: ClusterState, name: DeploymentName, log: WriteLog, entry: WriteEntry) -> None:
+    """Add an entry, and drop the oldest pages of a full log."""
+    key = _key(name, log.last_page)
+    page = state.keyed.get(_SPACE, key)
+    if page is None:  # The earlier pages have expired too.
+        log.first_page, log.size_bytes = log.last_page + 1, 0
+    if page is None or len(page) >= _PAGE_BYTES:
+        log.last_page += 1
+        key, page = _key(name, log.last_page), _HEADER.pack(*log.newest, False)
+    if not entry.records:
+        log.unlisted = max(log.unlisted, (entry.at_ms, entry.serial))
+        page = page[: _HEADER.size - 1] + b"\1" + page[_HEADER.size :]
+    added = WritePage(entries=[entry]).SerializeToString(deterministic=True)
+    state.keyed.put(_SPACE, key, page + added, expires_at_ms=state.time_ms + KEPT_MS)
+    log.size_bytes += len(added)
+    log.newest = max(log.newest, (entry.at_ms, entry.serial))
+    if log.size_bytes > LOG_BYTES_MAX:
+        _drop_oldest(state, name, log)
+
+
+def _drop_oldest(state: ClusterState, name: DeploymentName, log: WriteLog) -> None:
+    for number in range(log.first_page, log.last_page)[:_DROPPED_AT_ONCE]:
+        page = state.keyed.get(_SPACE, _key(name, number))
+        state.keyed.delete(_SPACE, _key(name, number))
+        # The size of an expired page is unknown, so it counts as an average one.
+        average = log.size_bytes // (log.last_page - number + 1)
+        log.size_bytes -= len(page) - _HEADER.size if page else average
+        log.first_page = number + 1
+        if log.size_bytes <= LOG_BYTES_MAX:
+            return
+
+
+def search(
+    state: ClusterState,
+    name: DeploymentName,
+    numbers: range,
+    *,
+    since: Position,
+    records: Sequence[bytes],
+    is_wanted: Callable[[WriteEntry], bool],
+) -> WritePage:
+    """Return entries that may have one of `records`, or any if it is empty.
+
+    `numbers` descends. The search stops early if it would hold up the state machine.
+    """
+    answer, entries = WritePage(), list[WriteEntry]()
+    searched_bytes = answer_bytes = 0
+    for number in numbers:
+        if searched_bytes >= _SEARCHED_BYTES_MAX or answer_bytes >= _ANSWER_BYTES:
+            answer.next_page = number
+            break
+        if (page := state.keyed.get(_SPACE, _key(name, number))) is None:
+            answer.is_truncated = True
+            break
+        earlier_ms, earlier_serial, has_unknown = _HEADER.unpack_from(page)
+        searched_bytes += len(page)
+        if has_unknown or _may_have(page, records):
+            listed = WritePage.FromString(page[_HEADER.size :]).entries
+            own = [one for one in listed if _may_have(one.records, records) and is_wanted(one)]
+            answer_bytes += sum(one.ByteSize() for one in own)
+            entries[:0] = own
+        if (earlier_ms, earlier_serial) < since:
+            break
+    answer.entries.extend(entries)
+    return answer
+
+
+def _may_have(content: bytes, records: Sequence[bytes]) -> bool:
+    return not (content and records) or any(one in content for one in records)
+
+
+def _key(name: DeploymentName, number: int) -> bytes:
+    return f"{name[0]}/{name[1]}/{number}".encode()

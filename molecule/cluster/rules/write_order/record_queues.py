@@ -1,0 +1,47 @@
+"""Queue the executions of one record behind each other, if its key follows from their input.
+
+The write log alone would leave out an overtaken write. With the queue, the target sees every state.
+"""
+
+from typing import Final
+
+from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules.scheduling import overlap_policy, run_queues
+from molecule.cluster.state.cluster_state import ClusterState, Version
+from molecule.cluster.state.entry_changes import Changes
+from molecule.cluster.state.execution import Execution
+from molecule.model.records import record_labels
+from molecule.model.runtime.execution_states import WaitReason
+from molecule.wire.v1 import commands_pb2 as wire
+
+KEY_PREFIX: Final = "~record:"
+OWN_WAITS: Final = (WaitReason.TIMER, WaitReason.SIGNAL, WaitReason.APPROVAL, WaitReason.DISPATCHED)
+"""The waits that a process asks for. A later input of the record may be what ends them."""
+
+
+def derive_key(state: ClusterState, version: Version, command: wire.SubmitExecution) -> str:
+    """Give a submission without a concurrency key that of its record, and return its label.
+
+    The label is empty unless it covers every record that the execution can write.
+    """
+    if state.rules_version < feature_gates.RECORD_GUARANTEES or command.begins_at:
+        return ""
+    if (declared := record_labels.key_of(version.traits)) is None:
+        return ""
+    key, scheme = declared
+    digests = record_labels.digests(key, command.input.inline)
+    digest = digests[0] if len(digests) == 1 else ""
+    # A concurrency key would make `fast_failover` wait for the lease.
+    is_free = not (version.keyed or version.fast_failover)
+    is_wanted = digest or (key.is_required and not command.has_waiting_caller)
+    if is_free and is_wanted and not overlap_policy.effective_key(version, command):
+        command.concurrency_key = KEY_PREFIX + (digest or overlap_policy.WHOLE_PROCESS)
+    return scheme + digest if digest and key.is_exact else ""
+
+
+def release_key(state: ClusterState, execution: Execution, changes: Changes) -> None:
+    """Let later executions pass one that waits. The write log orders its remaining writes."""
+    is_active = state.rules_version >= feature_gates.RECORD_GUARANTEES
+    if is_active and execution.concurrency_key.startswith(KEY_PREFIX):
+        run_queues.leave_key(state, execution, changes)
+        execution.concurrency_key = ""

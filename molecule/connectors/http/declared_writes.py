@@ -1,0 +1,53 @@
+"""Declare what an HTTP request writes."""
+
+from typing import Any, Final
+
+import orjson
+
+from molecule.component.contract import Request
+from molecule.component.writes import SENDS, Writes, WrittenRecord
+from molecule.expression.template import StringTemplate, Template
+from molecule.model.effect import WriteKind
+
+_KINDS: Final = {
+    "PUT": WriteKind.OVERWRITE,
+    "PATCH": WriteKind.OVERWRITE,
+    "DELETE": WriteKind.DELETE,
+}
+
+
+def of_request(method: str, path: Template | None) -> Writes:
+    """Return the declaration of a request whose path names its record."""
+    if method not in _KINDS:
+        return SENDS
+    if path is None or not isinstance(path.shape, StringTemplate) or not path.interpolated:
+        return Writes(_KINDS[method])
+    # A path that does not end with a value may be a collection, whose key is in the body.
+    is_item = not isinstance(path.shape.parts[-1], str)
+
+    def records(request: Request) -> list[WrittenRecord]:
+        name, content = request.body["path"], request.body["content"]
+        is_conditional = any(one.lower().startswith("if-") for one in request.body["headers"])
+        if is_item and not is_conditional:
+            if method != "PATCH":
+                return [WrittenRecord(name, (), (method, content))]
+            if fields := _plain_fields(content):
+                return [WrittenRecord(name, tuple(fields), tuple(fields.values()))]
+        return [WrittenRecord(name, None, (method, content))]
+
+    is_partial = method == "PATCH" or not is_item
+    return Writes(
+        _KINDS[method], records=records, key_sources=path.interpolated, is_partial=is_partial
+    )
+
+
+def _plain_fields(content: Any) -> dict[str, Any]:
+    """Return a JSON object without nested values, which APIs merge in different ways."""
+    try:
+        value = orjson.loads(content)
+    except orjson.JSONDecodeError:
+        return {}
+    is_flat = isinstance(value, dict) and not any(
+        isinstance(x, dict | list) for x in value.values()
+    )
+    return value if is_flat else {}

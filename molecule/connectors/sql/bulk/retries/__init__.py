@@ -1,1 +1,0 @@
-"""Keep a repeated write from undoing a later row with the same key."""

@@ -1,0 +1,190 @@
+"""Plan how the writes of each record are kept in order, from what the steps declare."""
+
+from collections.abc import Iterable
+
+from molecule.definition.analysis import origins, rereads, step_roles
+from molecule.definition.analysis.lineage import Lineage
+from molecule.definition.analysis.origins import Origin
+from molecule.definition.process.model import (
+    OrderedWrite,
+    OutputMode,
+    ProcessDefinition,
+    StepNode,
+    WriteOrder,
+)
+from molecule.definition.process.state_usage import expressions_in
+from molecule.model.effect import Effect, WriteKind
+from molecule.model.records.record_labels import InputKey
+
+_REPLACING = (WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.REPLACE)
+
+
+def plan(definition: ProcessDefinition) -> WriteOrder:
+    """Return the plan of a process. A replication orders its own changes."""
+    every = list(step_roles.nested(definition.steps))
+    if definition.row_shape or not any(map(_names_records, every)):
+        return WriteOrder()
+    return _Analysis(definition, every).plan()
+
+
+def _names_records(step: StepNode) -> bool:
+    declared = step.writes
+    if not step_roles.delivers(step) or declared.kind not in _REPLACING or declared.is_private:
+        return False
+    is_table = declared.kind is WriteKind.REPLACE and step.joins_rows
+    return bool(
+        step.record_key or declared.records or (is_table and step.component.has_fixed_target)
+    )
+
+
+class _Analysis:
+    def __init__(self, definition: ProcessDefinition, every: list[StepNode]) -> None:
+        self._definition, self._top, self._every = definition, definition.steps, every
+        self._lineage = Lineage(definition)
+        self._steps = {one.path: one for one in definition.all_steps()}
+        self._deletions = {
+            one.path: [x for x in rereads.removing_steps(every, one) if _names_records(x)]
+            for one in every
+        }
+        """For each write, the steps that first delete its rows by the key of their parent."""
+
+    def plan(self) -> WriteOrder:
+        ordered = [one for one in self._every if _names_records(one) or self._parent(one)]
+        writes = {one.path: self._write(one) for one in ordered if not self._is_temporary(one)}
+        allows_overlap = self._definition.options.overlap == "allow"
+        return WriteOrder(
+            writes=writes,
+            reads=frozenset(filter(None, map(self._current_read, ordered))),
+            input_key=None if allows_overlap else self._input_key(list(writes.values())),
+            allows_overlap=allows_overlap,
+            has_messages=self._definition.trigger.batches_messages,
+        )
+
+    def _write(self, step: StepNode) -> OrderedWrite:
+        declared, parent = step.writes, self._parent(step)
+        earlier = list(step_roles.before(self._top, step.path))
+        children = [one for one in self._every if step in self._deletions[one.path]]
+        is_repeated = any(
+            one.spec.per == "block:rounds" and step_roles.is_inside(step.path, one)
+            for one in self._every
+        )
+        is_tabular = declared.is_tabular and step.record_key is None
+        return OrderedWrite(
+            step=step,
+            index=self._every.index(step),
+            target=f"{step.connection or ''} {' '.join(declared.targets)}",
+            is_tabular=is_tabular,
+            key=_folded(declared.key if is_tabular and _names_records(step) else ()),
+            parent_key=_folded(parent.writes.key if parent else ()),
+            follows_read=any(map(self._current_read, (step, *children))),
+            follows_list=any(one.path in self._definition.rereads.reads for one in earlier),
+            is_repeated=is_repeated,
+            is_reordered=is_repeated or any(one.capabilities.sorts_rows for one in earlier),
+            is_interleaved=self._definition.batching.orders_writes,
+            takes_list=declared.kind is WriteKind.REPLACE,
+            reapplies=step.effect is Effect.IDEMPOTENT and step.capabilities.reapplies_writes,
+            can_skip=step.output.mode is OutputMode.KEEP or bool(declared.skipped_result),
+            is_opaque=self._is_opaque(step) or (parent is not None and self._is_opaque(parent)),
+        )
+
+    def _parent(self, step: StepNode) -> StepNode | None:
+        """Return the deletion whose record the step's rows belong to."""
+        deletions = self._deletions[step.path]
+        is_pair = len(deletions) == 1 and all(
+            one.writes.is_tabular and not one.record_key for one in (step, *deletions)
+        )
+        return deletions[0] if is_pair else None
+
+    def _is_temporary(self, step: StepNode) -> bool:
+        """Return whether a later step moves what the step has written, and so needs it."""
+        return (
+            not step.writes.consumes
+            and not step.writes.key_sources
+            and any(
+                one.writes.consumes and one.connection == step.connection
+                for one in step_roles.after(self._top, step.path)
+            )
+        )
+
+    def _is_opaque(self, step: StepNode) -> bool:
+        # Without the deletion, a statement that cannot be left out would add its rows twice.
+        children = (x for x in self._every if step in self._deletions[x.path])
+        unkeyed = (x for x in children if not (self._parent(x) or _names_records(x)))
+        is_needed = any(x.writes.kind is not WriteKind.SEND for x in unkeyed)
+        return bool(step.undo) or is_needed or self._may_accumulate(step)
+
+    def _may_accumulate(self, step: StepNode) -> bool:
+        """Return whether the values may come from a lookup of the record itself, like a counter."""
+        if self._current_read(step):
+            return False
+        key = _union(self._key(step))
+        lookups = (self._steps[path] for path in self._lineage.of_result(step).reads - key.reads)
+        return any(
+            one.connection == step.connection and self._inputs(one) <= key.inputs
+            for one in lookups
+            if one in self._every and not step_roles.delivers(one)
+        )
+
+    def _inputs(self, step: StepNode) -> frozenset[tuple[str, ...]]:
+        return self._lineage.of_result(step).inputs
+
+    def _current_read(self, step: StepNode) -> str:
+        """Return the read whose present data the step writes, if it writes nothing older."""
+        used = self._lineage.of_result(step)
+        for one in filter(step_roles.reads, step_roles.before(self._top, step.path)):
+            if one.output.mode is OutputMode.REPLACE and one.path in used.reads:
+                is_current = one.spec.reads_current or not any(expressions_in(one.config))
+                is_source = one.effect is Effect.PURE and used.inputs <= self._inputs(one)
+                return one.path if is_current and is_source else ""
+        return ""
+
+    def _key(self, step: StepNode) -> list[Origin]:
+        sources = (step.record_key,) if step.record_key else step.writes.key_sources
+        return [
+            self._lineage.of_field(step, one)
+            if isinstance(one, str)
+            else self._lineage.of_setting(step, one)
+            for one in sources
+        ]
+
+    def _input_key(self, writes: list[OrderedWrite]) -> InputKey | None:
+        keys = [self._key(self._parent(one.step) or one.step) for one in writes]
+        # A late write that cannot be left out relies on the queue, so its key comes first.
+        strict = [
+            key
+            for key, one in zip(keys, writes, strict=True)
+            if one.is_opaque or one.step.writes.is_partial or not one.can_skip
+            if _union(key).inputs
+            if not any(step_roles.delivers(self._steps[path]) for path in _union(key).reads)
+        ]
+        copies = [
+            {one.source for one in key if one.source and not one.is_converted} for key in keys
+        ]
+        if shared := set.intersection(*copies) if copies else None:
+            # Two steps could still reach one record through different columns or paths.
+            shapes = {
+                (x.target, x.parent_key or x.key, *(y.source for y in key))
+                for x, key in zip(writes, keys, strict=True)
+            }
+            is_exact = len(shapes) == len({one.target for one in writes})
+            return InputKey(_encoded(shared), is_exact, bool(strict))
+        inputs = next(filter(None, (_union(key).inputs for key in strict or keys)), None)
+        return (
+            InputKey(_encoded(inputs), is_exact=False, is_required=bool(strict)) if inputs else None
+        )
+
+
+def _union(each: Iterable[Origin]) -> Origin:
+    return origins.computed(map(origins.Value, each)).origin
+
+
+def _folded(names: Iterable[str]) -> frozenset[str]:
+    return frozenset(map(str.casefold, names))
+
+
+def _encoded(paths: Iterable[tuple[str, ...]]) -> list[tuple[str, ...]]:
+    """Return the paths within an encoded document."""
+    return sorted(
+        ("properties", *one[1:]) if one[:1] == (origins.PROPERTIES,) else ("value", *one)
+        for one in paths
+    )

@@ -1,0 +1,29 @@
+"""Describe a keyed write, so that the worker can place it among the other writes of its records."""
+
+from molecule.engine.flow import step_contexts
+from molecule.engine.protocol.instructions import WriteFacts
+from molecule.engine.state.frames import Effects
+from molecule.engine.state.run_state import Run
+
+
+def describe(run: Run, frame: Effects) -> WriteFacts | None:
+    """Return the facts about the current request, or None if its order does not matter."""
+    definition, node = run.process.definition, frame.node
+    plans = definition.write_order.writes
+    plan = plans.get(node.path)
+    # The first request of an ordered batch carries the writes of all its steps.
+    if plan is None and not (plans and definition.batching.orders_writes):
+        return None
+    document = frame.sequence.documents[frame.next]
+    suffix = step_contexts.key_suffix(run, frame.sequence)
+    is_repeated = plan is not None and plan.is_repeated
+    renewal = run.key_renewal if plan is not None and plan.follows_list else ""
+    edit = document.id.partition(".")[0].partition("~")[2]
+    return WriteFacts(
+        document,
+        step_contexts.names(run, frame.sequence, document) if node.record_key else None,
+        edit + (("" if is_repeated else suffix) or renewal or ""),
+        suffix if is_repeated else "",
+        run.is_redrive,
+        bool(run.dead_letter_count or run.caught_errors),
+    )

@@ -1,0 +1,1 @@
+"""Check each keyed write against the write log, so that it replaces no newer data."""

@@ -1,0 +1,292 @@
+"""List and remove the records of a request, in each form that a request can have."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Any
+
+from molecule.component.contract import Receipt, Reply, RowKeys
+from molecule.component.writes import WrittenRecord
+from molecule.data.batches.ordered_writes import OrderedReply, OrderedRequest
+from molecule.data.rows.row_batches import Rows
+from molecule.definition.process.model import OrderedWrite
+from molecule.engine.flow import selection
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import BatchWrite, JointWrite, PerformRequest
+from molecule.engine.protocol.rejected_records import JointReply
+from molecule.expression.names import Names
+from molecule.model.document import Document, count_documents
+from molecule.model.errors import StepError
+from molecule.worker.spilling.batch_store import BatchStore
+from molecule.worker.steps import step_calls, write_preparation
+from molecule.worker.steps.extension_calls import adapted
+from molecule.worker.steps.row_steps import context_for
+from molecule.worker.write_order import request_records
+from molecule.worker.write_order.decisions import Action, Verdict
+from molecule.worker.write_order.write_entries import Records
+
+Edits = Mapping[int, Mapping[int, Verdict]]
+"""The verdicts by the indexes in `Records.rows`."""
+
+
+@dataclass(slots=True)
+class Part:
+    """The records of one step in a request."""
+
+    plan: OrderedWrite
+    records: Records
+
+
+class RequestForm(ABC):
+    """A request. Its constructor raises `StepError` if a document cannot be prepared."""
+
+    item: PerformRequest
+    parts: list[Part]
+
+    @abstractmethod
+    def without(self, edits: Edits) -> PerformRequest | None:
+        """Return the request with only what remains of its records, or None if nothing does."""
+
+    @abstractmethod
+    def completed(self, reply: Reply | None) -> Reply:
+        """Return the reply for the whole request, given that to the result of `without`."""
+
+    def refusal(self, failures: dict[int, Failure]) -> Failure | None:
+        """Return the failure of a request with these refused documents."""
+        return failures[min(failures)]
+
+    def located(self, failure: Failure) -> Failure:
+        """Return the failure of the whole request, given that of the result of `without`."""
+        return failure
+
+    def unwritten(self, _reply: Reply, /) -> set[int]:
+        """Return the documents that a successful request has not written."""
+        return set()
+
+
+class SingleRequest(RequestForm):
+    """One document, and the following ones if the step writes ahead."""
+
+    def __init__(
+        self, plan: OrderedWrite, item: PerformRequest, document: Document, names: Names | None
+    ) -> None:
+        self.item, self._plan, self._skipped = item, plan, 0
+        if names is not None:
+            self.item = replace(item, upcoming=(), upcoming_keys=())
+            declared = [_own_key(plan, document, names)]
+            records = request_records.of_declared(plan, declared, [document.id])
+        else:
+            documents = [document.id, *(key.rpartition("/")[2] for key in item.upcoming_keys)]
+            requests = [item.request, *item.upcoming][: len(documents)]
+            records = request_records.of_requests(plan, requests, documents[: len(requests)])
+        self.parts = [Part(plan, records)]
+
+    def without(self, edits: Edits) -> PerformRequest | None:
+        """Send the first document alone. The others get requests of their own."""
+        request = self.item.request
+        if 0 in edits:
+            body, self._skipped = _edited(self._plan, request.body, edits[0])
+            if body is None:
+                return None
+            request = replace(request, body=body)
+        return replace(self.item, request=request, upcoming=(), upcoming_keys=())
+
+    def completed(self, reply: Reply | None) -> Reply:
+        """Count the skipped rows."""
+        reply = reply or Reply(self._plan.step.writes.skipped_result, receipt=Receipt(0, 0))
+        return replace(reply, receipt=_with_skipped(reply.receipt, self._skipped))
+
+    def refusal(self, failures: dict[int, Failure]) -> Failure | None:
+        """Fail only for the first document."""
+        return failures.get(0)
+
+    def unwritten(self, reply: Reply, /) -> set[int]:
+        """Return the following documents that the reply does not answer."""
+        answered = {at for at, one in enumerate(reply.upcoming, 1) if one is not None}
+        return set(range(1, len(self.item.upcoming_keys) + 1)) - answered
+
+
+class BatchRequest(RequestForm):
+    """Several documents in one transaction."""
+
+    def __init__(
+        self, plan: OrderedWrite, item: PerformRequest, write: BatchWrite, store: BatchStore
+    ) -> None:
+        rows = write_preparation.load(write, store)
+        prepared = write_preparation.prepare_loaded(item.step, write, rows)
+        self._plan, self._write, self._prepared = plan, write, prepared
+        self._kept: list[int] = []
+        self._skipped = 0
+        self.item = replace(item, write=write_preparation.ReadyWrite.of(write, prepared))
+        ids = rows.document_ids()
+        documents: list[str] = [ids[at] for at in prepared.indexes]
+        if plan.step.record_key is None:
+            records = request_records.of_rows(plan, prepared.rows, documents)
+        else:
+            names_of = write.names_of or (lambda x: context_for(write.context, x.properties).names)
+            chosen = rows.take(prepared.indexes).documents()
+            declared = [_own_key(plan, one, names_of(one)) for one in chosen]
+            records = request_records.of_declared(plan, declared, documents)
+        self.parts = [Part(plan, records)]
+
+    def without(self, edits: Edits) -> PerformRequest | None:
+        """Prepare the remaining rows."""
+        old, bodies = self._prepared, list(self._prepared.rows.values())
+        for at, verdicts in edits.items():
+            bodies[at], count = _edited(self._plan, bodies[at], verdicts)
+            self._skipped += count
+        self._kept = kept = [at for at, body in enumerate(bodies) if body is not None]
+        if not kept:
+            return None
+        types, keys = old.rows.row_types(), old.keys.all()
+        rows = Rows(len(kept)).with_typed_values(
+            [bodies[x] for x in kept], [types[x] for x in kept]
+        )
+        remaining = write_preparation.PreparedWrite(
+            rows, RowKeys(old.keys.scope, [keys[x] for x in kept]), [old.indexes[x] for x in kept]
+        )
+        return replace(self.item, write=write_preparation.ReadyWrite.of(self._write, remaining))
+
+    def completed(self, reply: Reply | None) -> Reply:
+        """Count and locate the skipped rows."""
+        reply = reply or Reply(receipt=Receipt(0, 0))
+        receipt, count = _with_skipped(reply.receipt, self._skipped), len(self._prepared.rows)
+        if receipt and reply.receipt and receipt.sent == count:
+            written = set(self._kept).difference(self._kept[x] for x in reply.receipt.skipped_at)
+            receipt = replace(
+                receipt, skipped_at=tuple(x for x in range(count) if x not in written)
+            )
+        return replace(reply, receipt=receipt)
+
+    def refusal(self, failures: dict[int, Failure]) -> Failure:
+        """List the refused rows, so that the others are sent again."""
+        return self._prepared.located(_listing(failures))
+
+
+class JointRequest(RequestForm):
+    """A step's whole list in one commit."""
+
+    def __init__(
+        self,
+        plan: OrderedWrite,
+        item: PerformRequest,
+        joint: JointWrite,
+        first: Document,
+        store: BatchStore,
+    ) -> None:
+        self.item, self._plan, self._joint = item, plan, joint
+        self._documents: list[str] = [first.id]
+        self._positions, requests, step = [0], [item.request], item.step
+        others = step_calls.expanded(joint.documents if step.writes.records else (), store)
+        for position, document in enumerate(others, 1):
+            context = replace(joint.context, names=joint.names_of(document))
+            with suppress(StepError):  # The write itself reports it.
+                if selection.holds(step, document, context.names):
+                    requests.append(adapted(step.component).prepare(document, context))
+                    self._documents.append(document.id)
+                    self._positions.append(position)
+        self.parts = [Part(plan, request_records.of_requests(plan, requests, self._documents))]
+
+    def without(self, edits: Edits) -> PerformRequest | None:
+        """Let the skipped documents bypass the step."""
+        listed, path = self._joint.listed, self.item.step.path
+        if listed is None or (self._plan.takes_list and len(edits) == len(self._documents)):
+            return None
+        names = (f"{path} {one}" for one in self._documents)
+        skipped = {one for at, one in enumerate(names) if at in edits or one in listed.skipped}
+        joint = replace(self._joint, listed=replace(listed, skipped=skipped))
+        return replace(self.item, joint=joint)
+
+    def completed(self, reply: Reply | None) -> Reply:
+        """Report an unsent list as skipped."""
+        count = 1 + count_documents(self._joint.documents)
+        return reply or JointReply(refused={}, members={}, skipped=frozenset(range(count)))
+
+    def unwritten(self, reply: Reply, /) -> set[int]:
+        """Return the refused and the skipped documents."""
+        if not isinstance(reply, JointReply) or self.item.step.writes.records is None:
+            return set()
+        missing = reply.skipped.union(reply.refused)
+        return {at for at, position in enumerate(self._positions) if position in missing}
+
+
+class InterleavedRequest(RequestForm):
+    """The writes of several steps, in the order of their messages."""
+
+    def __init__(
+        self, plans: Mapping[str, OrderedWrite], item: PerformRequest, request: OrderedRequest
+    ) -> None:
+        self.item, self._plans, self._request, self.parts = item, plans, request, []
+        self._kept: Sequence[int] = ()
+        self._skipped: dict[int, int] = {}
+        changes = request.changes
+        for path, plan in plans.items():
+            if own := [at for at, one in enumerate(changes) if one.step.path == path]:
+                bodies = Rows.of_values([changes[at].body for at in own])
+                records = request_records.of_rows(plan, bodies, [changes[x].document for x in own])
+                records.rows = [(own[at], member) for at, member in records.rows]
+                self.parts.append(Part(plan, records))
+
+    def without(self, edits: Edits) -> PerformRequest | None:
+        """Keep the remaining changes."""
+        changes = list(self._request.changes)
+        for at, verdicts in edits.items():
+            plan = self._plans[changes[at].step.path]
+            body, self._skipped[at] = _edited(plan, changes[at].body, verdicts)
+            changes[at] = changes[at]._replace(body=body)
+        self._kept = [at for at, one in enumerate(changes) if one.body is not None]
+        kept = [changes[at] for at in self._kept]
+        request = replace(self._request, changes=kept, body=[one.body for one in kept])
+        return replace(self.item, request=request) if kept else None
+
+    def completed(self, reply: Reply | None) -> Reply:
+        """Add a receipt for each change with skipped rows."""
+        whole = reply if isinstance(reply, OrderedReply) else OrderedReply()
+        receipts = {self._kept[at]: one for at, one in whole.receipts.items()}
+        for at, count in self._skipped.items():
+            sent = self._request.changes[at].row_count - count
+            receipts[at] = _with_skipped(receipts.get(at, Receipt(sent, sent)), count)
+        return replace(whole, receipts=receipts)
+
+    def refusal(self, failures: dict[int, Failure]) -> Failure:
+        """List the refused changes."""
+        return _listing(failures)
+
+    def located(self, failure: Failure) -> Failure:
+        """Restore the indexes of the changes."""
+        refused = {self._kept[at]: one for at, one in (failure.refused or {}).items()}
+        row = None if failure.row is None else self._kept[failure.row]
+        return replace(failure, row=row, refused=refused or None)
+
+
+def _own_key(plan: OrderedWrite, document: Document, names: Names) -> list[WrittenRecord]:
+    key = plan.step.record_key
+    return [WrittenRecord(key.text(document, names))] if key else []
+
+
+def _listing(failures: dict[int, Failure]) -> Failure:
+    return replace(failures[min(failures)], row=min(failures), refused=failures)
+
+
+def _edited(plan: OrderedWrite, body: Any, verdicts: Mapping[int, Verdict]) -> tuple[Any, int]:
+    """Return what remains of a document's body, or None, and the number of skipped rows."""
+    if not plan.is_tabular:
+        return None, len(verdicts)
+    rows, kept = body if isinstance(body, list) else [body], []
+    for at, row in enumerate(rows):
+        if at not in verdicts:
+            kept.append(row)
+        elif verdicts[at].action is Action.NARROW:
+            replaced = verdicts[at].replaced
+            kept.append({name: one for name, one in row.items() if name.casefold() not in replaced})
+    remaining = kept if isinstance(body, list) else kept and kept[0]
+    return remaining or None, len(rows) - len(kept)
+
+
+def _with_skipped(receipt: Receipt | None, count: int) -> Receipt | None:
+    if receipt is None or not count:
+        return receipt
+    return replace(
+        receipt, sent=receipt.sent + count, skipped=receipt.skipped + count, skipped_at=()
+    )

@@ -1,0 +1,109 @@
+"""Encode the records of a request for the write log, which holds digests and no values."""
+
+import zlib
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from hashlib import blake2b
+from typing import Final, NamedTuple
+
+import orjson
+
+from molecule.data.types.loose_keys import loose_text
+from molecule.model.records.write_claims import DIGEST_BYTES
+from molecule.wire.v1.write_log_pb2 import WriteEntry
+
+Fields = tuple[str, ...] | None
+"""As in `WrittenRecord`."""
+CHILD: Final = ("",)
+"""The fields of a write that adds a child to a record, and replaces nothing."""
+_COMPRESSED_FROM: Final = 512
+
+
+class Author(NamedTuple):
+    """The step and the run that have sent a request."""
+
+    step: str
+    step_index: int
+    target: str
+    reading: str
+    """Document ids name the same rows only within one reading of an input."""
+    is_redrive: bool
+
+
+@dataclass(slots=True)
+class Records:
+    """The records of a request, by column. Only the last two lists are not logged."""
+
+    digests: list[bytes] = field(default_factory=list)
+    documents: list[str] = field(default_factory=list)
+    fields: list[Fields] = field(default_factory=list)
+    spellings: list[int] = field(default_factory=list)
+    """Tells apart the keys of one digest, such as `a` and `A`. Odd for accents and padding."""
+    values: list[Sequence[int]] = field(default_factory=list)
+    """A checksum of each field, or of the whole record. Empty if the values are unknown."""
+    keys: list[tuple[object, ...]] = field(default_factory=list)
+    rows: list[tuple[int, int]] = field(default_factory=list)
+    """The index of each record's document in the request, and of its row in that document."""
+
+    def add_keys(self, target: str, keys: list[tuple[object, ...]], *, is_loose: bool) -> None:
+        """Extend the three lists that follow from the keys."""
+        exact = ["\0".join(map(str, key)) for key in keys]
+        loose = ["\0".join(map(loose_text, key)) for key in keys] if is_loose else exact
+        self.keys += keys
+        self.digests += [
+            blake2b(_encode(f"{target}\0{one}"), digest_size=DIGEST_BYTES).digest() for one in loose
+        ]
+        self.spellings += [0] * len(keys) if exact == loose else map(_spelling, exact, loose)
+
+
+def _encode(text: str) -> bytes:
+    return text.encode(errors="surrogatepass")
+
+
+def _spelling(exact: str, loose: str) -> int:
+    if exact == loose:
+        return 0
+    is_plain = exact.isascii() and all(one == one.strip() for one in exact.split("\0"))
+    return 2 * zlib.crc32(_encode(exact)) + 2 + (not is_plain)
+
+
+def checksum(value: object) -> int:
+    """Return the form in which values are compared."""
+    return zlib.crc32(value if isinstance(value, bytes) else _encode(repr(value)))
+
+
+def encode(author: Author, records: Records, only: Sequence[int] | None = None) -> WriteEntry:
+    """Return the entry for all records, or for those at the indexes in `only`."""
+    if only is not None:
+        records = Records(
+            [records.digests[at] for at in only],
+            [records.documents[at] for at in only],
+            [records.fields[at] for at in only],
+            [records.spellings[at] for at in only],
+            [records.values[at] for at in only],
+        )
+    shapes = {one: at for at, one in enumerate(dict.fromkeys(records.fields))}
+    details = orjson.dumps(
+        [
+            tuple(author),
+            records.documents,
+            list(shapes),
+            [shapes[one] for one in records.fields] if len(shapes) > 1 else 0,
+            records.spellings if any(records.spellings) else 0,
+            records.values if any(records.values) else 0,
+        ]
+    )
+    if len(details) >= _COMPRESSED_FROM:
+        details = zlib.compress(details, 1)
+    return WriteEntry(records=b"".join(records.digests), details=details)
+
+
+def decode(entry: WriteEntry) -> tuple[Author, Records]:
+    """Reverse `encode`, except for the digests."""
+    details = entry.details if entry.details[:1] == b"[" else zlib.decompress(entry.details)
+    author, documents, listed, numbers, spellings, values = orjson.loads(details)
+    shapes, count = [None if one is None else tuple(one) for one in listed], len(documents)
+    fields = [shapes[at] for at in numbers] if numbers else shapes * count
+    return Author(*author), Records(
+        [], documents, fields, spellings or [0] * count, values or [()] * count
+    )

@@ -1,0 +1,332 @@
+"""Send each keyed write under a claim, without the parts that newer writes have replaced."""
+
+import asyncio
+from collections import Counter, defaultdict
+from collections.abc import Callable, Coroutine, Iterable
+from dataclasses import replace
+from typing import Any, Final, TypeVar
+
+from molecule.component.contract import Reply
+from molecule.data.batches.ordered_writes import OrderedRequest
+from molecule.definition.process.model import OrderedWrite, WriteOrder
+from molecule.engine.operations import retries
+from molecule.engine.protocol import failures
+from molecule.engine.protocol.events import Event, RequestDelayed, RequestFailed, RequestPerformed
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.protocol.instructions import PerformRequest, WriteFacts
+from molecule.model.document import count_documents
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import MoleculeError, StepError
+from molecule.model.naming import part_ids
+from molecule.model.records.write_claims import OUTDATED
+from molecule.wire.v1 import worker_pb2 as w
+from molecule.wire.v1.write_log_pb2 import WriteEntry
+from molecule.worker.runtime.opened_process import OpenedProcess
+from molecule.worker.steps.long_lists import LongLists
+from molecule.worker.write_order import decisions, request_forms, write_entries
+from molecule.worker.write_order.decisions import Action, LateWrite, Verdict
+from molecule.worker.write_order.log_client import NewerEntries, WriteLogClient
+from molecule.worker.write_order.request_forms import Part, RequestForm
+from molecule.worker.write_order.write_entries import Author, Records
+
+Send = Callable[[PerformRequest, OpenedProcess], Coroutine[Any, Any, Event]]
+_T = TypeVar("_T")
+
+_UNCONTESTED_MAX: Final = 1_000
+"""A load that runs alone logs only that it has written more records than this."""
+_ENTRY_RECORDS_MAX: Final = 100_000
+_INLINE_MAX: Final = 16
+_PAUSES_S: Final = (0.005, 0.015, 0.04, 0.1, 0.25)
+_LEFT_OUT: Final = "left out data that newer writes have replaced"
+_UNORDERED: Final = (
+    "warning: an execution with a newer input has already written to the same record, and this "
+    "write may have replaced its data; set `options.concurrency.by` to run them in order"
+)
+
+
+class WriteGuard:
+    """Wraps the sender of one attempt."""
+
+    def __init__(
+        self,
+        send: Send,
+        log: WriteLogClient,
+        plans: WriteOrder,
+        order: w.RunExecution,
+        *,
+        lists: LongLists,
+        now_ms: Callable[[], int],
+    ) -> None:
+        self._send, self._log, self._plans, self._order = send, log, plans, order
+        self._lists, self._now_ms = lists, now_ms
+        whole = part_ids.parent_of(order.execution) or order.execution
+        self._origin = order.origin or whole
+        self._is_repair = self._origin != whole or bool(order.set_aside_from)
+        self._is_repeat = self._is_repair or order.attempt > 1
+        self._has_failed = False
+        self._written = self._waits = 0
+        self._unlisted: set[str] = set()
+        """The steps that have logged a write without its records."""
+
+    async def perform(self, item: PerformRequest, opened: OpenedProcess) -> Event:
+        """Send a request, and return the resulting event."""
+        facts, plan = item.facts, self._plans.writes.get(item.step.path)
+        if facts is None or not (plan or isinstance(item.request, OrderedRequest)):
+            event = await self._send(item, opened)
+            if item.step.path in self._plans.reads and isinstance(event, RequestPerformed):
+                self._log.on_read()
+            return event
+        # A failed row may come back, so the rows after it must be in the log before they are sent.
+        self._has_failed |= facts.has_failures
+        count = _count(item)
+        self._written += count
+        is_long = self._written > _UNCONTESTED_MAX and not self._plans.has_messages
+        if plan and is_long and count and not self._needs_claim():
+            return await self._send_unlisted(plan, item, facts, opened)
+        try:
+            form, entries = await self._computed(item, lambda: self._list(item, facts))
+        except StepError as error:
+            self._has_failed = True
+            return self._refused(item, opened, failures.from_error(error))
+        if self._needs_claim():
+            event = await self._claim_and_send(form, entries, facts, opened)
+        else:
+            for entry in entries:
+                self._log.start_unclaimed(entry)
+            event = await self._send(form.item, opened)
+        self._end(form, entries, facts, event)
+        return event
+
+    def _needs_claim(self) -> bool:
+        is_unordered = self._plans.allows_overlap and not self._is_repeat
+        return self._has_failed or not (self._log.is_exclusive or is_unordered)
+
+    async def _computed(self, item: PerformRequest, work: Callable[[], _T]) -> _T:
+        is_small = item.write is None and item.joint is None and _count(item) <= _INLINE_MAX
+        return work() if is_small else await self._lists.in_thread(work)
+
+    async def _send_unlisted(
+        self, plan: OrderedWrite, item: PerformRequest, facts: WriteFacts, opened: OpenedProcess
+    ) -> Event:
+        entry = _entry(Part(plan, Records()), facts)
+        self._log.start_unclaimed(entry)
+        event = await self._send(item, opened)
+        self._has_failed |= isinstance(event, RequestFailed)
+        if item.step.path in self._unlisted:
+            self._log.discard(entry)
+        else:
+            self._unlisted.add(item.step.path)
+            self._log.end(entry, WriteEntry.UNKNOWN)
+        return event
+
+    def _list(
+        self, item: PerformRequest, facts: WriteFacts
+    ) -> tuple[RequestForm, list[WriteEntry]]:
+        plans, path = self._plans.writes, item.step.path
+        form: RequestForm
+        if isinstance(item.request, OrderedRequest):
+            form = request_forms.InterleavedRequest(plans, item, item.request)
+        elif item.write is not None:
+            form = request_forms.BatchRequest(plans[path], item, item.write, self._lists.store)
+        elif item.joint is not None and item.joint.listed is not None:
+            store = self._lists.store
+            form = request_forms.JointRequest(plans[path], item, item.joint, facts.document, store)
+        else:
+            form = request_forms.SingleRequest(plans[path], item, facts.document, facts.names)
+        form.parts = [part for part in form.parts if part.records.digests]
+        for part in form.parts if facts.iteration else ():
+            part.records.documents = [one + facts.iteration for one in part.records.documents]
+        return form, [_entry(part, facts) for part in form.parts]
+
+    async def _claim_and_send(
+        self, form: RequestForm, entries: list[WriteEntry], facts: WriteFacts, opened: OpenedProcess
+    ) -> Event:
+        item, verdicts = form.item, []
+        for at, (part, entry) in enumerate(zip(form.parts, entries, strict=True)):
+            newer = await self._log.claim(entry, wants_own_input=self._is_repeat)
+            if newer is None:
+                del entries[at:]
+                await asyncio.sleep(_PAUSES_S[min(self._waits, len(_PAUSES_S) - 1)])
+                self._waits += 1
+                return RequestDelayed(item.call, self._now_ms())
+            try:
+                verdicts.append(await self._decide(part, newer, facts, opened))
+            except StepError as error:
+                del entries[at + 1 :]
+                return self._refused(item, opened, failures.from_error(error))
+        self._waits = 0
+        if not any(verdicts):
+            return await self._send(item, opened)
+        return await self._send_remainder(form, verdicts, opened)
+
+    async def _decide(
+        self, part: Part, newer: NewerEntries, facts: WriteFacts, opened: OpenedProcess
+    ) -> dict[int, Verdict]:
+        plan, records, entries = part.plan, part.records, list(newer.entries.values())
+        if self._plans.allows_overlap and not self._is_repair:
+            entries = [one for one in entries if one.origin == self._origin]
+        if not (entries or newer.is_truncated):
+            return {}
+        logged = await asyncio.to_thread(decisions.history, entries, records.digests)
+        variants = [
+            key
+            for key, digest, own in zip(
+                records.keys, records.digests, records.spellings, strict=True
+            )
+            if any(one.spelling != own for one in logged.get(digest, ()))
+        ]
+        equates = bool(variants) and await _equates_spellings(plan, variants, opened)
+        late = LateWrite(
+            plan, _author(plan, facts), records, self._origin, self._order.set_aside_from
+        )
+        verdicts = await asyncio.to_thread(late.verdicts, logged, equates_spellings=equates)
+        unknown = _unlisted_writer(plan, (one for one in entries if one.origin != self._origin))
+        if unknown or newer.is_truncated:
+            for at in range(len(records.digests)):
+                if at not in verdicts or verdicts[at].action is Action.NARROW:
+                    verdicts[at] = Verdict(Action.UNCLEAR, unknown)
+        return verdicts
+
+    async def _send_remainder(
+        self, form: RequestForm, verdicts: list[dict[int, Verdict]], opened: OpenedProcess
+    ) -> Event:
+        edits: dict[int, dict[int, Verdict]] = defaultdict(dict)
+        refused, notes = dict[int, Failure](), dict[str, None]()
+        for part, own in zip(form.parts, verdicts, strict=True):
+            for at, verdict in _with_whole_documents(part, own).items():
+                document, row = part.records.rows[at]
+                if verdict.action in (Action.SKIP, Action.NARROW):
+                    notes[_LEFT_OUT] = None
+                elif self._order.may_overwrite:
+                    continue
+                elif self._must_refuse(verdict):
+                    refused[document] = _outdated(part, at, verdict)
+                else:
+                    notes[_UNORDERED] = None
+                    continue
+                if verdict.action is Action.SKIP or row not in edits[document]:
+                    edits[document][row] = verdict
+        if refused and (failure := form.refusal(refused)):
+            return self._refused(form.item, opened, failure)
+        remainder = await self._computed(form.item, lambda: form.without(edits))
+        event = await self._send(remainder, opened) if remainder else None
+        if isinstance(event, RequestFailed):
+            return replace(event, failure=form.located(event.failure))
+        if event is not None and not isinstance(event, RequestPerformed):
+            return event
+        reply = form.completed(event.reply if event else None)
+        reply = replace(reply, detail="; ".join(filter(None, (reply.detail, *notes))))
+        if event is None:
+            return RequestPerformed(form.item.call, self._now_ms(), 0, reply)
+        return replace(event, reply=reply)
+
+    def _must_refuse(self, verdict: Verdict) -> bool:
+        # A first run fails only for a certain conflict. While its caller still waits, the newer
+        # request overlaps with this one, so either order is right.
+        is_certain = verdict.action is Action.REFUSE and self._order.waits_for_targets
+        return self._is_repair or is_certain
+
+    def _refused(self, item: PerformRequest, opened: OpenedProcess, failure: Failure) -> Event:
+        failure = opened.redact_failure(item.step, failure.at(item.step.path))
+        return RequestFailed(item.call, self._now_ms(), 0, failure, sent=False)
+
+    def _end(
+        self, form: RequestForm, entries: list[WriteEntry], facts: WriteFacts, event: Event
+    ) -> None:
+        outcome, unwritten = WriteEntry.REFUSED, set[int]()
+        if isinstance(event, RequestFailed):
+            self._has_failed = True
+            if not retries.is_certainly_not_done(event.failure, sent=event.sent):
+                outcome = WriteEntry.UNKNOWN
+        elif isinstance(event, RequestPerformed) and not _was_ignored(form.item, event.reply):
+            outcome, unwritten = WriteEntry.WRITTEN, form.unwritten(event.reply)
+        for part, entry in zip(form.parts, entries, strict=False):
+            self._log.end(entry, WriteEntry.REFUSED if unwritten else outcome)
+            rows = enumerate(part.records.rows if unwritten else ())
+            if written := [at for at, (document, _) in rows if document not in unwritten]:
+                self._log.start_unclaimed(subset := _entry(part, facts, written))
+                self._log.end(subset, outcome)
+
+
+def _count(item: PerformRequest) -> int:
+    """Estimate the records of a request. The replacement of a whole table counts as none."""
+    if item.joint is not None:
+        return 1 + count_documents(item.joint.documents) if item.step.writes.records else 0
+    if item.write is not None:
+        return count_documents(item.write.documents)
+    body = item.request.body
+    return len(body) if isinstance(body, list) else 1 + len(item.upcoming_keys)
+
+
+def _author(plan: OrderedWrite, facts: WriteFacts) -> Author:
+    return Author(plan.step.path, plan.index, plan.target, facts.reading, facts.is_redrive)
+
+
+def _entry(part: Part, facts: WriteFacts, only: list[int] | None = None) -> WriteEntry:
+    records = part.records
+    if len(records.digests) > _ENTRY_RECORDS_MAX:
+        records, only = Records(), None
+    entry = write_entries.encode(_author(part.plan, facts), records, only)
+    entry.follows_read = part.plan.follows_read
+    entry.is_shared = records.fields.count(None) == len(records.fields) > 0
+    return entry
+
+
+def _was_ignored(item: PerformRequest, reply: Reply) -> bool:
+    """Return whether the target knew the step's own effect key, as for an input that was resent."""
+    receipt = reply.receipt
+    is_repeat = receipt is not None and 0 < receipt.sent == receipt.already_written
+    return is_repeat and item.step.effect_key is not None and not item.may_repeat
+
+
+def _unlisted_writer(plan: OrderedWrite, entries: Iterable[WriteEntry]) -> str:
+    """Return an execution that has written newer data to the target, without listing it."""
+    unlisted = (x for x in entries if x.is_newer and not x.records and x.outcome != x.REFUSED)
+    return next(
+        (x.origin for x in unlisted if write_entries.decode(x)[0].target == plan.target), ""
+    )
+
+
+async def _equates_spellings(
+    plan: OrderedWrite, keys: list[tuple[object, ...]], opened: OpenedProcess
+) -> bool:
+    """Ask the target whether it takes keys such as `7` and `007`, or `a` and `A`, for one."""
+    if (probe := plan.step.writes.equates_spellings) is None:
+        return False
+    names = sorted(plan.key or plan.parent_key)
+    rows = [dict(zip(names, key, strict=True)) for key in keys if len(key) == len(names)]
+    try:
+        return await probe(await opened.client_of(plan.step), rows[:_INLINE_MAX])
+    except StepError:
+        raise
+    except (MoleculeError, OSError) as error:
+        raise StepError(str(error), error_class=ErrorClass.TRANSIENT_DEFINITE) from error
+
+
+def _with_whole_documents(part: Part, verdicts: dict[int, Verdict]) -> dict[int, Verdict]:
+    """Refuse a document of which only some records are outdated, unless rows can be removed."""
+    if part.plan.is_tabular:
+        return verdicts
+    rows = enumerate(part.records.rows)
+    kept = Counter(
+        row[0] for x, row in rows if x not in verdicts or verdicts[x].action is not Action.SKIP
+    )
+    return {
+        at: one._replace(action=Action.REFUSE)
+        if one.action is Action.SKIP and kept[part.records.rows[at][0]]
+        else one
+        for at, one in verdicts.items()
+    }
+
+
+def _outdated(part: Part, at: int, verdict: Verdict) -> Failure:
+    record, path = " ".join(map(str, part.records.keys[at])), part.plan.step.path
+    other = f"execution {verdict.newer}" if verdict.newer else "a later execution"
+    cause = "may have written newer data for it"
+    if verdict.action is Action.REFUSE:
+        cause = "has written newer data for it, and this step cannot leave that data out"
+    message = (
+        f"the record {record} was not written: {other} {cause}. Check the record, then use "
+        f"`molecule repair` with --overwrite to write it, or with --skip {path} or --dismiss"
+    )
+    return Failure(ErrorClass.DATA, OUTDATED, message, path)
