@@ -89,20 +89,18 @@ class NewerWrite(NamedTuple):
     execution: str
     fields: tuple[str, ...] | None
     is_certain: bool
-    sibling: PredictedWrite | None = None
-    """The write, if it belongs to a later document of the same input."""
-    is_redriven: bool = False
-    """Whether a redrive wrote that document, which an operator may have corrected."""
-    implies_earlier: bool = False
-    """Whether its execution can only have reached it by performing the compared write."""
+    is_sibling: bool
+    """Whether it belongs to a later document of the same input."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NewerWork:
     """What the other executions of the process mean for a repair."""
 
+    is_logged: bool = True
+    """Whether keyed writes are safe to send, because the write log lists all newer ones."""
     writes: Mapping[PredictedWrite, tuple[NewerWrite, ...]] | None = None
-    """Each write of the repair with the newer writes of its record; None if they are unknown."""
+    """Otherwise, each write of the repair with the newer ones of its record, if they are known."""
     related: str = ""
     """An execution with newer data that may concern the same records."""
     unpredicted: str = ""
@@ -137,8 +135,8 @@ class Case:
     is_part: bool = False
     """Whether the execution has only the document of a dead letter."""
     is_resumed: bool = False
-    continued: tuple[str, ...] = ()
-    """This execution and those that it has resumed, which together are one pass over the input."""
+    refused_write: str = ""
+    """The error, if it failed because a write might have replaced newer data."""
     is_alone: bool = False
     """Whether the dead letter's document was its whole list."""
     has_bad_data: bool = False
@@ -208,5 +206,6 @@ class Plan:
     """The writes that have already run, and that run again."""
     uncompared: tuple[str, ...] = ()
     """The writes that may undo those of a later document in the same list."""
+    may_overwrite: bool = False
     objections: tuple[Objection, ...] = ()
     """The reasons for `ASK` or `WAIT`, or else the risks that the operator has accepted."""

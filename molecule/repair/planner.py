@@ -44,7 +44,7 @@ def plan(case: Case, request: RepairRequest) -> Plan:
         for candidate in candidates:
             open_ = tuple(one for one in candidate.objections if one.risk not in allowed)
             if not open_:
-                return candidate
+                return replace(candidate, may_overwrite=request.may_overwrite)
             if all(one.risk is Risk.BUSY for one in open_):
                 return replace(candidate, way=Way.WAIT, objections=open_)
     needs_correction = (one for one in candidates if one.objections == (continuations.UNREADABLE,))

@@ -64,8 +64,6 @@ class _Analysis:
             has_one_record=not (definition.trigger.batches_messages or definition.rereads.reads),
             batches_messages=definition.trigger.batches_messages,
             orders_writes=definition.batching.orders_writes,
-            replays_writes=definition.options.replays_writes
-            and not definition.batching.orders_writes,
             undoes=any(one.undo for one in self._every),
             needs_file=tuple(
                 one.path
@@ -81,6 +79,7 @@ class _Analysis:
         later = [*step_roles.nested([node]), *step_roles.after(self._top, path)]
         earlier = list(step_roles.before(self._top, path))
         is_write = path in self._writes
+        logged = self._definition.write_order.writes.get(path)
         decided_by, updates = self._decisions.get(path, ("", ()))
         stores_bookmark = any(path in one.puts for one in self._bookmarks.values())
         once_key, once_for_ms = self._once_key(node)
@@ -92,8 +91,7 @@ class _Analysis:
             kind=node.writes.kind if is_write else None,
             depends_on_order=is_write and self._depends_on_order(node),
             names_records=is_write and self._names_records(node),
-            key=tuple(map(str.casefold, node.writes.key)) if is_write else (),
-            keeps_order=is_write and self._keeps_order(node, around),
+            logged_key=f"{logged.target} {sorted(logged.key)}" if logged else "",
             reapplies_writes=node.effect is Effect.IDEMPOTENT
             and node.capabilities.reapplies_writes,
             appends_list=node.appends_list,
@@ -156,16 +154,6 @@ class _Analysis:
         if self._removing[write.path] and write.writes.targets:
             return parent_deletion(self._every, write) is not None
         return write.writes.records is not None
-
-    def _keeps_order(self, write: StepNode, around: list[StepNode]) -> bool:
-        declared = write.capabilities
-        if not declared.writes_in_order or write.writes.kind is not WriteKind.OVERWRITE:
-            return False
-        if self._definition.batching.orders_writes:
-            return False
-        # A step that looks ahead skips its written rows, so it must find them all in one list.
-        is_looped = any(_is_foreach(one) or one.spec.per == "block:rounds" for one in around)
-        return not (declared.looks_ahead and (is_looped or write.effect_key is not None))
 
     def _consumes_source(self, write: StepNode) -> bool:
         may_consume = write.writes.consumes or write.writes.kind is WriteKind.UNKNOWN

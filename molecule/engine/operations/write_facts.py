@@ -4,6 +4,7 @@ from molecule.engine.flow import step_contexts
 from molecule.engine.protocol.instructions import WriteFacts
 from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
+from molecule.model.effect import REWRITE_MARK
 
 
 def describe(run: Run, frame: Effects) -> WriteFacts | None:
@@ -17,12 +18,14 @@ def describe(run: Run, frame: Effects) -> WriteFacts | None:
     document = frame.sequence.documents[frame.next]
     suffix = step_contexts.key_suffix(run, frame.sequence)
     is_repeated = plan is not None and plan.is_repeated
-    renewal = run.key_renewal if plan is not None and plan.follows_list else ""
+    renewal = run.key_renewal or ""
+    if not (renewal.startswith(REWRITE_MARK) or (plan and plan.follows_list)):
+        renewal = ""
     edit = document.id.partition(".")[0].partition("~")[2]
     return WriteFacts(
         document,
         step_contexts.names(run, frame.sequence, document) if node.record_key else None,
-        edit + (("" if is_repeated else suffix) or renewal or ""),
+        edit + (("" if is_repeated else suffix) or renewal),
         suffix if is_repeated else "",
         run.is_redrive,
         bool(run.dead_letter_count or run.caught_errors),

@@ -16,7 +16,7 @@ RAN_TO_END: Final = "it ran to its end, and its failed documents are dead letter
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StepProfile:
-    """One step. Except for `key`, the tuples hold the paths of steps."""
+    """One step. The tuples hold the paths of steps."""
 
     path: str
     index: int
@@ -30,10 +30,8 @@ class StepProfile:
     """Whether sending an old document late can undo a newer one."""
     names_records: bool = False
     """Whether the records of its requests can be predicted."""
-    key: tuple[str, ...] = ()
-    """The case-folded fields that identify a record, if they are known."""
-    keeps_order: bool = False
-    """Whether writing its whole list again leaves each field with the list's last value."""
+    logged_key: str = ""
+    """The target and the key under which the write log lists its records, if it does."""
     reapplies_writes: bool = False
     """Whether a rerun sets the records of its written documents again."""
     appends_list: bool = False
@@ -106,8 +104,6 @@ class RepairProfile:
     batches_messages: bool = False
     orders_writes: bool = False
     """Whether a batch must leave the same data as its messages one at a time."""
-    replays_writes: bool = False
-    """Whether a retry sends an outdated write if it also sends the record's latest values."""
     undoes: bool = False
     needs_file: tuple[str, ...] = ()
     """The steps that would take a record that the trigger set aside for its whole file."""
@@ -116,6 +112,11 @@ class RepairProfile:
     def names_records(self) -> bool:
         """Whether it is of use to predict the writes of an input."""
         return any(step.names_records and step.depends_on_order for step in self.steps.values())
+
+    @property
+    def logged_keys(self) -> set[str]:
+        """The keys under which the write log lists the records of this version."""
+        return {step.logged_key for step in self.steps.values() if step.logged_key}
 
     @property
     def saves_progress(self) -> bool:
@@ -134,8 +135,6 @@ class PredictedWrite(NamedTuple):
     """As in `WrittenRecord`."""
     order: tuple[int, ...]
     """The document's position in the input."""
-    values: tuple[str, ...] = ()
-    """A digest of each field's value, if the step skips written documents and a retry replays."""
 
 
 def start_problem(step: str, entry: str | None, *, fits_entry: bool = False) -> str:

@@ -41,7 +41,7 @@ from molecule.worker.network import requests as network
 from molecule.worker.runtime import listener_api
 from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.security.node_secrets import NodeSecrets
-from molecule.worker.services import connection_test
+from molecule.worker.services import connection_test, write_prediction
 
 _log = structlog.get_logger()
 
@@ -280,6 +280,9 @@ async def _evaluate_admission(
     if request.describes_repair:
         profile = await asyncio.to_thread(repair_profiles.profile_of, process.definition)
         return w.WorkerReply(description=orjson.dumps(profile))
+    if request.predictions:
+        writes = await write_prediction.predict(process, request.predictions, limits)
+        return w.WorkerReply(description=orjson.dumps(writes, default=tuple))
     if request.HasField("beginning"):
         for content in request.inputs:
             (record,) = payload.decode_documents(content)

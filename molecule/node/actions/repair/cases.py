@@ -8,10 +8,11 @@ from typing import Final
 from molecule.cluster.rules.data import key_sets
 from molecule.cluster.rules.executions import resume_points
 from molecule.cluster.state.cluster_state import Version
+from molecule.model.records.write_claims import OUTDATED
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.model.runtime.repair_profile import RepairProfile
-from molecule.node.actions.repair.neighbours import Neighbour, Neighbours
-from molecule.node.actions.repair.newer_work import NewerWorkFinder
+from molecule.node.actions.repair import newer_work
+from molecule.node.actions.repair.neighbours import IndexName, Neighbour, Neighbours
 from molecule.node.actions.repair.run_history import Run, RunHistory
 from molecule.node.actions.repair.sources import (
     Owner,
@@ -56,14 +57,13 @@ class CaseReader:
     def __init__(
         self,
         sources: RepairSources,
-        neighbours: Callable[[Owner], Neighbours] | None,
+        neighbours: Callable[[IndexName], Neighbours] | None,
         runs: dict[str, Run],
     ) -> None:
         self._sources, self._neighbours = sources, neighbours
         self.seen_index = sources.state().index
         self.planned: defaultdict[Owner, list[Neighbour]] = defaultdict(list)
         """The executions that the earlier plans of this round will start."""
-        self._finder = NewerWorkFinder(sources)
         self.history = RunHistory(sources, self.family, runs)
         self._families: dict[str, Family] = {}
         self._pasts: dict[str, tuple[View | None, PastEffects]] = {}
@@ -134,6 +134,7 @@ class CaseReader:
         case = replace(
             case,
             letter=letter,
+            refused_write=row.error if row.error_code == OUTDATED else "",
             taken_over_by=taken_over_by,
             has_unclear_rerun=bool(record and is_purged and record.rerun_index > row.log_index)
             or await self._may_have_met_again(case, family),
@@ -174,7 +175,7 @@ class CaseReader:
             ),
             is_part=family.is_part(view["id"]),
             is_resumed=bool(view.get("resumed_at")),
-            continued=tuple(family.continued_by(view["id"])),
+            refused_write=view["error"] if view["error_code"] == OUTDATED else "",
             has_bad_data=view["error_code"] in _BAD_DATA_CODES,
             lacks_rows=view["error_code"] == "incomplete",
             has_changed_source=view["error_code"] == "source_changed",
@@ -254,20 +255,30 @@ class CaseReader:
         content: bytes | None,
         start: str,
     ) -> tuple[Neighbour | None, NewerWork]:
-        rereads = profile.passes_reserved_rows
-        is_needed = rereads or any(one.depends_on_order for one in profile.steps.values())
-        if self._neighbours is None or not is_needed:
+        ordered = [one for one in profile.steps.values() if one.depends_on_order]
+        if self._neighbours is None or not (ordered or profile.passes_reserved_rows):
             return None, NewerWork()
+        owner = (
+            (item.environment, item.process) if isinstance(item, DeadLetterRow) else owner_of(item)
+        )
+        index = self._neighbours((owner, False))
         if isinstance(item, DeadLetterRow):
-            index = self._neighbours(owner := (item.environment, item.process))
             own, runs_alone = await index.describe_set_aside(item), False
         else:
-            index = self._neighbours(owner := owner_of(item))
             own = replace(await index.describe(item), is_repair=True)
             runs_alone = item["runs_alone"]
+        own.data_age = await index.data_age(item)
+        ran = item.version if isinstance(item, DeadLetterRow) else item["version"]
+        former = await self._sources.former_profile(owner, ran) or profile
+        # Writes that were sent under another key, or under none, are not found in the log.
+        has_same_keys = former.logged_keys >= profile.logged_keys
+        if not (has_same_keys and newer_work.is_logged(self._sources.state(), owner, own.age)):
+            index = self._neighbours((owner, True))
+        elif all(one.logged_key for one in ordered) and not profile.passes_reserved_rows:
+            return own, NewerWork()
         await index.load(own.age[0], self.seen_index)
         is_small = content is not None and len(content) <= predicted_bytes_max(profile)
-        if profile.names_records and is_small and not runs_alone:
+        if index.predicts and profile.names_records and is_small and not runs_alone:
             run = w.RunExecution(
                 execution="repair",
                 origin=own.origin,
@@ -276,7 +287,7 @@ class CaseReader:
                 input=content or b"",
             )
             (own.writes,) = await self._sources.predict(owner, version.id, [run])
-        return own, await self._finder.find(index, own, profile, self.planned[owner])
+        return own, newer_work.find(index, own, self.planned[owner])
 
     def _position(self, view: View, point: c.ResumePoint | None) -> SavedPosition:
         if view["state"] != ExecutionState.FAILED:

@@ -180,7 +180,13 @@ class RepairCommands:
         if subject.view is not None:
             self._cases.history.planned.append(subject.view)
         seen_index = self._cases.seen_index
-        return c.Repair(execution=plan.execution, seen_index=seen_index, skipped=plan.skipped)
+        repair = c.Repair(execution=plan.execution, seen_index=seen_index, skipped=plan.skipped)
+        if subject.neighbour is not None and subject.neighbour.data_age is not None:
+            repair.age.CopyFrom(subject.neighbour.data_age)
+            repair.age.may_overwrite = plan.may_overwrite
+            if plan.way is Way.RERUN and not subject.case.is_part:
+                repair.age.read_ms = 0
+        return repair
 
     async def _take_over(self, repair: c.Repair, subject: Subject, plan: Plan) -> None:
         """List the failures and the dead letters that the new execution makes obsolete."""

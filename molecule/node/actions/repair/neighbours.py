@@ -1,4 +1,7 @@
-"""Index the executions of a process by the age of their data and by the records that they write."""
+"""Index the executions of a process by the age of their data, for writes that have no key.
+
+For a failure that is older than the write log, the index also predicts the keyed writes.
+"""
 
 import asyncio
 from bisect import bisect_left, bisect_right, insort
@@ -25,12 +28,14 @@ from molecule.node.actions.repair.sources import (
     Owner,
     RepairSources,
     letter_id,
+    letter_of,
     predicted_bytes_max,
 )
 from molecule.node.operation_handlers import View
 from molecule.repair.families import Family
 from molecule.storage.row_types import DeadLetterRow, HistoryQuery
 from molecule.wire.v1 import worker_pb2 as w
+from molecule.wire.v1.write_log_pb2 import DataAge
 
 EXECUTIONS_MAX: Final = 100_000
 _SEEN_MAX: Final = 500_000
@@ -41,6 +46,8 @@ _ANY: Final = 0
 _UNLABELLED: Final = 1
 _AGE: Final = attrgetter("age")
 
+IndexName = tuple[Owner, bool]
+"""A process, and whether its index predicts writes."""
 Age = tuple[int, int]
 """The time and the serial with which an execution's data was accepted or read."""
 
@@ -62,6 +69,11 @@ class Neighbour:
     """The trigger event, such as a file, that its data came from."""
     is_set_aside: bool = False
     """Whether its data is a record that a trigger has set aside."""
+    data_age: DataAge | None = None
+    lost: tuple[str, ...] = ()
+    """The ids of its dead letters' documents, each with a final full stop."""
+    has_finished: bool = False
+    """Whether every document that is no dead letter has passed all its writes."""
 
     def shares_file_with(self, other: "Neighbour") -> bool:
         """Return whether one was set aside from the other's file, so neither is the newer one."""
@@ -102,10 +114,10 @@ def since(ordered: list[Neighbour], age: Age) -> Iterator[Neighbour]:
 class Neighbours:
     """The executions of one process since some time. Each finished one is read only once."""
 
-    def __init__(self, sources: RepairSources, owner: Owner) -> None:
-        self._sources, self._owner = sources, owner
+    def __init__(self, sources: RepairSources, owner: Owner, *, predicts: bool) -> None:
+        self._sources, self._owner, self.predicts = sources, owner, predicts
         self.related, self.unpredicted = _ByLabel(), _ByLabel()
-        self.by_record: defaultdict[str, list[Neighbour]] = defaultdict(list)
+        self.by_record: dict[str, list[tuple[Neighbour, PredictedWrite]]] = defaultdict(list)
         self.running: dict[str, Neighbour] = {}
         self._seen: set[str] = set()
         self._families: dict[str, Family] = {}
@@ -138,14 +150,8 @@ class Neighbours:
     async def describe(self, view: View) -> Neighbour:
         """Return an execution's age and labels."""
         profile = await self._sources.former_profile(self._owner, view["version"])
-        name = first = view["id"]
-        if (origin := view["origin"]) != name:
-            first = origin
-            if profile is not None and profile.reads_current:
-                if origin not in self._families or name not in self._families[origin].attempts:
-                    family = await self._sources.reads.executions.retries.family(origin)
-                    self._families[origin] = family
-                first = self._families[origin].reader_of(name)
+        name, origin = view["id"], view["origin"]
+        first = await self._reader(view) if profile and profile.reads_current else origin
         dated = view if first == name else await self._sources.view(first)
         age = (dated["accepted_at_ms"], dated.get("serial", 0)) if dated else (0, 0)
         labels: Iterable[object] = ()
@@ -164,6 +170,29 @@ class Neighbours:
         except NotFound:
             return replace(result, age=(0, 0))
         return replace(await self.describe_set_aside(row), id=name, origin=origin)
+
+    async def data_age(self, item: View | DeadLetterRow) -> DataAge:
+        """Return the age that the stored documents of a failure have in the write log."""
+        view = None if isinstance(item, DeadLetterRow) else await self._sources.view(item["origin"])
+        if isinstance(item, DeadLetterRow):
+            first = await self.describe_set_aside(item)
+        else:
+            first = await self.describe(view or item)
+        age = DataAge(input_ms=max(first.age[0], 1), input_serial=first.age[1])
+        age.set_aside_from = (first.group or first.id) if first.is_set_aside else ""
+        if not isinstance(item, DeadLetterRow):
+            reader = await self._sources.view(await self._reader(item))
+            age.read_ms = reader["started_at_ms"] if reader else age.input_ms
+            age.read_serial = reader.get("serial", 0) if reader else 0
+        return age
+
+    async def _reader(self, view: View) -> str:
+        name, origin = view["id"], view["origin"]
+        if name == origin:
+            return str(name)
+        if origin not in self._families or name not in self._families[origin].attempts:
+            self._families[origin] = await self._sources.reads.executions.retries.family(origin)
+        return self._families[origin].reader_of(name)
 
     async def describe_set_aside(self, row: DeadLetterRow) -> Neighbour:
         """Return the age of a record that a trigger has set aside, which is that of its file."""
@@ -198,7 +227,7 @@ class Neighbours:
         for start in range(0, len(new), _PREDICTED_AT_ONCE):
             part = new[start : start + _PREDICTED_AT_ONCE]
             views = [execution_json.execution_view(state, one) for one in part]
-            running |= {one.id: one for one in await self._with_writes(views)}
+            running |= {one["id"]: await self.describe(one) for one in views}
             await asyncio.sleep(0)
         self.running = running
 
@@ -211,8 +240,8 @@ class Neighbours:
             page = await self._sources.store.history(query, cursor=cursor, limit=limit)
             new = [orjson.loads(row.body) for row in page.rows if row.execution not in self._seen]
             views = [one for one in new if await self._may_have_written(one)]
-            for one in await self._with_writes(views):
-                self._add(one)
+            for view, one in zip(views, await self._with_writes(views), strict=True):
+                await self._add(view, one)
             self._seen.update(row.execution for row in page.rows)
             if not (cursor := page.cursor):
                 return
@@ -229,14 +258,25 @@ class Neighbours:
         steps = (one for one in profile.steps.values() if one.depends_on_order)
         return any(past.may_have_run(one.path) for one in steps)
 
-    def _add(self, one: Neighbour) -> None:
+    async def _add(self, view: View, one: Neighbour) -> None:
         self._count += 1
         self.related.add(one)
         if one.writes is None:
             self.unpredicted.add(one)
-        for record in {write.record for write in one.writes or ()}:
-            insort(self.by_record[record], one, key=_AGE)
-        self._write_count += len(one.writes or ())
+            return
+        profile = await self._sources.former_profile(self._owner, view["version"])
+        # A prediction does not know which documents a `dedup` or a `catch` has taken out.
+        is_known = profile and not (profile.saves_progress or view.get("caught_errors"))
+        one.has_finished = bool(is_known) and await self._sources.ran_to_end(view)
+        refused = set()
+        async for row in self._sources.letters(one.id, only_open=False):
+            letter = letter_of(row)
+            refused |= set() if letter.may_be_done else {(letter.failed_at, row.document)}
+            one.lost += (f"{row.document}.",)
+        for write in one.writes:
+            if (write.step, write.document) not in refused:
+                self.by_record[write.record].append((one, write))
+        self._write_count += len(one.writes)
 
     async def _with_writes(self, views: Sequence[View]) -> list[Neighbour]:
         result = [await self.describe(view) for view in views]
@@ -256,7 +296,10 @@ class Neighbours:
 
     async def _run_of(self, view: View) -> w.RunExecution | None:
         profile = await self._sources.former_profile(self._owner, view["version"])
-        if profile is None or not profile.names_records or self._write_count > _WRITES_MAX:
+        if (
+            not (self.predicts and profile and profile.names_records)
+            or self._write_count > _WRITES_MAX
+        ):
             return None
         # An input that has crashed a worker must not reach a shared one.
         if view["input_size_bytes"] > predicted_bytes_max(profile) or view["runs_alone"]:

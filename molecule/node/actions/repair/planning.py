@@ -13,7 +13,7 @@ from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.node.actions.repair import inputs
 from molecule.node.actions.repair.cases import CaseReader, Subject
 from molecule.node.actions.repair.commands import RepairCommands
-from molecule.node.actions.repair.neighbours import Neighbours
+from molecule.node.actions.repair.neighbours import IndexName, Neighbours
 from molecule.node.actions.repair.run_history import Run
 from molecule.node.actions.repair.sources import (
     Owner,
@@ -60,7 +60,7 @@ class Repairs:
     def __init__(self, sources: RepairSources, submitter: Submitter) -> None:
         self.sources, self.submitter = sources, submitter
         self._runs: dict[str, Run] = {}
-        self._indexes: dict[Owner, tuple[Neighbours, asyncio.TimerHandle]] = {}
+        self._indexes: dict[IndexName, tuple[Neighbours, asyncio.TimerHandle]] = {}
 
     def start(self) -> "Planning":
         """Start a round on the replica's present state."""
@@ -74,21 +74,22 @@ class Repairs:
         commands = RepairCommands(self.sources, self.submitter, cases)
         return Planning(self.sources, self.submitter, cases, commands)
 
-    def _neighbours(self, owner: Owner) -> Neighbours:
-        index, timer = self._indexes.pop(owner, None) or (Neighbours(self.sources, owner), None)
+    def _neighbours(self, name: IndexName) -> Neighbours:
+        index, timer = self._indexes.pop(name, (None, None))
+        index = index or Neighbours(self.sources, name[0], predicts=name[1])
         if timer is not None:
             timer.cancel()
         if len(self._indexes) >= _INDEXES_MAX:
             self._indexes.pop(next(iter(self._indexes)))[1].cancel()
-        timer = asyncio.get_running_loop().call_later(_INDEX_IDLE_S, self._forget, owner)
-        self._indexes[owner] = (index, timer)
+        timer = asyncio.get_running_loop().call_later(_INDEX_IDLE_S, self._forget, name)
+        self._indexes[name] = (index, timer)
         return index
 
-    def _forget(self, owner: Owner) -> None:
-        if self._indexes[owner][0].loading.locked():
-            self._neighbours(owner)
+    def _forget(self, name: IndexName) -> None:
+        if self._indexes[name][0].loading.locked():
+            self._neighbours(name)
         else:
-            del self._indexes[owner]
+            del self._indexes[name]
 
 
 @dataclass(frozen=True, slots=True)
