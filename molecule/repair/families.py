@@ -84,14 +84,6 @@ class Family:
         number = self._numbers.get(execution, 0)
         return [one for one in names if self._numbers[one] > number]
 
-    def continued_by(self, execution: str) -> list[str]:
-        """Return an execution, and those that it has resumed directly or indirectly."""
-        chain = self.chain(execution)
-        start = end = chain.index(execution)
-        while start and self.attempts[chain[start]].is_resumed:
-            start -= 1
-        return chain[start : end + 1]
-
     def reader_of(self, execution: str) -> str:
         """Return the attempt that started with the whole input, and led to this execution."""
         while self.is_part(execution):

@@ -27,6 +27,15 @@ def plan(definition: ProcessDefinition) -> WriteOrder:
     return _Analysis(definition, every).plan()
 
 
+def hands_over_input(definition: ProcessDefinition) -> bool:
+    """Return whether the process passes documents to others, and never ones that it has read."""
+    handovers = [x for x in step_roles.nested(definition.steps) if x.capabilities.hands_over]
+    earlier = (one for step in handovers for one in step_roles.before(definition.steps, step.path))
+    return bool(handovers) and not any(
+        step_roles.reads(one) and one.output.mode is OutputMode.REPLACE for one in earlier
+    )
+
+
 def _names_records(step: StepNode) -> bool:
     declared = step.writes
     if not step_roles.delivers(step) or declared.kind not in _REPLACING or declared.is_private:

@@ -13,7 +13,7 @@ from molecule.component.registry import Component
 from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.component.triggering import TRIGGER_PROPERTY, DefaultOrder, Stamp
 from molecule.config import Limits
-from molecule.definition.analysis import own_source
+from molecule.definition.analysis import own_source, write_order
 from molecule.definition.analysis.rereads import repeated_removals
 from molecule.definition.process.model import Options, ProcessDefinition, StepNode
 from molecule.definition.resources.listener_slashes import listener_of
@@ -141,6 +141,7 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
         version_traits.READS_LIST: trigger.capabilities.replicates
         or any(rereads.reads.values())
         or any(step.reads_batches for step in steps),
+        version_traits.DISPATCHES_INPUT: write_order.hands_over_input(definition),
         version_traits.ORDERS_WRITES: bool(order.writes),
         **({order.input_key.trait(): True} if order.input_key else {}),
         version_traits.MAY_BLOCK: any(step.spec.may_block for step in steps),

@@ -2587,7 +2587,7 @@ class EvaluateDoor(_message.Message):
 
     @_builtins.property
     def predictions(self) -> _containers.RepeatedCompositeFieldContainer[Global___RunExecution]:
-        """Unused."""
+        """Instead of `inputs`: list the records of these runs."""
 
     def __init__(
         self,

@@ -55,6 +55,7 @@ class WriteEntry(_message.Message):
     ORIGIN_FIELD_NUMBER: _builtins.int
     GROUP_FIELD_NUMBER: _builtins.int
     IS_NEWER_FIELD_NUMBER: _builtins.int
+    RANK_FIELD_NUMBER: _builtins.int
     number: _builtins.int
     """Increases within an attempt."""
     records: _builtins.bytes
@@ -74,6 +75,7 @@ class WriteEntry(_message.Message):
     group: _builtins.str
     is_newer: _builtins.bool
     """In an answer: its data is newer than that of the claim."""
+    rank: _builtins.int
     def __init__(
         self,
         *,
@@ -89,10 +91,11 @@ class WriteEntry(_message.Message):
         origin: _builtins.str = ...,
         group: _builtins.str = ...,
         is_newer: _builtins.bool = ...,
+        rank: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["at_ms", b"at_ms", "details", b"details", "follows_read", b"follows_read", "group", b"group", "is_newer", b"is_newer", "is_shared", b"is_shared", "number", b"number", "origin", b"origin", "outcome", b"outcome", "records", b"records", "serial", b"serial", "token", b"token"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["at_ms", b"at_ms", "details", b"details", "follows_read", b"follows_read", "group", b"group", "is_newer", b"is_newer", "is_shared", b"is_shared", "number", b"number", "origin", b"origin", "outcome", b"outcome", "rank", b"rank", "records", b"records", "serial", b"serial", "token", b"token"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -236,6 +239,7 @@ class DataAge(_message.Message):
     READ_SERIAL_FIELD_NUMBER: _builtins.int
     SET_ASIDE_FROM_FIELD_NUMBER: _builtins.int
     MAY_OVERWRITE_FIELD_NUMBER: _builtins.int
+    RANK_FIELD_NUMBER: _builtins.int
     input_ms: _builtins.int
     input_serial: _builtins.int
     read_ms: _builtins.int
@@ -244,6 +248,8 @@ class DataAge(_message.Message):
     """The group of the file from which a trigger set the input aside."""
     may_overwrite: _builtins.bool
     """An operator has allowed writes whose order cannot be established."""
+    rank: _builtins.int
+    """Orders the executions that one input has dispatched."""
     def __init__(
         self,
         *,
@@ -253,10 +259,11 @@ class DataAge(_message.Message):
         read_serial: _builtins.int = ...,
         set_aside_from: _builtins.str = ...,
         may_overwrite: _builtins.bool = ...,
+        rank: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["input_ms", b"input_ms", "input_serial", b"input_serial", "may_overwrite", b"may_overwrite", "read_ms", b"read_ms", "read_serial", b"read_serial", "set_aside_from", b"set_aside_from"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["input_ms", b"input_ms", "input_serial", b"input_serial", "may_overwrite", b"may_overwrite", "rank", b"rank", "read_ms", b"read_ms", "read_serial", b"read_serial", "set_aside_from", b"set_aside_from"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

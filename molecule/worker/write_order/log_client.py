@@ -62,10 +62,10 @@ class WriteLogClient:
 
     def end(self, entry: WriteEntry, outcome: "WriteEntry.Outcome.ValueType") -> None:
         """Report a request's outcome with the next command."""
+        entry.outcome = outcome
         if self._unclaimed.pop(entry.number, None) is None:
             self._reports.ended[entry.number] = WriteEntry(number=entry.number, outcome=outcome)
         else:
-            entry.outcome = outcome
             self._reports.unclaimed[entry.number] = entry
         self._schedule_check()
 

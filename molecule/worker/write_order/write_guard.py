@@ -36,6 +36,8 @@ _UNCONTESTED_MAX: Final = 1_000
 """A load that runs alone logs only that it has written more records than this."""
 _ENTRY_RECORDS_MAX: Final = 100_000
 _INLINE_MAX: Final = 16
+_ENTRY_BYTES: Final = 512
+"""Searching this much of the log costs about as much as listing one record."""
 _PAUSES_S: Final = (0.005, 0.015, 0.04, 0.1, 0.25)
 _LEFT_OUT: Final = "left out data that newer writes have replaced"
 _UNORDERED: Final = (
@@ -65,6 +67,8 @@ class WriteGuard:
         self._is_repeat = self._is_repair or order.attempt > 1
         self._has_failed = False
         self._written = self._waits = 0
+        self._own: list[WriteEntry] = []
+        """This attempt's requests since its first failure, if a `try` may go back to that row."""
         self._unlisted: set[str] = set()
         """The steps that have logged a write without its records."""
 
@@ -84,7 +88,9 @@ class WriteGuard:
         if plan and is_long and count and not self._needs_claim():
             return await self._send_unlisted(plan, item, facts, opened)
         try:
-            form, entries = await self._computed(item, lambda: self._list(item, facts))
+            form, entries = await self._computed(
+                lambda: self._list(item, facts), is_small=_is_small(item)
+            )
         except StepError as error:
             self._has_failed = True
             return self._refused(item, opened, failures.from_error(error))
@@ -95,14 +101,17 @@ class WriteGuard:
                 self._log.start_unclaimed(entry)
             event = await self._send(form.item, opened)
         self._end(form, entries, facts, event)
+        if self._has_failed and opened.process.definition.retries_bodies:
+            for entry in entries:
+                entry.origin = self._origin
+            self._own += entries
         return event
 
     def _needs_claim(self) -> bool:
         is_unordered = self._plans.allows_overlap and not self._is_repeat
         return self._has_failed or not (self._log.is_exclusive or is_unordered)
 
-    async def _computed(self, item: PerformRequest, work: Callable[[], _T]) -> _T:
-        is_small = item.write is None and item.joint is None and _count(item) <= _INLINE_MAX
+    async def _computed(self, work: Callable[[], _T], *, is_small: bool) -> _T:
         return work() if is_small else await self._lists.in_thread(work)
 
     async def _send_unlisted(
@@ -162,12 +171,18 @@ class WriteGuard:
     async def _decide(
         self, part: Part, newer: NewerEntries, facts: WriteFacts, opened: OpenedProcess
     ) -> dict[int, Verdict]:
-        plan, records, entries = part.plan, part.records, list(newer.entries.values())
+        plan, records, entries = part.plan, part.records, [*newer.entries.values(), *self._own]
         if self._plans.allows_overlap and not self._is_repair:
             entries = [one for one in entries if one.origin == self._origin]
         if not (entries or newer.is_truncated):
             return {}
-        logged = await asyncio.to_thread(decisions.history, entries, records.digests)
+        is_small = (
+            max(len(records.digests), sum(len(x.records) for x in entries) // _ENTRY_BYTES)
+            <= _INLINE_MAX
+        )
+        logged = await self._computed(
+            lambda: decisions.history(entries, records.digests), is_small=is_small
+        )
         variants = [
             key
             for key, digest, own in zip(
@@ -179,7 +194,9 @@ class WriteGuard:
         late = LateWrite(
             plan, _author(plan, facts), records, self._origin, self._order.set_aside_from
         )
-        verdicts = await asyncio.to_thread(late.verdicts, logged, equates_spellings=equates)
+        verdicts = await self._computed(
+            lambda: late.verdicts(logged, equates_spellings=equates), is_small=is_small
+        )
         unknown = _unlisted_writer(plan, (one for one in entries if one.origin != self._origin))
         if unknown or newer.is_truncated:
             for at in range(len(records.digests)):
@@ -208,7 +225,7 @@ class WriteGuard:
                     edits[document][row] = verdict
         if refused and (failure := form.refusal(refused)):
             return self._refused(form.item, opened, failure)
-        remainder = await self._computed(form.item, lambda: form.without(edits))
+        remainder = await self._computed(lambda: form.without(edits), is_small=_is_small(form.item))
         event = await self._send(remainder, opened) if remainder else None
         if isinstance(event, RequestFailed):
             return replace(event, failure=form.located(event.failure))
@@ -256,6 +273,10 @@ def _count(item: PerformRequest) -> int:
         return count_documents(item.write.documents)
     body = item.request.body
     return len(body) if isinstance(body, list) else 1 + len(item.upcoming_keys)
+
+
+def _is_small(item: PerformRequest) -> bool:
+    return item.write is None and item.joint is None and _count(item) <= _INLINE_MAX
 
 
 def _author(plan: OrderedWrite, facts: WriteFacts) -> Author:

@@ -24,7 +24,7 @@ class SimulatedLists(LongLists):
     def _new_store(self):
         return _Store(self._documents, self._spill, self.size)
 
-    async def _in_thread(self, work, *arguments):
+    async def in_thread(self, work, *arguments):
         async with self._turn:
             thread = greenlet(work)
             result = await asyncio.to_thread(thread.switch, *arguments)

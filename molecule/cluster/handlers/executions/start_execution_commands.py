@@ -19,6 +19,7 @@ from molecule.cluster.rules.executions import (
     stored_keys,
 )
 from molecule.cluster.rules.scheduling import overlap_policy, run_queues
+from molecule.cluster.rules.write_order import writers
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -73,6 +74,7 @@ def dispatch_execution(
         child.depth = execution.depth + 1
         if earlier is not None:  # A repair of the failed one would deliver the record again.
             repairs.on_redelivered(state, earlier.execution, child, changes)
+        writers.on_dispatched(state, execution, child, changes)
         if execution.progress is not None and execution.progress.assume:
             # The child may have been started before a restore, under an id that was lost.
             ensure_progress(child).assume = execution.progress.assume

@@ -73,7 +73,7 @@ def _newer_entries(
     claim: wire.WriteEntry,
 ) -> wire.WritePage:
     position = (claim.at_ms, claim.serial)
-    since = position if command.wants_own_input else (claim.at_ms, claim.serial + 1)
+    since = position if command.wants_own_input or claim.rank else (claim.at_ms, claim.serial + 1)
     file = writers.age_of(state, execution).set_aside_from
     if log.newest < since and not file:
         return wire.WritePage()
@@ -92,5 +92,5 @@ def _newer_entries(
         is_wanted=is_wanted,
     )
     for entry in answer.entries:
-        entry.is_newer = (entry.at_ms, entry.serial) > position
+        entry.is_newer = (entry.at_ms, entry.serial, entry.rank) > (*position, claim.rank)
     return answer

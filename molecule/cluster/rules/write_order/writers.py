@@ -45,12 +45,29 @@ def _whole(state: ClusterState, execution: Execution) -> Execution:
 
 def inherit_age(state: ClusterState, execution: Execution, planned: wire.DataAge) -> None:
     """Give a repair, or an event that was delivered again, the age of its original input."""
-    if not planned.input_ms and state.rules_version >= feature_gates.RECORD_GUARANTEES:
-        planned = wire.DataAge.FromString(state.keyed.get(_AGES, execution.origin.encode()) or b"")
-    if planned.input_ms:
-        age = decode_age(planned)
+    if state.rules_version < feature_gates.RECORD_GUARANTEES:
+        return
+    stored = state.keyed.get(_AGES, execution.origin.encode()) or b""
+    age = decode_age(wire.DataAge.FromString(planned.SerializeToString() + stored))
+    if age.input_ms:
         own = age._replace(read_ms=execution.accepted_at_ms, read_serial=execution.accepted_serial)
         execution.data_age = age if age.read_ms else own
+
+
+def on_dispatched(
+    state: ClusterState, caller: Execution, child: Execution, changes: Changes
+) -> None:
+    """Give a dispatched execution the age of its caller's input, if its data comes from there."""
+    traits = state.versions[caller.process, caller.version].traits
+    is_active = state.rules_version >= feature_gates.RECORD_GUARANTEES
+    if not (is_active and version_traits.DISPATCHES_INPUT in traits):
+        return
+    age, serial = age_of(state, caller), child.accepted_serial
+    child.data_age = DataAge(
+        age.input_ms, age.input_serial, child.accepted_at_ms, serial, rank=serial
+    )
+    if child.state is ExecutionState.ASSIGNED:
+        on_assigned(state, child, changes)
 
 
 def on_accepted(state: ClusterState, execution: Execution, changes: Changes) -> None:
@@ -79,8 +96,8 @@ def on_assigned(state: ClusterState, execution: Execution, changes: Changes) -> 
     name = (execution.environment, execution.process)
     if (log := state.write_logs.get(name)) is None:
         return
-    is_newest = (execution.accepted_at_ms, execution.accepted_serial) > log.newest
-    is_first = execution.attempts == 1 and not (execution.origin or execution.data_age)
+    is_newest = age_of(state, execution)[:2] > log.newest
+    is_first = execution.attempts == 1 and not execution.origin
     is_exclusive = is_first and is_newest and is_uncontested(state, log, execution)
     log.writers[execution.id] = Writer(is_exclusive, _now(state))
     touch(name, changes)
@@ -165,6 +182,7 @@ def stamped(state: ClusterState, execution: Execution, entry: wire.WriteEntry) -
     result.CopyFrom(entry)
     result.at_ms, result.serial = age[2:4] if entry.follows_read else age[:2]
     result.token, result.origin = execution.token, execution.origin or execution.id
+    result.rank = age.rank
     result.group = age.set_aside_from or _whole(state, execution).group
     return result
 
@@ -182,16 +200,18 @@ def on_attempt_ended(state: ClusterState, execution: Execution, changes: Changes
 def on_finished(state: ClusterState, execution: Execution, changes: Changes) -> None:
     """Stop counting an execution, and remember a failure."""
     count_label(state, execution, -1)
-    if execution.state is ExecutionState.COMPLETED or part_ids.parent_of(execution.id):
+    name = (execution.environment, execution.process)
+    if name not in state.write_logs or part_ids.parent_of(execution.id):
         return
-    count_failures(state, execution.environment, execution.process, 1, changes)
-    if execution.is_rerunnable and state.rules_version >= feature_gates.RECORD_GUARANTEES:
-        at_ms, serial, *_ = age_of(state, execution)
-        age = wire.DataAge(input_ms=at_ms, input_serial=serial).SerializeToString(
-            deterministic=True
-        )
-        until_ms = state.time_ms + pages.KEPT_MS
-        state.keyed.put(_AGES, execution.id.encode(), age, expires_at_ms=until_ms)
+    if has_failed := execution.state is not ExecutionState.COMPLETED:
+        count_failures(state, *name, 1, changes)
+    # A trigger's rerun has no plan to pass the age on, and the history lacks an inherited one.
+    age = execution.data_age
+    if (has_failed and execution.is_rerunnable) or (age and age.rank):
+        age, until_ms = age_of(state, execution), state.time_ms + pages.KEPT_MS
+        kept = wire.DataAge(input_ms=age.input_ms, input_serial=age.input_serial, rank=age.rank)
+        value = kept.SerializeToString(deterministic=True)
+        state.keyed.put(_AGES, execution.id.encode(), value, expires_at_ms=until_ms)
 
 
 def count_failures(

@@ -19,6 +19,7 @@ class DataAge(NamedTuple):
     read_serial: int
     set_aside_from: str = ""
     may_overwrite: bool = False
+    rank: int = 0
 
 
 @dataclass(slots=True)

@@ -256,7 +256,7 @@ class CaseReader:
         start: str,
     ) -> tuple[Neighbour | None, NewerWork]:
         ordered = [one for one in profile.steps.values() if one.depends_on_order]
-        if self._neighbours is None or not (ordered or profile.passes_reserved_rows):
+        if self._neighbours is None:
             return None, NewerWork()
         owner = (
             (item.environment, item.process) if isinstance(item, DeadLetterRow) else owner_of(item)
@@ -268,6 +268,8 @@ class CaseReader:
             own = replace(await index.describe(item), is_repair=True)
             runs_alone = item["runs_alone"]
         own.data_age = await index.data_age(item)
+        if not (ordered or profile.passes_reserved_rows):
+            return own, NewerWork()
         ran = item.version if isinstance(item, DeadLetterRow) else item["version"]
         former = await self._sources.former_profile(owner, ran) or profile
         # Writes that were sent under another key, or under none, are not found in the log.

@@ -1,0 +1,215 @@
+"""An older write never replaces a newer one, judged by what the target finally holds."""
+
+import contextlib
+import sqlite3
+
+import pytest
+
+from molecule.cluster.rules.write_order import pages
+from molecule.config import Limits
+from molecule.node.actions.repair import newer_work
+from tests.fakes.working_node import working_node
+from tests.generated.operator.targets import repository
+
+pytestmark = pytest.mark.slow
+
+SCHEMA = """
+PRAGMA synchronous = OFF;
+CREATE TABLE t (id {key} PRIMARY KEY, n INTEGER, s TEXT);
+CREATE TABLE seen (n INTEGER);
+CREATE TABLE bad (n INTEGER);
+CREATE TRIGGER added AFTER INSERT ON t BEGIN INSERT INTO seen VALUES (new.n); END;
+CREATE TRIGGER changed AFTER UPDATE ON t BEGIN INSERT INTO seen VALUES (new.n); END;
+CREATE TRIGGER refuses BEFORE INSERT ON seen WHEN new.n IN (SELECT n FROM bad)
+BEGIN SELECT RAISE(ABORT, 'the row is refused'); END;
+"""
+UPSERT = {"id": "write", "type": "sql.upsert", "connection": "db", "table": "t", "match": ["id"]}
+SET_ASIDE = UPSERT | {"on_error": "dead_letter", "exactly_once": True}
+SPLIT = {"id": "rows", "type": "split", "path": "rows", "max": 9999}
+STATEMENT = {"id": "write", "type": "sql.execute", "connection": "db", "effect": "idempotent"}
+STATEMENT |= {"statement": "REPLACE INTO t (id, n) VALUES (:id, :n)", "record_key": {"order": "id"}}
+STATEMENT |= {"parameters": {"id": "id", "n": "n"}}
+
+
+class Shop:
+    def __init__(self, node, database):
+        self.node, self.sql = node, database.execute
+
+    def rows(self, columns="id, n"):
+        return sorted(self.sql(f"SELECT {columns} FROM t"))
+
+    async def run(self, value, refusing=()):
+        for n in refusing:
+            self.sql("INSERT INTO bad VALUES (?)", (n,))
+        name = await self.node.submit(value)
+        await self.node.settle()
+        self.sql("DELETE FROM bad")
+        return name
+
+    async def open_failures(self):
+        letters = (await self.node.read("deadletters", state="open"))["items"]
+        return letters or (await self.node.read("failures"))["items"]
+
+
+@contextlib.asynccontextmanager
+async def shop_with(folder, *steps, key="INTEGER", batch_rows=1000, language=2, **options):
+    process = {"molecule": language, "process": "job", "trigger": {"type": "manual"}}
+    process |= {"steps": steps, "options": options}
+    connections = {"db": ("sql", {"url": f"sqlite:///{folder}/shop.db"})}
+    with contextlib.closing(sqlite3.connect(folder / "shop.db", isolation_level=None)) as database:
+        database.executescript(SCHEMA.format(key=key))
+        async with working_node(folder, Limits(batch_rows=batch_rows)) as node:
+            await node.apply(repository([process], connections))
+            yield Shop(node, database)
+
+
+def listed(*pairs):
+    return {"rows": [{"id": id_, "n": n} for id_, n in pairs]}
+
+
+@pytest.mark.parametrize("write", [UPSERT, STATEMENT])
+async def test_a_backlog_delivers_every_state_of_a_record_in_order(tmp_path, write):
+    async with shop_with(tmp_path, write) as shop:
+        for n in range(5):
+            await shop.node.submit({"id": 1, "n": n})
+        await shop.node.settle()  # The newest execution goes first, if it may.
+        assert list(shop.sql("SELECT n FROM seen")) == [(n,) for n in range(5)]
+
+
+async def test_different_records_overlap_without_a_further_commit(tmp_path):
+    async with shop_with(tmp_path, UPSERT) as shop:
+        names, kinds = [await shop.node.submit({"id": n, "n": n}) for n in range(4)], set()
+
+        async def record(commands):
+            kinds.update(one.claim_writes.HasField("claim") for one in commands)
+
+        shop.node.before_commit, turns = record, shop.node.interleave(0)
+        for name in names:
+            await turns.advance(1, only=name)
+        await shop.node.settle()
+        assert (turns.overlaps, kinds, len(shop.rows())) == (3, {False}, 4)
+
+
+@pytest.mark.parametrize("write", [UPSERT, STATEMENT])
+@pytest.mark.parametrize(("options", "last"), [({}, 3), ({"overlap": "allow"}, 1)])
+async def test_only_an_explicit_setting_lets_an_older_list_win(tmp_path, write, options, last):
+    async with shop_with(tmp_path, SPLIT, write, **options) as shop:
+        await shop.node.submit(listed((1, 1), (2, 2)))
+        await shop.run(listed((1, 3), (3, 4)))
+        assert shop.rows() == [(1, last), (2, 2), (3, 4)]
+
+
+async def test_a_late_row_sets_only_the_columns_that_no_newer_one_has_set(tmp_path):
+    async with shop_with(tmp_path, UPSERT) as shop:
+        await shop.run({"id": 1, "n": 1, "s": "Ada"}, refusing=[1])
+        await shop.run({"id": 1, "n": 2})
+        await shop.node.bulk("repair")
+        assert shop.rows("*") == [(1, 2, "Ada")]
+
+
+async def test_a_refused_newer_write_replaces_nothing(tmp_path):
+    async with shop_with(tmp_path, UPSERT) as shop:
+        first = await shop.run({"id": 1, "n": 1}, refusing=[1])
+        await shop.run({"id": 1, "n": 2}, refusing=[2])
+        await shop.node.bulk("repair", {"execution": first})
+        assert shop.rows() == [(1, 1)]
+
+
+async def test_the_retry_of_a_completed_execution_keeps_the_newer_state(tmp_path):
+    async with shop_with(tmp_path, UPSERT) as shop:
+        first = await shop.run({"id": 1, "n": 1})
+        await shop.run({"id": 1, "n": 2})
+        await shop.node.retry(first)
+        await shop.node.settle()
+        assert shop.rows() == [(1, 2)]
+
+
+SHAPES = {
+    "plain": [SET_ASIDE],
+    "own keys": [SET_ASIDE | {"effect_key": "$string(n)"}],
+    "loop": [{"id": "each", "type": "foreach", "size": 400, "steps": [SET_ASIDE]}],
+    "sorted": [{"id": "sort", "type": "sort", "by": [{"by": "n"}]}, SET_ASIDE],
+}
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+@pytest.mark.parametrize(("command", "language"), [("redrive", 2), ("retry", 1)])
+async def test_a_repeated_key_in_a_long_list_ends_with_its_last_row(
+    tmp_path, shape, command, language
+):
+    pairs = [(n % 1100, n) for n in range(2500)]
+    async with shop_with(tmp_path, SPLIT, *SHAPES[shape], language=language) as shop:
+        given = pairs[::-1] if shape == "sorted" else pairs
+        name = await shop.run(listed(*given), refusing=[3, 1104, 1105, 2205, 2499])
+        await (shop.node.retry(name) if command == "retry" else shop.node.bulk("redrive"))
+        await shop.node.settle()
+        assert dict(shop.rows()) == dict(pairs)
+        assert not await shop.open_failures()
+
+
+@pytest.mark.parametrize(
+    ("key", "old", "new", "rows"),
+    [
+        ("INTEGER", 7, "007", [(7, 2)]),
+        ("TEXT", "7", "007", [("007", 2), ("7", 1)]),
+        ("TEXT COLLATE NOCASE", "ab", "Ab", [("Ab", 2)]),
+        ("TEXT", "ab", "Ab", [("Ab", 2), ("ab", 1)]),
+    ],
+)
+async def test_only_the_database_equates_two_spellings_of_a_key(tmp_path, key, old, new, rows):
+    async with shop_with(tmp_path, UPSERT, key=key) as shop:
+        await shop.run({"id": old, "n": 1}, refusing=[1])
+        await shop.run({"id": new, "n": 2})
+        await shop.node.bulk("repair")
+        assert shop.rows() == rows
+
+
+async def test_a_late_increment_is_not_dropped_but_asks_about_its_record(tmp_path):
+    lookup = {"id": "old", "type": "sql.lookup", "connection": "db", "output": {"into": "old"}}
+    lookup |= {"statement": "SELECT n FROM t WHERE id = :id", "parameters": {"id": "id"}}
+    write = UPSERT | {"values": {"id": "id", "n": "old.n + n"}}
+    async with shop_with(tmp_path, lookup, write) as shop:
+        shop.sql("INSERT INTO t (id, n) VALUES (4711, 0)")
+        await shop.run({"id": 4711, "n": 1}, refusing=[1])
+        await shop.run({"id": 4711, "n": 10})
+        await shop.node.bulk("repair")
+        assert "the record 4711 was not written" in str(await shop.node.bulk("repair"))
+        await shop.node.bulk("repair", overwrite=True)
+        assert shop.rows() == [(4711, 11)]
+
+
+async def test_a_repair_that_is_older_than_the_log_writes_nothing_unasked(tmp_path, monkeypatch):
+    monkeypatch.setattr(pages, "_PAGE_BYTES", 1)
+    monkeypatch.setattr(pages, "LOG_BYTES_MAX", 400)
+    async with shop_with(tmp_path, UPSERT) as shop:
+        await shop.run({"id": 1, "n": 1}, refusing=[1])
+        for id_ in range(1, 8):
+            await shop.run({"id": id_, "n": 2})
+        await shop.node.bulk("repair")
+        assert shop.rows()[0] == (1, 2)
+        assert await shop.open_failures()
+
+
+async def test_a_search_continues_over_several_commands(tmp_path, monkeypatch):
+    monkeypatch.setattr(pages, "_PAGE_BYTES", 1)
+    monkeypatch.setattr(pages, "_SEARCHED_BYTES_MAX", 1)
+    async with shop_with(tmp_path, SPLIT, UPSERT) as shop:
+        await shop.run(listed((1, 1), (9, 1)), refusing=[1])
+        for id_ in range(1, 5):
+            await shop.run(listed((id_, 2)))
+        await shop.node.bulk("repair")
+        assert shop.rows() == [(1, 2), (2, 2), (3, 2), (4, 2), (9, 1)]
+
+
+@pytest.mark.parametrize("command", ["repair", "retry"])
+async def test_a_failure_from_before_the_upgrade_is_compared_by_its_input(
+    tmp_path, monkeypatch, command
+):
+    monkeypatch.setattr(newer_work, "is_logged", lambda *_: False)
+    monkeypatch.setattr(pages, "append", lambda *_: None)
+    async with shop_with(tmp_path, SPLIT, SET_ASIDE) as shop:
+        name = await shop.run(listed((1, 1), (2, 1), (3, 1), (3, 2)), refusing=[1])
+        await shop.run(listed((1, 3)))
+        await (shop.node.retry(name) if command == "retry" else shop.node.bulk("repair"))
+        await shop.node.settle()
+        assert shop.rows() == [(1, 3), (2, 1), (3, 2)]
