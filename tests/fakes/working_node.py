@@ -9,6 +9,7 @@ from functools import partial
 from itertools import count
 from types import SimpleNamespace
 
+from molecule.cluster.rules.write_order import writers
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.codec import payload
 from molecule.design import tasks
@@ -162,6 +163,8 @@ class WorkingNode:
         while ready := [
             one for one in state.executions.values() if one.ready_serial or one.state == "ASSIGNED"
         ]:
+            # The writes of the others would wait for an exclusive attempt that has not started.
+            ready.sort(key=partial(writers.is_exclusive, state))
             await self._run(ready[-1])
         assert not state.executions, [one.state for one in state.executions.values()]
 

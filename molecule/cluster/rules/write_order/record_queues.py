@@ -34,8 +34,8 @@ def derive_key(state: ClusterState, version: Version, command: wire.SubmitExecut
     # A concurrency key would make `fast_failover` wait for the lease.
     is_free = not (version.keyed or version.fast_failover)
     is_wanted = digest or (key.is_required and not command.has_waiting_caller)
-    if is_free and is_wanted and not overlap_policy.effective_key(version, command):
-        command.concurrency_key = KEY_PREFIX + (digest or overlap_policy.WHOLE_PROCESS)
+    if is_free and is_wanted and not overlap_policy.effective_key(state, version, command):
+        command.concurrency_key = KEY_PREFIX + (digest or run_queues.WHOLE_PROCESS)
     return scheme + digest if digest and key.is_exact else ""
 
 

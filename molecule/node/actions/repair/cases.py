@@ -270,7 +270,7 @@ class CaseReader:
         own.data_age = await index.data_age(item)
         if not (ordered or profile.passes_reserved_rows):
             return own, NewerWork()
-        ran = item.version if isinstance(item, DeadLetterRow) else item["version"]
+        ran = version.id if isinstance(item, DeadLetterRow) else item["version"]
         former = await self._sources.former_profile(owner, ran) or profile
         # Writes that were sent under another key, or under none, are not found in the log.
         has_same_keys = former.logged_keys >= profile.logged_keys

@@ -94,8 +94,11 @@ async def test_different_records_overlap_without_a_further_commit(tmp_path):
 @pytest.mark.parametrize(("options", "last"), [({}, 3), ({"overlap": "allow"}, 1)])
 async def test_only_an_explicit_setting_lets_an_older_list_win(tmp_path, write, options, last):
     async with shop_with(tmp_path, SPLIT, write, **options) as shop:
+        await shop.node.act("pause", "job")
         await shop.node.submit(listed((1, 1), (2, 2)))
-        await shop.run(listed((1, 3), (3, 4)))
+        await shop.node.submit(listed((1, 3), (3, 4)))
+        await shop.node.act("resume", "job")
+        await shop.node.settle()
         assert shop.rows() == [(1, last), (2, 2), (3, 4)]
 
 
