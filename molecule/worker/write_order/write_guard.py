@@ -22,6 +22,7 @@ from molecule.model.records.write_claims import OUTDATED
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.write_log_pb2 import WriteEntry
 from molecule.worker.runtime.opened_process import OpenedProcess
+from molecule.worker.spilling.batch_store import BatchStore
 from molecule.worker.steps.long_lists import LongLists
 from molecule.worker.write_order import decisions, request_forms, write_entries
 from molecule.worker.write_order.decisions import Action, LateWrite, Verdict
@@ -87,9 +88,10 @@ class WriteGuard:
         is_long = self._written > _UNCONTESTED_MAX and not self._plans.has_messages
         if plan and is_long and count and not self._needs_claim():
             return await self._send_unlisted(plan, item, facts, opened)
+        store = self._lists.store if item.write or item.joint else None
         try:
             form, entries = await self._computed(
-                lambda: self._list(item, facts), is_small=_is_small(item)
+                lambda: self._list(item, facts, store), is_small=_is_small(item)
             )
         except StepError as error:
             self._has_failed = True
@@ -129,16 +131,15 @@ class WriteGuard:
         return event
 
     def _list(
-        self, item: PerformRequest, facts: WriteFacts
+        self, item: PerformRequest, facts: WriteFacts, store: BatchStore | None
     ) -> tuple[RequestForm, list[WriteEntry]]:
         plans, path = self._plans.writes, item.step.path
         form: RequestForm
         if isinstance(item.request, OrderedRequest):
             form = request_forms.InterleavedRequest(plans, item, item.request)
-        elif item.write is not None:
-            form = request_forms.BatchRequest(plans[path], item, item.write, self._lists.store)
-        elif item.joint is not None and item.joint.listed is not None:
-            store = self._lists.store
+        elif store is not None and item.write is not None:
+            form = request_forms.BatchRequest(plans[path], item, item.write, store)
+        elif store is not None and item.joint is not None and item.joint.listed is not None:
             form = request_forms.JointRequest(plans[path], item, item.joint, facts.document, store)
         else:
             form = request_forms.SingleRequest(plans[path], item, facts.document, facts.names)
