@@ -45,8 +45,8 @@ class Writes:
     """True if a request's body is a row or a list of rows, and rows and columns may be left out."""
     skipped_result: tuple[object, ...] = ()
     """The values of the reply to a request that is left out. Without them, `output` needs it."""
-    equates_spellings: Callable[[Any, Sequence[Mapping[str, Any]]], Awaitable[bool]] | None = None
-    """Given a client and some keys of a table, says whether it ignores case or leading zeros."""
+    stored_keys: Callable[[Any, Sequence[Mapping[str, Any]]], Awaitable[list[str]]] | None = None
+    """Given a client and keys of a table, returns equal strings for those that name one row."""
 
 
 APPENDS: Final = Writes(WriteKind.APPEND)

@@ -35,7 +35,7 @@ def of_rows(kind: WriteKind, table: TargetTable, source: RowSource) -> Writes:
         key_sources=source.key_sources,
         is_tabular=True,
         skipped_result=({"rows": 0, "repeated": False},) if source.match else (),
-        equates_spellings=partial(match_keys.equates_spellings, table),
+        stored_keys=partial(match_keys.stored_keys, table),
     )
 
 

@@ -4,7 +4,7 @@ Data is ordered by the acceptance of its input or by its read, and then by its r
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 from typing import NamedTuple
@@ -42,11 +42,13 @@ class Logged(NamedTuple):
     author: Author
     document: str
     fields: Fields
-    spelling: int
+    spelling: str
     values: Sequence[int]
 
 
 History = dict[bytes, list[Logged]]
+Spellings = Mapping[tuple[bytes, str], str]
+"""By digest and spelling, a name that is equal for the keys of one stored row."""
 
 
 def history(entries: Iterable[WriteEntry], digests: Iterable[bytes]) -> History:
@@ -72,18 +74,18 @@ class LateWrite:
     author: Author
     records: Records
     origin: str
-    set_aside_from: str = ""
+    set_aside_from: str
+    stored: Spellings
 
-    def verdicts(self, logged: History, *, equates_spellings: bool = False) -> dict[int, Verdict]:
+    def verdicts(self, logged: History) -> dict[int, Verdict]:
         """Return the verdicts by the index of the record. The other records are written."""
         records, result = self.records, {}
         # The fields that later rows of this transaction set, so that old values do not last.
-        restored: dict[tuple[bytes, int], set[str]] = defaultdict(set)
+        restored: dict[tuple[bytes, str], set[str]] = defaultdict(set)
         for at in reversed(range(len(records.digests))):
             digest, spelling = records.digests[at], records.spellings[at]
-            same = [
-                x for x in logged.get(digest, ()) if equates_spellings or x.spelling == spelling
-            ]
+            # After a deletion, the table cannot show whether two spellings are one key.
+            same = [x for x in logged.get(digest, ()) if x.fields == () or self._has_key(at, x)]
             if not same:
                 continue
             verdict = self._verdict(at, same)
@@ -94,9 +96,14 @@ class LateWrite:
                 result[at] = verdict
         return result
 
+    def _has_key(self, at: int, other: Logged) -> bool:
+        digest, own = self.records.digests[at], self.records.spellings[at]
+        theirs = self.stored.get((digest, other.spelling), other.spelling)
+        return self.stored.get((digest, own), own) == theirs
+
     def _will_be_applied(self, at: int, same: list[Logged]) -> bool:
         sent = [one for one in self._tries(at, same) if one.entry.outcome != WriteEntry.REFUSED]
-        return self.plan.reapplies or not sent
+        return self.plan.reapplies or not (sent or self.plan.step.effect_key)
 
     def _tries(self, at: int, same: list[Logged]) -> list[Logged]:
         """Return the earlier requests with this very document."""
@@ -150,12 +157,12 @@ class LateWrite:
     def _compare(self, at: int, later: list[tuple[Logged, bool]]) -> Verdict | None:
         if not later:
             return None
-        plan, fields, spelling = self.plan, self.records.fields[at], self.records.spellings[at]
+        plan, fields = self.plan, self.records.fields[at]
         certain = [
             one
             for one, is_certain in later
             if is_certain and fields is not None and one.fields is not None
-            if one.spelling == spelling or not (one.spelling | spelling) & 1
+            if self._has_key(at, one)
         ]
         own = frozenset(fields or ()) - plan.key
         replaced = own & {name for one in certain for name in one.fields or own}

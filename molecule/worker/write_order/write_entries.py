@@ -3,7 +3,7 @@
 import zlib
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from hashlib import blake2b
+from hashlib import blake2b, shake_128
 from typing import Final, NamedTuple
 
 import orjson
@@ -37,8 +37,8 @@ class Records:
     digests: list[bytes] = field(default_factory=list)
     documents: list[str] = field(default_factory=list)
     fields: list[Fields] = field(default_factory=list)
-    spellings: list[int] = field(default_factory=list)
-    """Tells apart the keys of one digest, such as `a` and `A`. Odd for accents and padding."""
+    spellings: list[str] = field(default_factory=list)
+    """Tells apart the keys of one digest, such as `a` and `A`; see `spelled`."""
     values: list[Sequence[int]] = field(default_factory=list)
     """A checksum of each field, or of the whole record. Empty if the values are unknown."""
     keys: list[tuple[object, ...]] = field(default_factory=list)
@@ -53,18 +53,28 @@ class Records:
         self.digests += [
             blake2b(_encode(f"{target}\0{one}"), digest_size=DIGEST_BYTES).digest() for one in loose
         ]
-        self.spellings += [0] * len(keys) if exact == loose else map(_spelling, exact, loose)
+        self.spellings += [""] * len(keys) if exact == loose else map(_spelling, exact, loose)
 
 
 def _encode(text: str) -> bytes:
     return text.encode(errors="surrogatepass")
 
 
-def _spelling(exact: str, loose: str) -> int:
-    if exact == loose:
-        return 0
-    is_plain = exact.isascii() and all(one == one.strip() for one in exact.split("\0"))
-    return 2 * zlib.crc32(_encode(exact)) + 2 + (not is_plain)
+def _spelling(exact: str, loose: str) -> str:
+    return "" if exact == loose else _masked(_encode(exact), loose).hex()
+
+
+def spelled(key: tuple[object, ...], spelling: str) -> tuple[str, ...]:
+    """Return another request's spelling of a key. It cannot be read without knowing the key."""
+    text = "\0".join(map(loose_text, key))
+    if spelling:
+        text = _masked(bytes.fromhex(spelling), text).decode(errors="surrogatepass")
+    return tuple(text.split("\0", len(key) - 1))
+
+
+def _masked(content: bytes, loose: str) -> bytes:
+    mask = shake_128(_encode(loose)).digest(len(content))
+    return (int.from_bytes(content) ^ int.from_bytes(mask)).to_bytes(len(content))
 
 
 def checksum(value: object) -> int:
@@ -105,5 +115,5 @@ def decode(entry: WriteEntry) -> tuple[Author, Records]:
     shapes, count = [None if one is None else tuple(one) for one in listed], len(documents)
     fields = [shapes[at] for at in numbers] if numbers else shapes * count
     return Author(*author), Records(
-        [], documents, fields, spellings or [0] * count, values or [()] * count
+        [], documents, fields, spellings or [""] * count, values or [()] * count
     )

@@ -16,7 +16,7 @@ from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest, WriteFacts
 from molecule.model.document import count_documents
 from molecule.model.effect import ErrorClass
-from molecule.model.errors import MoleculeError, StepError
+from molecule.model.errors import StepError
 from molecule.model.naming import part_ids
 from molecule.model.records.write_claims import OUTDATED
 from molecule.wire.v1 import worker_pb2 as w
@@ -24,7 +24,7 @@ from molecule.wire.v1.write_log_pb2 import WriteEntry
 from molecule.worker.runtime.opened_process import OpenedProcess
 from molecule.worker.spilling.batch_store import BatchStore
 from molecule.worker.steps.long_lists import LongLists
-from molecule.worker.write_order import decisions, request_forms, write_entries
+from molecule.worker.write_order import decisions, request_forms, spellings, write_entries
 from molecule.worker.write_order.decisions import Action, LateWrite, Verdict
 from molecule.worker.write_order.log_client import NewerEntries, WriteLogClient
 from molecule.worker.write_order.request_forms import Part, RequestForm
@@ -184,20 +184,10 @@ class WriteGuard:
         logged = await self._computed(
             lambda: decisions.history(entries, records.digests), is_small=is_small
         )
-        variants = [
-            key
-            for key, digest, own in zip(
-                records.keys, records.digests, records.spellings, strict=True
-            )
-            if any(one.spelling != own for one in logged.get(digest, ()))
-        ]
-        equates = bool(variants) and await _equates_spellings(plan, variants, opened)
-        late = LateWrite(
-            plan, _author(plan, facts), records, self._origin, self._order.set_aside_from
-        )
-        verdicts = await self._computed(
-            lambda: late.verdicts(logged, equates_spellings=equates), is_small=is_small
-        )
+        stored = await spellings.resolve(plan, records, logged, opened)
+        author, file = _author(plan, facts), self._order.set_aside_from
+        late = LateWrite(plan, author, records, self._origin, file, stored)
+        verdicts = await self._computed(lambda: late.verdicts(logged), is_small=is_small)
         unknown = _unlisted_writer(plan, (one for one in entries if one.origin != self._origin))
         if unknown or newer.is_truncated:
             for at in range(len(records.digests)):
@@ -307,22 +297,6 @@ def _unlisted_writer(plan: OrderedWrite, entries: Iterable[WriteEntry]) -> str:
     return next(
         (x.origin for x in unlisted if write_entries.decode(x)[0].target == plan.target), ""
     )
-
-
-async def _equates_spellings(
-    plan: OrderedWrite, keys: list[tuple[object, ...]], opened: OpenedProcess
-) -> bool:
-    """Ask the target whether it takes keys such as `7` and `007`, or `a` and `A`, for one."""
-    if (probe := plan.step.writes.equates_spellings) is None:
-        return False
-    names = sorted(plan.key or plan.parent_key)
-    rows = [dict(zip(names, key, strict=True)) for key in keys if len(key) == len(names)]
-    try:
-        return await probe(await opened.client_of(plan.step), rows[:_INLINE_MAX])
-    except StepError:
-        raise
-    except (MoleculeError, OSError) as error:
-        raise StepError(str(error), error_class=ErrorClass.TRANSIENT_DEFINITE) from error
 
 
 def _with_whole_documents(part: Part, verdicts: dict[int, Verdict]) -> dict[int, Verdict]:

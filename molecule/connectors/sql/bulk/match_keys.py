@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Final
 
@@ -13,35 +12,22 @@ from molecule.connectors.sql.bulk.target_table import TargetTable
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.rows import table_clause
 from molecule.data.types.field_types import NO_TYPES, FieldTypes
-from molecule.data.types.loose_keys import loose_text
-from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 
 _VALUES_PER_QUERY: Final = 100
 _PROBE_S: Final = 30.0
 
 
-async def equates_spellings(
+async def stored_keys(
     target: TargetTable, client: Sql, keys: Sequence[Mapping[str, Any]]
-) -> bool:
-    """Implement `Writes.equates_spellings`, by looking the keys up in other spellings."""
+) -> list[str]:
+    """Implement `Writes.stored_keys`."""
     deadline = asyncio.get_running_loop().time() + _PROBE_S
     # Nothing is written, so the transaction needs no fencing check.
     call = CallContext(EffectKey(""), _PROBE_S, deadline, lambda: None)
     async with client.write_transaction(call) as connection:
         write = await target.join(client, connection, call)
-        for key in keys:
-            variants = [key, *({**key, x: y} for x in key for y in _respelled(key[x]))]
-            with suppress(StepError):  # The column cannot hold one of the spellings.
-                first, *others = await stored(write, [(one, NO_TYPES) for one in variants])
-                if first in others:
-                    return True
-    return False
-
-
-def _respelled(value: Any) -> set[str]:
-    text, loose = str(value), loose_text(value)
-    return {loose, text.swapcase(), f"0{loose}" if loose.isdecimal() else text} - {text}
+        return await stored(write, [(one, NO_TYPES) for one in keys])
 
 
 async def stored(

@@ -2,7 +2,6 @@
 
 import pytest
 
-from molecule.model.errors import Conflict
 from molecule.node.actions.repair import bulk_plans, neighbours
 from tests.adapters.node.actions.executions.test_repair import fail, letters, plan_of
 from tests.generated.operator.histories import player_of
@@ -35,15 +34,15 @@ async def test_a_corrected_line_is_as_old_as_its_file(order):
         assert player.targets.rows("pay") == sorted(player.changes)
 
 
-async def test_a_corrected_line_conflicts_with_a_later_long_file_but_not_with_its_own():
+async def test_a_corrected_line_yields_to_a_later_long_file_but_not_to_its_own():
     async with player_of(Plan("watched changes", ("mirror",), batch_rows=2)) as player:
         others = [(id_, 1) for id_ in range(2, 9)]
         await (await set_aside(player, (1, 5), *others))()
         assert player.targets.rows("mirror")[0] == (1, 5)
         correct = await set_aside(player, (1, 6), *others)
         await player.change([*others, (1, 7)])
-        with pytest.raises(Conflict, match="had newer data"):
-            await correct()
+        await correct()
+        assert player.targets.rows("mirror")[0] == (1, 7)
 
 
 async def test_the_key_of_a_first_document_does_not_stand_for_its_batch():
