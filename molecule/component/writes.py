@@ -43,6 +43,8 @@ class Writes:
     """True if `records` may be unable to say which fields a request replaces."""
     is_tabular: bool = False
     """True if a request's body is a row or a list of rows, and rows and columns may be left out."""
+    without_fields: Callable[[Any, frozenset[str]], Any] | None = None
+    """Returns the body of a request for one record without these of its `fields`."""
     skipped_result: tuple[object, ...] = ()
     """The values of the reply to a request that is left out. Without them, `output` needs it."""
     stored_keys: Callable[[Any, Sequence[Mapping[str, Any]]], Awaitable[list[str]]] | None = None

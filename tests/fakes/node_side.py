@@ -28,6 +28,7 @@ from molecule.worker.runtime.opened_process import OpenedProcess
 from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.steps.step_executor import StepExecutor
 from tests.fakes.target import Target
+from tests.fakes.write_log import WriteLog
 
 CONFIRMED = {"sent": "done", "verified_done": "done"}
 
@@ -91,6 +92,7 @@ class NodeSide:
     submitted: dict[str, str] = field(default_factory=dict)
     """The baselines that take effect if the execution completes."""
     _compared: dict[str, str] = field(default_factory=dict)
+    write_log: WriteLog = field(default_factory=WriteLog)
     answers: list[w.CallAnswer] = field(default_factory=list)
     """Canned answers to return, in order, instead of handling the calls."""
     standby: bool | None = None
@@ -158,6 +160,8 @@ class NodeSide:
                     self.intents[one.effect_key] = (intent, CONFIRMED.get(one.how, "not_done"))
             case "record_read" | "claim_key_set":  # `LoadHistory` keeps key sets.
                 return w.WordOutcome(applied=True, value="{}")
+            case "claim_writes":
+                return self.write_log.claim(body)
             case "compare_set":
                 return self._compare(body)
             case "end_attempt":
@@ -177,6 +181,7 @@ class NodeSide:
 
     def _checkpoint(self, body: c.RecordCheckpoint) -> None:
         assert body.sequence == self.sequence + 1
+        self.write_log.report(body.writes)
         self.undo = body.undo
         self.approvals = list(body.approvals)
         self.sequence = body.sequence
@@ -191,6 +196,7 @@ class NodeSide:
 
     def _end(self, body: c.EndAttempt) -> None:
         assert body.state != "COMPLETED" or all(how for _, how in self.intents.values())
+        self.write_log.report(body.writes)
         self.ended = body
         if body.state == "COMPLETED":
             held = body.held_back.steps
@@ -276,6 +282,7 @@ class Owners:
         self.attempts += 1
         self.node.token += 1
         self.node.ended = None
+        self.node.write_log.start_attempt(self.origin or self.execution)
         processing = StepExecutor()
         services = Services(
             self.node,
@@ -327,6 +334,7 @@ class Owners:
             careful=self.is_careful,
             batches=self.batches,
             rules=RULES_VERSION,
+            writes_exclusively=self.attempts == 1 and not self.origin,
             protected=node.standby is not None,
             may_repeat=self.batches and self.attempts > 1,
             version="v1",

@@ -1,5 +1,6 @@
 """Declare what an HTTP request writes."""
 
+import json
 from typing import Any, Final
 
 import orjson
@@ -37,8 +38,19 @@ def of_request(method: str, path: Template | None) -> Writes:
 
     is_partial = method == "PATCH" or not is_item
     return Writes(
-        _KINDS[method], records=records, key_sources=path.interpolated, is_partial=is_partial
+        _KINDS[method],
+        records=records,
+        key_sources=path.interpolated,
+        is_partial=is_partial,
+        without_fields=_without_fields,
     )
+
+
+def _without_fields(body: dict[str, Any], names: frozenset[str]) -> dict[str, Any]:
+    # Numbers keep their digits, because they are never converted.
+    exact = json.loads(body["content"], parse_float=orjson.Fragment, parse_int=orjson.Fragment)
+    kept = {name: one for name, one in exact.items() if name not in names}
+    return body | {"content": orjson.dumps(kept)}
 
 
 def _plain_fields(content: Any) -> dict[str, Any]:

@@ -175,6 +175,10 @@ class LateWrite:
             return Verdict(Action.UNCLEAR, newer)
         if plan.is_tabular and plan.can_skip:
             return Verdict(Action.NARROW, newer, replaced)
+        if plan.step.writes.without_fields and replaced < own:
+            # An API may require a field that both have set to one value, such as the record's id.
+            changed = frozenset().union(*(self._changed(at, one) for one in conflicts))
+            return Verdict(Action.NARROW, newer, changed)
         return Verdict(Action.REFUSE, newer)
 
     def _differs(self, at: int, other: Logged) -> bool:
@@ -182,9 +186,13 @@ class LateWrite:
         fields, values = self.records.fields[at], self.records.values[at]
         if not (fields and other.fields):
             return fields != other.fields or not values or list(values) != list(other.values)
-        theirs = set(zip(other.fields, other.values, strict=False))
+        return bool(self._changed(at, other))
+
+    def _changed(self, at: int, other: Logged) -> set[str]:
+        fields, values = self.records.fields[at] or (), self.records.values[at]
+        theirs = set(zip(other.fields or (), other.values, strict=False))
         equal = {name for name, _ in theirs.intersection(zip(fields, values, strict=False))}
-        return not (set(fields) - self.plan.key - equal).isdisjoint(other.fields)
+        return (set(fields) - self.plan.key - equal).intersection(other.fields or ())
 
 
 def _row_number(document: str) -> tuple[int, ...]:

@@ -272,6 +272,9 @@ def _listing(failures: dict[int, Failure]) -> Failure:
 def _edited(plan: OrderedWrite, body: Any, verdicts: Mapping[int, Verdict]) -> tuple[Any, int]:
     """Return what remains of a document's body, or None, and the number of skipped rows."""
     if not plan.is_tabular:
+        first, narrow = verdicts[min(verdicts)], plan.step.writes.without_fields
+        if narrow is not None and first.action is Action.NARROW:
+            return narrow(body, first.replaced), 0
         return None, len(verdicts)
     rows, kept = body if isinstance(body, list) else [body], []
     for at, row in enumerate(rows):

@@ -7,16 +7,12 @@ import time
 
 import pytest
 
-from molecule.connectors.sql import effect_expiry
-from molecule.connectors.sql.bulk.retries import later_rows
-from molecule.connectors.sql.bulk.retries.replaced_rows import OMISSION_WARNING, REPLAY_WARNING
 from molecule.connectors.sql.write_operation import WriteOperation
 from molecule.data.codec import payload
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming import execution_ids
 from molecule.model.settings.limits import Limits
-from tests.components import postgresql_server
 from tests.connectors.sql import test_sql_batches
 from tests.connectors.sql.test_sql_batches import fail_after_commit
 from tests.fakes.loads import Load
@@ -37,13 +33,19 @@ DIVISIONS = [("", SHORT), ("", {}), (", output: {into: reply}", {})]
 """The settings for several requests, for one, and for one per document."""
 
 
+def as_retry(target, load, origin=ORIGIN):
+    """Let the execution share its origin and its write log with the others of this test."""
+    load.origin, load.execution = origin, f"e{next(_EXECUTIONS)}"
+    load.node.write_log = vars(target).setdefault("write_log", load.node.write_log)
+
+
 def submit(target, write, rows, *, between="", origin="", **options):
     """Return an execution whose input has the rows. A file's rows would get new effect keys."""
     split = "{id: rows, type: split, path: rows, max: 9999}"
     steps = f"steps: [{split}, {between}{{id: write, connection: db, {write}}}]"
     load = Load(steps, {"db": ("sql", target.settings)}, {"rows": rows}, **options)
     if origin:
-        load.origin, load.execution = origin, f"e{next(_EXECUTIONS)}"
+        as_retry(target, load, origin)
     return load
 
 
@@ -83,7 +85,7 @@ async def test_a_later_row_with_other_columns_replaces_nothing(target, key):
     assert await target.run("SELECT * FROM t") == [(1, -1, "a")]
 
 
-async def test_a_redrive_that_the_planner_allows_overwrites_a_later_row(target):
+async def test_a_redrive_keeps_a_later_row(target):
     write, given = f"{UPSERT}, effect_key: event", events([{"id": 1, "n": -1}, {"id": 1, "n": 2}])
     (letter,) = (await submit(target, write, given, origin=ORIGIN).outcome()).dead_letters
     await drop_check(target)
@@ -97,7 +99,7 @@ async def test_a_redrive_that_the_planner_allows_overwrites_a_later_row(target):
 
     redrive.order = at_step
     await redrive.outcome()
-    assert await target.run("SELECT id, n FROM t") == [(1, -1)]
+    assert await target.run("SELECT id, n FROM t") == [(1, 2)]
 
 
 @KEYS
@@ -108,7 +110,6 @@ async def test_a_failover_keeps_the_row_of_a_later_request(target, key, monkeypa
     fail_after_commit(monkeypatch, OwnerDied(), 3)
     load = submit(target, UPSERT + key, events(rows), **SHORT)
     assert (await load.outcome()).state == "COMPLETED"
-    assert OMISSION_WARNING in load.warnings
     assert await target.run("SELECT id, n FROM t ORDER BY id") == [(n, n) for n in range(20)]
 
 
@@ -231,7 +232,6 @@ async def test_the_written_row_remains_if_the_last_one_is_refused_again(target, 
         outcome = await load.outcome()
     assert len(outcome.dead_letters) == 1
     assert await target.run("SELECT n FROM t") == [(2,)]
-    assert (REPLAY_WARNING in load.warnings) == bool(language == 1 and setting)
 
 
 @pytest.mark.parametrize("setting", ["effect_key: event", "when: row.n < 3"])
@@ -267,7 +267,7 @@ async def test_a_row_that_is_written_after_a_failover_follows_the_refused_one(ta
         given = events([{"id": 1, "n": -1}, {"id": 1, "n": 2}])
         limits = Limits(effects_per_checkpoint_max=1)
         load = Load(steps, {"db": ("sql", target.settings)}, *given, limits=limits)
-        load.origin, load.execution = ORIGIN, execution
+        as_retry(target, load)
         load.die_at(lambda _, load=load: load.attempts == 1 and bool(load.node.dead_letters))
         await load.outcome()
         assert load.attempts == (2 if execution == "e1" else 1)
@@ -286,7 +286,6 @@ async def test_the_retry_of_a_try_block_keeps_the_later_row(target):
     load = Load(steps, {"db": ("sql", target.settings)}, *given)
     await load.outcome()
     assert await target.run("SELECT n FROM t") == [(2,)]
-    assert OMISSION_WARNING in load.warnings
 
 
 @pytest.mark.parametrize("database", ["mariadb"], indirect=True)
@@ -331,64 +330,22 @@ async def test_a_row_that_met_an_outage_does_not_replace_a_later_one(target, mon
     assert await target.run("SELECT id, n FROM t ORDER BY id") == [(1, 2), (2, 1)]
 
 
-async def test_a_first_run_does_not_look_ahead(target, monkeypatch):
-    monkeypatch.delattr(later_rows, "find")
-    await submit(target, UPSERT, events({"id": n, "n": n} for n in (-1, 1, 2))).outcome()
-    assert await target.ids() == [1, 2]
-
-
 @pytest.mark.parametrize(
-    ("step", "warns"),
+    "step",
     [
-        ("WRITE, effect_key: event}", True),
-        ("{id: b, type: foreach, steps: [WRITE}]}", True),
-        (
-            (
-                "{id: b, type: try, each: true, body: [WRITE}], "
-                "catch: [{steps: [{id: s, type: stop}]}]}"
-            ),
-            False,
-        ),
+        "WRITE, effect_key: event}",
+        "{id: b, type: foreach, steps: [WRITE}]}",
+        ("{id: b, type: try, each: true, body: [WRITE}], catch: [{steps: [{id: s, type: stop}]}]}"),
     ],
     ids=["own key", "foreach", "try"],
 )
-async def test_a_retry_keeps_the_later_row_or_warns(target, step, warns):
+async def test_a_retry_keeps_the_later_row_in_any_block(target, step):
     step = step.replace("WRITE", f"{{id: write, connection: db, {UPSERT}")
     given = with_bugs([{"id": 1, "n": 1}, {"id": 1, "n": 2}], [1, 0])
     for level in (0, 1):
         load = Load(
             f"steps: [{failing_map(level)}{step}]", {"db": ("sql", target.settings)}, *given
         )
-        load.origin = ORIGIN
+        as_retry(target, load)
         await load.outcome()
-        assert ("wrote a missing row" in load.warnings) == bool(level and warns)
-    assert await target.run("SELECT n FROM t") == [(1 if warns else 2,)]
-
-
-async def test_the_log_needs_only_the_documented_grants_and_expires(tmp_path, monkeypatch):
-    async with postgresql_server.running() as server:
-        await server.run(
-            f"CREATE ROLE loader LOGIN PASSWORD '{postgresql_server.PASSWORD}'",
-            "REVOKE CREATE ON SCHEMA public FROM PUBLIC",
-            "CREATE TABLE t (id integer, n integer CONSTRAINT positive CHECK (n >= 0))",
-            "CREATE TABLE molecule_effects (effect_key varchar(800) PRIMARY KEY)",
-            "CREATE TABLE molecule_answers (effect_key varchar(800) PRIMARY KEY, answer text)",
-            "GRANT SELECT, INSERT, DELETE ON molecule_effects, molecule_answers TO loader",
-            "GRANT SELECT, INSERT, UPDATE ON t TO loader",
-        )
-        url = f"postgresql://loader@{server.url.partition('@')[2]}"
-        settings = server.settings().replace(server.url, url)
-        assert url in settings
-        target = test_sql_batches.Target((settings, server.run), tmp_path)
-        old = execution_ids.make_id(int((time.time() - 1_000 * 86_400) * 1000), 0)
-        given = events([{"id": 1, "n": -1}, {"id": 2, "n": -2}, {"id": 1, "n": 3}])
-        monkeypatch.setattr(effect_expiry, "is_cleanup_due", lambda _: False)
-        for _ in range(2):
-            await submit(target, UPSERT, given, origin=old, language=1).outcome()
-            await server.run("ALTER TABLE t DROP CONSTRAINT IF EXISTS positive")
-        assert await target.run("SELECT * FROM t ORDER BY id") == [(1, 3), (2, -2)]
-        entries = f"SELECT * FROM molecule_effects WHERE effect_key LIKE '{old}/1%'"
-        assert len(await target.run(entries)) == 3
-        monkeypatch.setattr(effect_expiry, "is_cleanup_due", lambda _: True)
-        await submit(target, UPSERT, given, origin=ORIGIN, language=1).outcome()
-        assert await target.run(entries) == []
+    assert await target.run("SELECT n FROM t") == [(2,)]

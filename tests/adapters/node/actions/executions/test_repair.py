@@ -115,7 +115,7 @@ async def test_an_outdated_write_is_left_out_and_its_payment_is_made():
         await fail(player, "mirror")
         await player.change([(1, 6)])
         (line,) = await plan_of(player)
-        assert line.startswith("1 to resume at step mirror; step mirror will leave out")
+        assert line == "1 to resume at step mirror"
         await player.repair_all()
         assert player.targets.rows("mirror") == [(1, 6)]
         assert player.targets.rows("pay") == [(1, 5, 0), (1, 6, 1)]
