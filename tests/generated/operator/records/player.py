@@ -151,7 +151,7 @@ class Player(Commands):
                     await self._take_over(item)
 
     async def _repair_everything(self):
-        for _ in range(30):
+        for _ in range(12):
             await self.wait()
             try:
                 items = await self.node.bulk("repair", _EVERYTHING | {"state": "FAILED,CANCELLED"})
