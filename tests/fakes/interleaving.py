@@ -147,7 +147,10 @@ class Interleaving:
                 await self._working.report_if_finished(attempt.task.result())
             elif attempt.is_fenced:
                 await self._attempts.pop(name).stop()
-                await self._working.report_stopped(name, attempt.runner.token)
+        # An execution can also be cancelled between its assignment and its first turn.
+        for one in list(self._node.state.stragglers.values()):
+            if one.node and one.execution not in self._attempts:
+                await self._working.report_stopped(one.execution, one.token)
 
     async def _fire_timers(self):
         node, state, moment = self._node, self._node.state, planner.Moment(0, self._node.at_ms)

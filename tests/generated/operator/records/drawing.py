@@ -53,6 +53,7 @@ def is_well_defined(job):
     has_keyless_effect = bool({"pay", "ledger"}.intersection(job.writes))
     is_single = not job.poll and not FEEDS[job.feed].sends_lists
     is_serial = job.options.get("concurrency") == {"by": "id"}
+    allows_overlap = "limit" in job.options.get("concurrency", {})
     # Each pair is a condition and what it requires.
     rules = (
         (job.changes == "deletes", states and all(one.delete for one in states)),
@@ -69,6 +70,8 @@ def is_well_defined(job):
         # Two lookups for one record would both find nothing.
         ("customers" in job.writes, (job.poll or is_serial) and job.block != "dispatch"),
         (is_serial, is_single),
+        # An explicit limit above one asks for overlapping runs, which only a key makes safe.
+        (job.relies_on_mark or "customers" in job.writes, not allows_overlap),
         # These discard an input, which only a poll gets again.
         (job.block.startswith("try") or job.options.get("overlap") == "skip", job.poll),
         # The product refuses these combinations.
