@@ -284,7 +284,8 @@ def _edited(plan: OrderedWrite, body: Any, verdicts: Mapping[int, Verdict]) -> t
             replaced = verdicts[at].replaced
             kept.append({name: one for name, one in row.items() if name.casefold() not in replaced})
     remaining = kept if isinstance(body, list) else kept and kept[0]
-    return remaining or None, len(rows) - len(kept)
+    # An empty write uses up the step's own effect key, so that a resent document stays out too.
+    return remaining or ([] if plan.step.effect_key else None), len(rows) - len(kept)
 
 
 def _with_skipped(receipt: Receipt | None, count: int) -> Receipt | None:
