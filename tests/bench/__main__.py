@@ -52,6 +52,7 @@ from tests.bench.company import workload as company
 from tests.bench.depth import console_lists, erasure, record_search, repair_plan, stored_keys
 from tests.bench.depth import workload as depth
 from tests.bench.events import faults as event_faults
+from tests.bench.events import record_order
 from tests.bench.events import workload as events
 from tests.bench.figures import Figures, Scale
 from tests.bench.growth import plot
@@ -151,6 +152,7 @@ _SELF_CONTAINED: Final = {
     schemas.NAME: schemas.measure,
     lakehouse.NAME: lakehouse.measure,
     once_per.NAME: once_per.measure,
+    record_order.NAME: record_order.measure,
     overhead.NAME: overhead.measure,
     "company": company.measure,
     leader.NAME: leader.measure,
@@ -196,6 +198,7 @@ _DESCRIPTIONS: Final = {
     "capture": "change capture from MariaDB or MySQL, compared with PostgreSQL",
     "lakehouse": "a PostgreSQL table into Delta and Iceberg, compared with dlt (one node)",
     "once-per": f"CPU time of requests with `once_per`, relative to {overhead.RELEASE} without it",
+    "record-order": f"keyed writes of webhooks and messages, relative to {overhead.RELEASE}",
     "overhead": f"CPU time of executions and loads, relative to {overhead.RELEASE} (one node each)",
     "repair-plan": "planning the repair of 100,000 failed executions",
     "company": "CPU, memory, isolation, recovery and deployment with 2,000 processes",

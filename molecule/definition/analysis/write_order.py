@@ -92,6 +92,9 @@ class _Analysis:
             is_interleaved=self._definition.batching.orders_writes,
             takes_list=declared.kind is WriteKind.REPLACE,
             reapplies=step.effect is Effect.IDEMPOTENT and step.capabilities.reapplies_writes,
+            skips_written=step.effect is Effect.ONCE
+            or step.effect_key is not None
+            or any(one.capabilities.claims_keys for one in earlier),
             can_skip=step.output.mode is OutputMode.KEEP or bool(declared.skipped_result),
             is_opaque=self._is_opaque(step) or (parent is not None and self._is_opaque(parent)),
         )

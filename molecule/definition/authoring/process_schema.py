@@ -215,7 +215,7 @@ _OPTIONS: Final[dict[str, Schema]] = {
     "outdated_writes": _enum_schema(
         "skip",
         "replay",
-        doc="Whether a retry sends a write that a later document of its input has replaced.",
+        doc="Has no effect on built-in steps, which never leave outdated values.",
     ),
     "pool_scope": _enum_schema(
         "connection",

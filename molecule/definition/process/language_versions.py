@@ -459,8 +459,7 @@ DEFAULTS: Final[tuple[Default, ...]] = (
         version_1="replay",
         version_2="skip",
         release_0_5="replay",
-        effect="With `skip`, a retry leaves out a write that a later document has replaced, even "
-        "if it also sends the latest values.",
+        effect="Only extensions read it. Built-in steps never leave outdated values.",
         applies=_may_overwrite_records,
     ),
     Default(

@@ -588,6 +588,8 @@ class OrderedWrite:
     takes_list: bool
     """Whether all rows of one input together are the new state."""
     reapplies: bool
+    skips_written: bool
+    """Whether even a rerun with new effect keys may not send its written documents again."""
     can_skip: bool
     """Whether the later steps need nothing from its response."""
     is_opaque: bool

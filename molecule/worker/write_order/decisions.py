@@ -111,7 +111,10 @@ class LateWrite:
         return [x for x in same if (x.author.step, x.document) == own and self._is_sibling(x)]
 
     def _is_sibling(self, other: Logged) -> bool:
-        return other.entry.origin == self.origin and other.author.reading == self.author.reading
+        is_lasting = self.plan.skips_written and not other.entry.is_newer
+        return other.entry.origin == self.origin and (
+            is_lasting or other.author.reading == self.author.reading
+        )
 
     def _verdict(self, at: int, same: list[Logged]) -> Verdict | None:
         tries = self._tries(at, same)
@@ -149,7 +152,9 @@ class LateWrite:
             return False
         if not plan.is_reordered:
             own = _row_number(document)
-            return _row_number(other.document)[: len(own)] > own
+            is_renumbered = plan.follows_list and other.author.reading != self.author.reading
+            is_after = _row_number(other.document)[: len(own)] > own
+            return None if is_after and is_renumbered and not tries else is_after
         if document in ranks:
             return ranks[other.document] > ranks[document]
         return None if self.author.is_redrive else False

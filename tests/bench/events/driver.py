@@ -82,17 +82,32 @@ class Driver:
         return cost
 
     async def webhooks(self, contender: Contender, count: int) -> Cost:
+        cost = await self._post(contender, count, 200)
+        self._check(contender, await self._rows(contender))
+        return cost
+
+    async def backlog(
+        self, contender: Contender, count: int, resume: Callable[[], Awaitable[Any]]
+    ) -> Cost:
+        """Send webhooks to a paused process, and measure how fast they drain."""
+        await self._post(contender, count, 202)
+        started_s = time.perf_counter()
+        await resume()
+        await self._until_stored(contender)
+        cost = Cost(per_second=count / (time.perf_counter() - started_s))
+        self._check(contender, await self._rows(contender))
+        return cost
+
+    async def _post(self, contender: Contender, count: int, status: int) -> Cost:
         path = f"/in/{servers.ENVIRONMENT}/{contender.name}"
 
         async def send(caller: https.Caller, key: int) -> None:
             body = json.dumps(event(key, 3)).encode()
             request = https.post(path, body, address=contender.address, token=contender.token)
-            if (response := await caller.call(request))[0] != 200:
+            if (response := await caller.call(request))[0] != status:
                 raise Disturbed(f"{contender.name} responded with {response}")
 
-        cost = await self._call(contender, count, send)
-        self._check(contender, await self._rows(contender))
-        return cost
+        return await self._call(contender, count, send)
 
     async def lookups(self, contender: Contender, count: int) -> Cost:
         async def send(caller: https.Caller, key: int) -> None:

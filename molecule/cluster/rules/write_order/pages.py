@@ -91,6 +91,19 @@ def search(
     return answer
 
 
+def entries(state: ClusterState, name: DeploymentName, number: int) -> Sequence[WriteEntry]:
+    """Return the entries of a page, or none if it has expired."""
+    page = state.keyed.get(_SPACE, _key(name, number)) or b""
+    return WritePage.FromString(page[_HEADER.size :]).entries
+
+
+def newest_before(state: ClusterState, name: DeploymentName, number: int) -> Position:
+    """Return the newest position in the pages before one that has not expired."""
+    page = state.keyed.get(_SPACE, _key(name, number)) or bytes(_HEADER.size)
+    at_ms, serial, _ = _HEADER.unpack_from(page)
+    return at_ms, serial
+
+
 def _may_have(content: bytes, records: Sequence[bytes]) -> bool:
     return not (content and records) or any(one in content for one in records)
 

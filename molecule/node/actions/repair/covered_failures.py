@@ -1,4 +1,4 @@
-"""Close, on the leader, the failures whose rows a later run has read again and dealt with."""
+"""Close, on the leader, the failures whose rows a later run has read again or overwritten."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
@@ -14,6 +14,7 @@ from molecule.model.errors import MoleculeError
 from molecule.model.runtime import version_traits
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.actions.repair.planning import Planning, Repairs
+from molecule.node.actions.repair.replaced_failures import ReplacedFailures
 from molecule.node.actions.repair.sources import Owner, letter_id, letter_of
 from molecule.node.clocks import aligned_timers
 from molecule.node.documents.dead_letter_reader import DeadLetterReader
@@ -29,6 +30,7 @@ _ITEMS_MAX: Final = 200
 """How many of a process's latest open failures, and of its dead letters, one pass examines."""
 _ACTOR: Final = Actor(ActorKind.NODE, "leader")
 _REASON: Final = "a later run has read its rows again"
+_REPLACED: Final = "a later execution has written newer data for its record"
 
 
 class CoveredFailures:
@@ -43,6 +45,7 @@ class CoveredFailures:
         self._epoch, self._propose, self._planner = epoch, propose, planner
         self._sources = planner.sources
         self._seen_index = 0
+        self._replaced: dict[Owner, ReplacedFailures] = {}
         self._examined: dict[Owner, str] = {}
         """For each process, the completed run after which nothing was left to close."""
 
@@ -53,7 +56,7 @@ class CoveredFailures:
             await self.tick()
 
     async def tick(self) -> None:
-        """Make one pass over the processes that can read a failure's rows again."""
+        """Make one pass over the processes in which a later run can deal with a failure's rows."""
         state = self._sources.state()
         is_enabled = state.rules_version >= feature_gates.RECORD_GUARANTEES
         if self._epoch() is None or not is_enabled or state.index == self._seen_index:
@@ -61,29 +64,37 @@ class CoveredFailures:
         self._seen_index = state.index
         for owner, deployment in list(state.deployments.items()):
             version = state.versions.get((deployment.process, deployment.version))
-            if version is None or version_traits.READS_AGAIN not in version.traits:
+            reads_again = version is not None and version_traits.READS_AGAIN in version.traits
+            log = state.write_logs.get(owner)
+            if not (reads_again or (log and log.open_failures)):
+                self._replaced.pop(owner, None)
                 continue
             try:
-                await self._examine(owner)
+                await self._examine(owner, reads_again=reads_again)
             except MoleculeError as error:
                 _log.info("failures_not_closed", process=owner[1], reason=error.message)
             # boundary: a bug here would crash each leader in turn
             except Exception:  # noqa: BLE001
                 _log.exception("failures_not_closed", process=owner[1])
 
-    async def _examine(self, owner: Owner) -> None:
+    async def _examine(self, owner: Owner, *, reads_again: bool) -> None:
         query = HistoryQuery(owner[1], (ExecutionState.COMPLETED.value,), owner[0])
         latest = (await self._sources.store.history(query, limit=1)).rows
         if not latest or self._examined.get(owner) == latest[0].execution:
             return
         planning, commands = self._planner.start(), []
-        async for item in self._open_items(owner):
+        items, covered = [one async for one in self._open_items(owner)], []
+        for item in items if reads_again else ():
             if later := await self._covering_run(planning, item):
-                closing = await planning.commands.closing(
-                    _ACTOR, item, covered_by=later, reason=_REASON
-                )
-                commands.append(c.Command(version=1, close_failure=closing))
+                covered.append((item, later))
             await asyncio.sleep(0)
+        reason = _REASON if covered else _REPLACED
+        if not covered and owner in self._sources.state().write_logs:
+            follower = self._replaced.setdefault(owner, ReplacedFailures(self._sources, owner))
+            covered = await follower.find(items)
+        for item, later in covered:
+            closing = await planning.commands.closing(_ACTOR, item, covered_by=later, reason=reason)
+            commands.append(c.Command(version=1, close_failure=closing))
         if commands:
             await self._propose(commands)
         else:

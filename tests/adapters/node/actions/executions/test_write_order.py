@@ -216,3 +216,25 @@ async def test_a_failure_from_before_the_upgrade_is_compared_by_its_input(
         await (shop.node.retry(name) if command == "retry" else shop.node.bulk("repair"))
         await shop.node.settle()
         assert shop.rows() == [(1, 3), (2, 1), (3, 2)]
+
+
+@pytest.mark.parametrize("write", [UPSERT, SET_ASIDE])
+async def test_a_later_success_closes_only_the_failures_that_it_has_replaced(tmp_path, write):
+    async with shop_with(tmp_path, write) as shop:
+        await shop.run({"id": 1, "n": 1}, refusing=[1])
+        await shop.run({"id": 2, "n": 1, "s": "Ada"}, refusing=[1])
+        for id_ in (2, 1):
+            await shop.run({"id": id_, "n": 2})
+            await shop.node._bulks.covered.tick()
+        assert len(await shop.node.bulk("repair")) == 1
+        assert shop.rows("*") == [(1, 2, None), (2, 2, "Ada")]
+
+
+async def test_a_failure_stays_open_while_it_owes_a_later_step(tmp_path):
+    note = {"id": "note", "type": "sql.insert", "connection": "db", "table": "seen"}
+    async with shop_with(tmp_path, UPSERT, note | {"values": {"n": "-n"}}) as shop:
+        await shop.run({"id": 1, "n": 1}, refusing=[1])
+        await shop.run({"id": 1, "n": 2})
+        await shop.node._bulks.covered.tick()
+        await shop.node.bulk("repair")
+        assert list(shop.sql("SELECT n FROM seen")) == [(2,), (-2,), (-1,)]
