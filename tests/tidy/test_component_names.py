@@ -19,8 +19,6 @@ TABLES = (
     "syntax/keywords.py",
     "syntax/type_suggestions.py",
     "syntax/unsupported_features.py",
-    # The steps that pause a source
-    "process/default_order.py",
 )
 HOMONYMS = {
     "call",
