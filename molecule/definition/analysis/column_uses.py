@@ -42,7 +42,8 @@ def find(definition: ProcessDefinition, steps: Sequence[StepNode]) -> Iterator[C
         # Without its column, a condition would remove rows even if it allows for the absence.
         if step.data_flow.records is Records.FILTERS:
             needed |= read
-        yield ColumnUse(step.path, frozenset(named), frozenset(needed))
+        overwritten = guessed if step.data_flow.sets is None else step.data_flow.sets
+        yield ColumnUse(step.path, frozenset(named), frozenset(needed), frozenset(overwritten))
 
 
 def _optional(settings: Sequence[object]) -> Iterator[str]:

@@ -172,6 +172,8 @@ class ColumnUse:
     """The columns that it reads or overwrites, and would miss under another name."""
     needed: frozenset[str]
     """Those that it would also miss if they were dropped."""
+    overwritten: frozenset[str] = frozenset()
+    """Those that it may mask."""
 
 
 @dataclass(frozen=True, slots=True)

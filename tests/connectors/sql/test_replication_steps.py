@@ -260,3 +260,21 @@ async def test_a_table_continues_without_columns_that_its_steps_do_not_need(stag
     )
     await stage.catch_up("ALTER TABLE pay DROP at")
     assert await copy(stage, "id", "land", "pan", "at") == [(1, "US", "a", 0)]
+
+
+@pytest.mark.parametrize("method", ["cdc", "full"])
+async def test_a_masked_column_is_held_if_another_takes_its_name(stage, method):
+    steps = [DOMESTIC, masked("card"), stage.write("replica")]
+    await stage.deploy(steps, method=method, every="10s")
+    await stage.catch_up()
+    assert not await stopped_by(
+        stage,
+        "ALTER TABLE pay RENAME card TO old_card",
+        "ALTER TABLE pay RENAME country TO old_country",
+        "ALTER TABLE pay ADD card text DEFAULT 'new', ADD country text DEFAULT 'US'",
+    )
+    await stage.catch_up()
+    assert stage.tables["pay"].table.held == ["old_card"]
+    assert await copy(stage, "id", "card", target="replica") == [(1, "*3"), (2, "*3")]
+    first, _ = await copy(stage, target="replica")
+    assert (first.count("US"), "a" in first) == (2, False)

@@ -58,3 +58,25 @@ def in_use(table: TableState, uses: Iterable[ColumnUse]) -> Iterator[MissingColu
             is_adapted = bool(arriving) and arriving <= use.named
             if not is_adapted and (arriving or name in use.needed):
                 yield MissingColumn(name, use.step, new_names[0] if len(new_names) == 1 else "")
+
+
+def displaced(before: TableState, now: TableState) -> dict[str, str]:
+    """Return the new name of each replicated column whose old name another column has taken."""
+    by_id = {identifier: name for name, identifier in now.column_ids.items()}
+    columns, known = now.columns, before.source_columns
+    moved = {name: by_id.get(before.column_ids.get(name, ""), name) for name in before.columns}
+    return {
+        old: new
+        for old, new in moved.items()
+        if old in columns and new in columns and new not in known
+    }
+
+
+def unmasked(new_names: dict[str, str], uses: Iterable[ColumnUse]) -> set[str]:
+    """Return the displaced columns that a step overwrites only under their old names."""
+    return {
+        new_names[old]
+        for use in uses
+        for old in use.overwritten & new_names.keys()
+        if new_names[old] not in use.named
+    }

@@ -201,7 +201,8 @@ class TableSet:
                     self._context.report_warning(
                         f"{table.name}.{name} is left out; set `generated_columns: include`"
                     )
-        state = await table.release_approved(selection.classify(source, before, known, protected))
+        state = self._holding_unmasked(before, selection.classify(source, before, known, protected))
+        state = await table.release_approved(state)
         columns = state.columns
         table.state = replace(
             state,
@@ -222,6 +223,17 @@ class TableSet:
                     f"{table.name}.{name} is replicated, although another table's column of that "
                     f'name is protected; to protect both, use the pattern "*.{name}"'
                 )
+
+    def _holding_unmasked(self, before: TableState, state: TableState) -> TableState:
+        """Hold a column that has escaped its mask. The steps still have every name they use."""
+        new_names, uses_of = lost_columns.displaced(before, state), self._context.column_uses_of
+        if not new_names or uses_of is None:
+            return state
+        try:
+            held = lost_columns.unmasked(new_names, uses_of(state))
+        except StepError:  # `_copies` reports it.
+            held = set(new_names.values())
+        return replace(state, held=[*state.held, *sorted(held)])
 
     def _choose_plans(self, found: dict[str, SourceTable]) -> list[Plan]:
         chosen: list[Plan] = []
