@@ -66,6 +66,8 @@ class Capabilities:
     """One request writes all documents of the step; see `JointOperation`."""
     joins_rows: bool = False
     """That request reads its documents by column and may refuse some; see `JointRows`."""
+    clears_when_empty: bool = False
+    """A replacement removes the old rows if its list is empty."""
     runs_when_empty: bool = False
     """The step runs even without documents, because its list replaces the target's rows."""
     needs_all_rows: bool = False

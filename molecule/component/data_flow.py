@@ -52,6 +52,20 @@ class DataFlow:
     """True if even a single result is a row of a list, and not the answer about one record."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WholeLists:
+    """What a process that replaces rows needs from a trigger that can deliver its lists whole."""
+
+    from_start: bool
+    """Whether a list must include the rows that earlier executions have had."""
+    is_required: bool
+    """Whether dividing a list that is too long for one execution would certainly lose rows."""
+    takes_empty: bool
+    """Whether an empty list would clear the old rows, and do nothing else."""
+    has_one_target: bool
+    """Whether all of the trigger's lists replace the same rows."""
+
+
 PASSES: Final = DataFlow(Extent.AS_INPUT, Records.KEEPS, reads_document=False, sets=())
 FILTERS: Final = DataFlow(Extent.AS_INPUT, Records.FILTERS, reads_document=False, sets=())
 CONVERTS: Final = DataFlow(Extent.AS_INPUT, Records.KEEPS)

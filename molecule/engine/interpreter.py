@@ -34,6 +34,7 @@ from molecule.engine.flow import (
     compensation,
     dead_letter_parents,
     delivered_claims,
+    empty_lists,
     redriven_variables,
     set_aside_rows,
     step_accounting,
@@ -384,7 +385,8 @@ def _place_inputs(run: Run) -> None:
     documents = corrected_records.conformed(run)
     inputs, error = DocumentList(documents), run.parent_context.error
     run.roots = [Sequence(run.steps, inputs, error=error, first=first)]
-    step_accounting.on_start(run, inputs)
+    empty_lists.remove_marker(run.roots[0])
+    step_accounting.on_start(run, run.roots[0].documents)
     set_aside_rows.on_start(run)
     if inputs.has_batches:
         progress.of(run)

@@ -24,7 +24,7 @@ from molecule.component.contract import (
     StepContext,
     Table,
 )
-from molecule.component.data_flow import DataFlow, Extent, Records
+from molecule.component.data_flow import DataFlow, Extent, Records, WholeLists
 from molecule.component.registry import connector, operation, step, trigger
 from molecule.component.sort_key import SortKey
 from molecule.component.spec import ConnectorSpec, Example, Field, FieldKind, Spec
@@ -172,6 +172,7 @@ __all__ = [
     "Trigger",
     "TriggerContext",
     "TriggerSubmission",
+    "WholeLists",
     "WriteKind",
     "Writes",
     "WrittenRecord",

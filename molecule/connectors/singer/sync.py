@@ -59,16 +59,18 @@ class Bookmark:
 class Sync:
     """Buffers at most one batch of records, so that frequent states do not make batches small.
 
-    Without a batch size, it submits each stream as a whole once the tap has succeeded.
+    With `whole`, it submits each stream as a whole once the tap has succeeded.
     """
 
     def __init__(
         self,
         context: sdk.TriggerContext,
         bookmark: Bookmark,
-        batch_size: int | None,
+        batch_size: int,
         fields: Mapping[str, Mapping[str, bool]],
+        whole: sdk.WholeLists | None = None,
     ) -> None:
+        self._whole = whole
         # Some taps ignore the selection of fields.
         self._excluded = {
             stream: [name for name, is_selected in selection.items() if not is_selected]
@@ -105,29 +107,52 @@ class Sync:
                     if self._is_full(stream, len(line), output):
                         await self._flush()
                     self._add(stream, message["record"], len(line))
-                if self._batch_size and time.monotonic() - self._flushed_s >= _BUFFER_S_MAX:
+                if not self._whole and time.monotonic() - self._flushed_s >= _BUFFER_S_MAX:
                     await self._flush()
         except sdk.StepError:
             # Without a new state, the next run prints the buffered records again.
-            if self._batch_size and self._state != self._bookmark.position.state:
+            if not self._whole and self._state != self._bookmark.position.state:
                 await self._flush()
             raise
+        if self._whole and self._whole.from_start:
+            # Only its schema shows that the tap has read a stream without records.
+            empty = (self._schemas.keys() & ids.values()) - self._records.keys()
+            for stream in sorted(filter(None, empty)):
+                self._on_empty(stream, self._whole)
         await self._flush()
+
+    def _on_empty(self, stream: str, whole: sdk.WholeLists) -> None:
+        if whole.takes_empty:
+            self._records[stream] = []
+        else:
+            self._context.report_warning(
+                f"{stream} has no records, and its table keeps any old rows; to clear them, "
+                "replace the stream's own table outside any block, with `if_empty: clear` in "
+                "`sql.replace`"
+            )
 
     def _is_full(self, stream: str, size_bytes: int, output: Output) -> bool:
         """Return whether the next record starts a new batch. Raises `StepError` if it must not."""
-        if self._batch_size is not None:
+        if self._whole is None:
             return self._count >= self._batch_size or self._size_bytes >= _BUFFER_BYTES_MAX
         count = len(self._records.get(stream, ()))
-        if count >= _WHOLE_RECORDS_MAX or self._stream_bytes[stream] >= _BUFFER_BYTES_MAX:
+        if count < _WHOLE_RECORDS_MAX and self._stream_bytes[stream] < _BUFFER_BYTES_MAX:
+            self._stream_bytes[stream] += size_bytes
+            return False
+        size = f"over {_WHOLE_RECORDS_MAX:,} records or {_BUFFER_BYTES_MAX >> 20} MiB"
+        fix = "use `sql.upsert` or `mode: merge` instead"
+        if self._whole.is_required:
             raise output.error(
-                f"printed over {_WHOLE_RECORDS_MAX:,} records or {_BUFFER_BYTES_MAX >> 20} MiB "
-                f"for {stream}, but the process replaces a table and needs them in one execution; "
-                "use `sql.upsert` or `mode: merge` instead",
+                f"printed {size} for {stream}, but the process replaces a table and needs them in "
+                f"one execution; {fix}",
                 "singer_stream",
             )
-        self._stream_bytes[stream] += size_bytes
-        return False
+        self._context.report_warning(
+            f"{stream} has {size}, so it is divided among executions; if one of them could "
+            f"replace the rows of another, {fix}"
+        )
+        self._whole = None
+        return True
 
     def _add(self, stream: str, record: dict[str, Any], size_bytes: int) -> None:
         for name in self._excluded.get(stream, ()):
@@ -163,7 +188,7 @@ class Sync:
                 list(self._records.items()),
                 to_submission=self._submission,
                 to_dead_letters=_dead_letters,
-                per_commit=None if self._batch_size else 1,
+                per_commit=1 if self._stream_bytes else None,
             )
         self._submitted.update(self._records)
         self._records, self._count, self._size_bytes = {}, 0, 0
@@ -179,7 +204,15 @@ class Sync:
             sdk.Document(sdk.DocumentId(str(number)), record, properties=properties, types=types)
             for number, record in enumerate(records)
         )
-        stamp = context.stamper.stamp(documents, now_ms=context.now_ms())
+        if not records:
+            properties = {sdk.TRIGGER_PROPERTY: {**_facts(stream), "is_empty_list": True}}
+            documents = (sdk.Document(sdk.DocumentId("0"), [], properties=properties),)
+        try:
+            stamp = context.stamper.stamp(documents, now_ms=context.now_ms())
+        except sdk.StepError:
+            if records:
+                raise
+            stamp = context.stamper.stamp((), now_ms=context.now_ms())
         # Records have no identity. A key from their content would drop a row that changes back.
         key = sdk.key_of(context, "tap", uuid.uuid4().bytes)
         return sdk.TriggerSubmission(

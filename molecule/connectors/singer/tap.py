@@ -1,6 +1,7 @@
 """The `singer.tap` trigger, which runs a tap at an interval and resumes it from its state."""
 
 import asyncio
+from dataclasses import replace
 from typing import Any, Final
 
 from molecule import sdk
@@ -64,19 +65,22 @@ class Tap(sdk.Capabilities):
     def __init__(self, config: sdk.Config) -> None:
         self._selection = _read_selection(config)
         self._fields = _read_fields(config)
-        self._batch_size: int | None = config.integer("batch")
-        self._resumes = True
+        self._batch_size = config.integer("batch")
+        self._whole: sdk.WholeLists | None = None
         self._every_s = config.duration_ms("every") / 1000
         if self._every_s <= 0:
             raise sdk.InvalidConfig("every: must be greater than 0")
 
-    def deliver_whole_lists(self, *, from_start: bool) -> bool:
-        """Start one execution per stream and sync, unless a stream is set to be incremental."""
+    def deliver_whole_lists(self, needs: sdk.WholeLists) -> bool:
+        """Start one execution per stream and sync. An incremental stream keeps its state."""
         methods = (one.get("replication-method", _FULL) for one in self._selection.values())
         if any(method != _FULL for method in methods):
-            return False
-        self._batch_size, self._resumes = None, not from_start
-        return True
+            # A long first sync must not keep the short ones after it from running.
+            needs = replace(needs, from_start=False, is_required=False)
+        if needs.has_one_target and len(self._selection) > 1:
+            needs = replace(needs, takes_empty=False)
+        self._whole = needs
+        return needs.from_start
 
     async def run(self, context: sdk.TriggerContext) -> None:
         """Sync until cancelled."""
@@ -115,9 +119,9 @@ class Tap(sdk.Capabilities):
                 catalog.select_fields(catalog.find(streams, name), fields)
             ids = catalog.ids_by_name(streams)
             arguments += [f"--{client.selection}", programs.dumps({"streams": streams})]
-        if self._resumes and bookmark.position.state is not None:
+        if not (self._whole and self._whole.from_start) and bookmark.position.state is not None:
             arguments += ["--state", programs.dumps(bookmark.position.state)]
-        sync = Sync(context, bookmark, self._batch_size, self._fields)
+        sync = Sync(context, bookmark, self._batch_size, self._fields, self._whole)
         async with client.run("tap", arguments) as output:
             await sync.consume(output, ids, others=has_catalog)
         if not sync.streams.intersection(name for name, id_ in ids.items() if id_):

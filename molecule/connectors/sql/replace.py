@@ -122,7 +122,8 @@ class SqlReplace(time_rules.DateOrderTraits, CoreCapabilities):
         self.has_fixed_target = is_shared and not any(
             one.program.names for one in source.where.values()
         )
-        self.runs_when_empty = self._if_empty == "fail" or (is_shared and self._if_empty == "clear")
+        self.clears_when_empty = is_shared and self._if_empty == "clear"
+        self.runs_when_empty = self._if_empty == "fail" or self.clears_when_empty
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Describe the rows of one document."""

@@ -21,6 +21,14 @@ from molecule.model.naming.ids import DocumentId
 _HANDLES_EMPTY: Final = (WhenEmpty.RUN, WhenEmpty.FAIL)
 
 
+def remove_marker(root: Sequence) -> None:
+    """Remove the input that only carries `$trigger` for a trigger's empty list."""
+    items = root.documents.items
+    trigger = items[0].properties.get(TRIGGER_PROPERTY) if len(items) == 1 else None
+    if isinstance(trigger, dict) and trigger.get("is_empty_list") and items[0].value == []:
+        root.documents = DocumentList()
+
+
 def apply_when_empty(run: Run, sequence: Sequence) -> None:
     """Skip to the next step that handles empty input, if any, and give it a placeholder."""
     for place in range(sequence.index, len(sequence.steps) if sequence.first else 0):

@@ -129,7 +129,7 @@ class Write(TableStep, Capabilities):
         kind = WriteKind.REPLACE if mode is WriteMode.REPLACE else WriteKind.OVERWRITE
         is_append = self.appends and not reader.are_events
         self.writes = APPENDS if is_append else Writes(kind, by_row=True)
-        self.runs_when_empty = mode is WriteMode.REPLACE and not reads_rows
+        self.runs_when_empty = self.clears_when_empty = mode is WriteMode.REPLACE and not reads_rows
 
     @staticmethod
     def example(type_: str) -> Example:

@@ -1,18 +1,19 @@
 """Keep a write that replaces rows from getting only a part of them.
 
-A process is refused only if it certainly loses rows. Where the declarations leave that open, it may
-be right, and gets a warning.
+A process is invalid only if the trigger's batches go straight to the replacement. Every other one
+must keep opening, and gets a warning. A deployment also refuses a new version that has `losses`.
 """
 
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple, Protocol, runtime_checkable
 
-from molecule.component.data_flow import Extent
+from molecule.component.data_flow import Extent, Records, WholeLists
+from molecule.component.purposes import Purpose
 from molecule.definition.analysis import extents, rereads, step_roles
 from molecule.definition.analysis.extents import Coverage
 from molecule.definition.analysis.lineage import Lineage
 from molecule.definition.analysis.origins import PROPERTIES
-from molecule.definition.process.model import ProcessDefinition, StepNode
+from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.process.state_usage import expressions_in
 from molecule.definition.syntax.findings import Findings
 from molecule.model.effect import WriteKind
@@ -27,11 +28,8 @@ _REPEATABLE: Final = (WriteKind.REPLACE, WriteKind.OVERWRITE, WriteKind.DELETE)
 class DeliversWholeLists(Protocol):
     """A trigger that divides its lists among executions unless the process needs them whole."""
 
-    def deliver_whole_lists(self, *, from_start: bool) -> bool:
-        """Start one execution per list, or return False if the configuration rules that out.
-
-        With `from_start`, also include the rows that earlier executions have had.
-        """
+    def deliver_whole_lists(self, needs: WholeLists) -> bool:
+        """Start one execution per list, and return False if a list may still hold only changes."""
         ...
 
 
@@ -47,28 +45,71 @@ class _Risk(NamedTuple):
 
 def check(definition: ProcessDefinition, findings: Findings) -> None:
     """Report each replacement whose list may lack rows, unless the trigger can supply them all."""
-    trigger, every = definition.trigger, list(definition.all_steps())
-    writes = [step for step in every if _replaces(step) or _refills(every, step)]
-    # A replication chooses for each execution whether its write replaces.
-    if not writes or trigger.capabilities.replicates:
+    if not (writes := _replacements(definition)):
         return
-    lineage = Lineage(definition)
+    trigger, lineage = definition.trigger, Lineage(definition)
     risks = list(_risks(writes, extents.of_inputs(definition, lineage), lineage))
     if isinstance(trigger.component, DeliversWholeLists):
         risks = _after_asking(trigger.component, definition, risks, lineage)
     for write, rows in risks:
-        is_lost = rows.is_certain and rows.is_incomplete and rows.cause is trigger
-        is_shared = _replaces_table(write) or step_roles.needs_all_rows(write)
-        if is_lost and is_shared and step_roles.replaces_rows(write):
+        if _keeps_last_batch(definition, write, rows) and _is_direct(definition, write):
             position = (trigger.place.line, trigger.place.column)
-            problem = (
-                f"{trigger.type} divides its rows among executions, so step {write.path} would "
-                "replace its old rows with only the last of them"
-            )
-            findings.add(position, "trigger", problem, _hint(write, rows))
+            findings.add(position, "trigger", _problem(write, rows), _hint(write, rows))
         else:
             place = write.place if write.place.file == definition.file else trigger.place
             findings.advise((place.line, place.column), write.path, *_warning(write, rows))
+
+
+def losses(definition: ProcessDefinition) -> Iterator[str]:
+    """Describe each table that keeps only the last batch, with no later step to use the others."""
+    if writes := list(filter(_replaces_table, _replacements(definition))):
+        lineage = Lineage(definition)
+        for write, rows in _risks(writes, extents.of_inputs(definition, lineage), lineage):
+            if _keeps_last_batch(definition, write, rows) and not _consumers(definition, write):
+                yield f"{_problem(write, rows)}; {_hint(write, rows)}"
+
+
+def _replacements(definition: ProcessDefinition) -> list[StepNode]:
+    # A replication chooses for each execution whether its write replaces.
+    every = [] if definition.trigger.capabilities.replicates else list(definition.all_steps())
+    return [step for step in every if _replaces(step) or _refills(every, step)]
+
+
+def _keeps_last_batch(definition: ProcessDefinition, write: StepNode, rows: Coverage) -> bool:
+    if isinstance(definition.trigger.component, DeliversWholeLists):
+        return False
+    is_lost = rows.is_certain and rows.is_incomplete and rows.cause is definition.trigger
+    is_shared = _replaces_table(write) or step_roles.needs_all_rows(write)
+    return is_lost and is_shared and step_roles.replaces_rows(write)
+
+
+def _is_direct(definition: ProcessDefinition, write: StepNode) -> bool:
+    """Return whether no earlier step adds data. No release has accepted such a replacement."""
+    steps = [step for top in definition.steps for step in top.all_steps()]
+    if write not in step_roles.nested(definition.steps):
+        return False
+    earlier = steps[: steps.index(write)]
+    if _replaces_table(write) and write.capabilities.runs_when_empty:
+        return all(x.kind != "operation" or x.output.mode is OutputMode.KEEP for x in earlier)
+    return not any(map(step_roles.may_split, earlier))
+
+
+def _consumers(definition: ProcessDefinition, write: StepNode) -> list[StepNode]:
+    """Return the later reads, statements and requests, which may use a staging table's rows."""
+    every = list(definition.all_steps())
+    return [
+        later
+        for later in every[every.index(write) + 1 :]
+        if later.kind == "operation" and later.capabilities.purpose is not Purpose.REPORT
+        if later.writes.kind in (WriteKind.UNKNOWN, WriteKind.SEND) or "statement" in later.config
+    ]
+
+
+def _problem(write: StepNode, rows: Coverage) -> str:
+    return (
+        f"{rows.cause.type} divides its rows among executions, so step {write.path} would "
+        "replace its old rows with only the last of them"
+    )
 
 
 def _replaces(step: StepNode) -> bool:
@@ -110,22 +151,46 @@ def _after_asking(
 ) -> list[_Risk]:
     """Ask the trigger for whole lists if a write needs them, and return the remaining risks."""
     own = [one for one in risks if one.rows.cause is definition.trigger]
-    doubts = [_Risk(write, rows._replace(is_certain=False)) for write, rows in risks]
-    writes = list(filter(step_roles.delivers, definition.all_steps()))
-    if all(_may_want_parts(one.write, writes, lineage) for one in own):
-        return doubts
-    from_start = all(step.writes.kind in _REPEATABLE for step in writes)
-    if not trigger.deliver_whole_lists(from_start=from_start):
+    if all(_may_want_parts(definition, one.write, lineage) for one in own):
         return risks
-    return [one for one in risks if one not in own] if from_start else doubts
-
-
-def _may_want_parts(write: StepNode, writes: list[StepNode], lineage: Lineage) -> bool:
-    """Return whether the process may be right on lists that are too long for one execution."""
-    is_staging = any(
-        later.connection == write.connection and later.writes.kind is WriteKind.UNKNOWN
-        for later in writes[writes.index(write) + 1 :]
+    every, replacing = list(definition.all_steps()), [one.write for one in own]
+    is_certain = all(rows.is_certain and not _consumers(definition, x) for x, rows in own)
+    selects_rows = any(_gets_selection(definition, one, lineage) for one in replacing)
+    # The rows of each parent may be in one batch, whereas a table needs those of all batches.
+    are_tables = all(
+        _replaces_table(x) or (x.capabilities.runs_when_empty and not step_roles.needs_all_rows(x))
+        for x in replacing
     )
+    is_copy = is_certain and are_tables
+    needs = WholeLists(
+        from_start=is_copy
+        and all(step.writes.kind in _REPEATABLE for step in filter(step_roles.delivers, every)),
+        is_required=is_copy and not selects_rows,
+        takes_empty=is_copy
+        and all(x.capabilities.clears_when_empty and x in definition.steps for x in replacing)
+        and all(step in replacing or step.when_empty is None for step in every)
+        and not any(x.when and selects_rows for x in replacing),
+        has_one_target=any(_replaces_table(one) and not one.when for one in replacing),
+    )
+    is_whole = trigger.deliver_whole_lists(needs) and needs.is_required
+    return [one for one in risks if one not in own] if is_whole else risks
+
+
+def _gets_selection(definition: ProcessDefinition, write: StepNode, lineage: Lineage) -> bool:
+    """Return whether only some rows of a list may reach the write."""
+    condition = lineage.of_condition(write)
+    may_drop = any(
+        one.spec.closed_paths if one.paths else one.data_flow.records is not Records.KEEPS
+        for one in step_roles.before(definition.steps, write.path)
+    )
+    is_by_row = bool(condition.reads) or any(x[:1] != (PROPERTIES,) for x in condition.inputs)
+    return is_by_row and (may_drop or write.when is not None or write not in definition.steps)
+
+
+def _may_want_parts(definition: ProcessDefinition, write: StepNode, lineage: Lineage) -> bool:
+    """Return whether the process may be right on lists that are too long for one execution."""
+    writes = filter(step_roles.delivers, definition.all_steps())
+    is_staging = any(one.connection == write.connection for one in _consumers(definition, write))
     has_own_target = not _replaces_table(write) and write.may_read("execution")
     takes_some_lists = any(path[:1] == (PROPERTIES,) for path in lineage.of_condition(write).inputs)
     return is_staging or has_own_target or (takes_some_lists and not all(map(_replaces, writes)))

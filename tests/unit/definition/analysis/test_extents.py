@@ -9,6 +9,7 @@ import yaml
 
 from molecule import sdk
 from molecule.config import Limits
+from molecule.definition.process.checks import partial_replacements
 from molecule.definition.process.parser import parse_process
 from tests.unit.definition.builders import REGISTRY
 
@@ -53,6 +54,8 @@ def verdict(*parts, **options):
     if result.findings:
         assert "step store" in str(result.findings)
         return "refused"
+    if any(partial_replacements.losses(result.definition)):
+        return "refused"
     return "warned" if "that its list lacks" in str(result.warnings) else "accepted"
 
 
@@ -92,7 +95,7 @@ def test_every_trigger_with_every_replacing_write(name):
         (
             "{type: singer.tap, connection: c, streams: [a], replication_keys: {a: at}}",
             LOOKUP,
-            "refused",
+            "warned",
         ),
     ],
 )
@@ -120,6 +123,24 @@ def test_an_extension_is_refused_only_by_its_own_declaration(declared, expected)
     registry = replace(REGISTRY, triggers={})
     registry.add(Feed)
     assert verdict("{type: feed}", REPLACE, registry=registry) == expected
+
+
+@pytest.mark.parametrize("steps", NEUTRAL[1:])
+def test_a_replacement_after_a_lookup_still_opens(steps):
+    assert all(parsed(WATCH, steps, write).definition for write in WRITES)
+
+
+@pytest.mark.parametrize(
+    "consumer",
+    [
+        "id: use, type: sql.execute, connection: db, statement: CALL merge_staged()",
+        "id: use, type: sql.execute, connection: db, statement: CALL m(), write_kind: overwrite",
+        "id: use, type: http.request, connection: api, method: POST, path: /import",
+        ALL,
+    ],
+)
+def test_a_staging_table_only_gets_a_warning(consumer):
+    assert {verdict(WATCH, LOOKUP, write, f"{{{consumer}}}") for write in WRITES} == {"warned"}
 
 
 def test_emptying_and_filling_a_table_counts_as_a_replacement():
