@@ -97,10 +97,15 @@ def _turns(definition: ProcessDefinition, source: SourceProfile) -> dict[str, bo
     options, trigger = definition.options, definition.trigger
     if options.overlap or options.concurrency_by is not None or options.fast_failover:
         return {}
+    if any(_waits_for_own_run(definition, one) for one in definition.all_steps()):
+        return {}
     later = step_roles.after(definition.steps, source.step)
     writes = [one for one in later if step_roles.delivers(one) and not one.writes.is_private]
     # A request that only looks something up in a fixed list has a record of its own.
-    is_same_job = source.is_worklist or not (source.uses_trigger or definition.reads_parent)
+    earlier = [one.config for one in step_roles.before(definition.steps, source.step)]
+    uses_input = source.uses_trigger or source.has_other_work or definition.reads_parent
+    uses_input |= not all(one.is_constant for one in state_usage.expressions_in(earlier))
+    is_same_job = source.is_worklist or not uses_input
     if not writes or not (trigger.capabilities.is_schedule or (source.is_shared and is_same_job)):
         return {}
     is_keyed = (
@@ -113,6 +118,13 @@ def _turns(definition: ProcessDefinition, source: SourceProfile) -> dict[str, bo
         and not (source.uses_trigger or trigger.component.runs_every_time),
         version_traits.PASSES_PARKED_RUN: not source.unrepeatable and all(is_keyed),
     }
+
+
+def _waits_for_own_run(definition: ProcessDefinition, step: StepNode) -> bool:
+    """Return whether a step waits for a run that could get its turn only afterwards."""
+    if not (step.capabilities.starts_process and step.component.waits_for_end):
+        return False
+    return bool(step.config.template("process").shape == definition.name)
 
 
 def _resends(definition: ProcessDefinition, tracker: StepNode) -> bool:

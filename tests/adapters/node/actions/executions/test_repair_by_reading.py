@@ -5,6 +5,11 @@ import json
 import pytest
 
 from molecule.model.errors import Conflict, InvalidInput, NotFound
+from molecule.model.runtime.version_traits import (
+    MERGES_WAITING_RUNS,
+    PASSES_PARKED_RUN,
+    TAKES_TURNS,
+)
 from tests.fakes.billing import open_billing
 
 pytestmark = pytest.mark.slow
@@ -172,6 +177,23 @@ async def test_runs_take_turns_unless_overlap_is_allowed(billing, options, is_on
         await billing.node.submit({})
     await billing.node.settle()
     assert (billing.paid == ALL) is is_once
+
+
+@pytest.mark.parametrize(
+    ("steps", "trigger", "expected"),
+    [
+        ([UNPAID, PAY, MARK], {}, {TAKES_TURNS, MERGES_WAITING_RUNS}),
+        ([UNPAID, PAY, MARK], {"missed": "all"}, {TAKES_TURNS}),
+        ([READ, priced("$trigger.date"), BOOK], {}, {TAKES_TURNS}),
+        ([READ, PUT], {}, {TAKES_TURNS, MERGES_WAITING_RUNS, PASSES_PARKED_RUN}),
+        ([READ, "{id: next, type: dispatch, process: job, wait: true}"], {}, set()),
+        ([PAY], {}, set()),
+    ],
+)
+async def test_the_steps_of_a_schedule_decide_how_its_runs_wait(billing, steps, trigger, expected):
+    await billing.deploy(*steps, trigger={"type": "schedule", "every": "1m", **trigger})
+    (version,) = (one for one in billing.node.node.state.versions.values() if one.process == "job")
+    assert {TAKES_TURNS, MERGES_WAITING_RUNS, PASSES_PARKED_RUN} & set(version.traits) == expected
 
 
 def upsert(*creating):
