@@ -56,7 +56,8 @@ def redrive(case: Case, letter: DeadLetter, request: RepairRequest) -> Plan:
         # An operator who names a step is assumed to have checked what ran before it.
         objections += _compensations(case, first) if request.start is None else ()
     if not letter.is_unsubmitted:
-        objections += _repeats(case, letter, [s for s in owed if s.path not in request.skipped])
+        harmless = {*request.skipped, *case.repeatable}
+        objections += _repeats(case, letter, [s for s in owed if s.path not in harmless])
     return _plan(Way.REDRIVE, case, request, start, owed, objections)
 
 
@@ -83,7 +84,7 @@ def _plan(  # noqa: PLR0917
 ) -> Plan:
     owed = [one for one in owed if one.path not in request.skipped]
     order = ordering.check(case, request, owed, way)
-    objections += ordering.later_reruns(case, owed)
+    objections += ordering.later_reruns(case, [s for s in owed if s.path not in case.repeatable])
     objections += shared_source.check(case, request, owed, way)
     objections += lookups.check(case, start, owed) if request.start is None else ()
     left_out = {entry.partition(" ")[0] for entry in case.skipped}
@@ -94,6 +95,7 @@ def _plan(  # noqa: PLR0917
         way=way,
         execution=case.execution,
         begins_at=start,
+        repeats_records=request.may_repeat and request.ways == (Way.REDRIVE,),
         skipped=tuple(dict.fromkeys([*request.skipped, *case.skipped, *order.skipped])),
         uncompared=order.uncompared,
         objections=(*objections, *order.objections),

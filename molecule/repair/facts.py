@@ -173,6 +173,11 @@ class Case:
     """For a dead letter or a part: the latest attempt at the whole input, if it was asked for."""
 
     @property
+    def repeatable(self) -> set[str]:
+        """The `once` steps that recognise the stored documents, however old those are."""
+        return {path for path in self.guarded if not self.profile.steps[path].is_once_per_change}
+
+    @property
     def is_load(self) -> bool:
         """Whether the attempts have read rows of a source, and not only looked something up."""
         profile = self.former_profile or self.profile
@@ -194,6 +199,8 @@ class Plan:
     """The execution to continue or, for `NOTHING`, the one that has done the work."""
     begins_at: str = ""
     has_new_keys: bool = False
+    repeats_records: bool = False
+    """Whether the operator wants `once_per` steps to send their records a second time."""
     covers_parts: bool = False
     """Whether a rerun takes over the dead letters and failed redrives of earlier attempts."""
     reads_again: bool = False

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from molecule.model.effect import CHANGES_RECORDED, COMPENSATION_PREFIX, KEYS_RESERVED, Effect
+from molecule.model.records.record_keys import OFFERED_AGAIN
 
 _NO_EFFECT: Final = frozenset({"failed_definitely", "verified_not_done", "not_done"})
 _DONE: Final = frozenset({"sent", "verified_done", "done"})
@@ -32,6 +33,10 @@ class PastEffects:
     undone: dict[str, None] = field(default_factory=dict)
     recorded: frozenset[str] = frozenset()
     """The `once` steps for which the cluster knows which changes from `diff` they have sent."""
+    keyed: frozenset[str] = frozenset()
+    """The `once` steps whose requests had the key of a record."""
+    offers_again: bool = False
+    """Whether `diff` outputs the changes of the dead letters again."""
     reserves_keys: bool = False
     """Whether `dedup` keeps the rows from all executions other than repairs."""
     is_complete: bool = True
@@ -64,6 +69,8 @@ class PastEffects:
         self.expanded |= other.expanded
         self.undone |= other.undone
         self.recorded |= other.recorded
+        self.keyed |= other.keyed
+        self.offers_again |= other.offers_again
         self.reserves_keys |= other.reserves_keys
         self.is_complete &= other.is_complete
         self.was_interrupted |= other.was_interrupted
@@ -76,11 +83,12 @@ def summarise(events: Iterable[Mapping[str, Any]], *, refused_step: str = "") ->
     """
     past = PastEffects()
     intents: dict[str, list[str]] = {}
-    done = set()
+    done, unkeyed = set(), set()
     for event in events:
         kind, facts = event["kind"], event["facts"]
         if kind == "intent" and facts["class"] == Effect.ONCE:
             intents.setdefault(facts["effect"], []).append(facts["step"])
+            unkeyed.update(() if facts.get("has_record") else [facts["step"]])
         elif kind in ("confirmed", "resolved"):
             how = facts.get("how", facts.get("answer"))
             if how in _DONE:
@@ -95,6 +103,7 @@ def summarise(events: Iterable[Mapping[str, Any]], *, refused_step: str = "") ->
         elif kind == "taken_back":
             past.undone[facts["step"]] = None
         past.is_complete &= kind != "truncated"
+    past.keyed = frozenset(step for steps in intents.values() for step in steps) - unkeyed
     for key, steps in intents.items():
         for step in steps:
             past.once.setdefault(step, {})[key] = key in done
@@ -124,6 +133,7 @@ def _add_run(past: PastEffects, facts: Mapping[str, Any], refused_step: str) -> 
     if passed or step != refused_step or not facts.get("error_code"):
         past.affected[step] = None
     first_line = str(facts.get("detail", "")).partition("\n")[0]
+    past.offers_again |= first_line == OFFERED_AGAIN
     past.reserves_keys |= first_line == KEYS_RESERVED
     if first_line == CHANGES_RECORDED:
         past.recorded |= {step}

@@ -20,14 +20,15 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
     ]
     done = {} if request.has_new_keys else _finished_once_effects(case)
     skipped = [*request.skipped, *(each for entries in done.values() for each in entries)]
-    objections = [*_obstacles(case), *_repeated_once(case, {*done, *request.skipped})]
+    keyed = set() if request.has_new_keys else case.repeatable
+    objections = [*_obstacles(case), *_repeated_once(case, {*done, *request.skipped}, keyed)]
     if request.has_new_keys:
         objections += _with_new_keys(case, steps)
     else:
         skipped += case.skipped
         objections += _with_same_keys(case, steps)
     objections += shared_source.check(case, request, steps, Way.RERUN)
-    objections += ordering.later_reruns(case, steps)
+    objections += ordering.later_reruns(case, [s for s in steps if s.path not in keyed])
     objections += _passed_reservations(case, request)
     is_current = case.profile.reads_current and not case.begins_at
     objections += () if is_current else lookups.check(case, case.begins_at, steps)
@@ -45,6 +46,7 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
         execution=case.execution,
         begins_at=case.begins_at,
         has_new_keys=request.has_new_keys,
+        repeats_records=request.has_new_keys and request.may_repeat,
         covers_parts=case.is_part or covers_parts(case),
         reads_again=case.is_load and not case.begins_at,
         rewritten=tuple(one.path for one in written if one.is_rewritable),
@@ -157,8 +159,8 @@ def _skipping_sent_changes(case: Case) -> set[str]:
     return {one.path for one in steps if one.skips_sent_changes} & case.past.recorded
 
 
-def _repeated_once(case: Case, left_out: set[str]) -> Iterator[Objection]:
-    harmless = left_out | _refreshed(case) | _skipping_sent_changes(case)
+def _repeated_once(case: Case, left_out: set[str], keyed: set[str]) -> Iterator[Objection]:
+    harmless = left_out | keyed | _refreshed(case) | _skipping_sent_changes(case)
     once = [one for one in case.profile.steps.values() if one.effect is Effect.ONCE]
     if steps := tuple(path for path in case.past.once if path not in harmless):
         reason = (
@@ -167,7 +169,7 @@ def _repeated_once(case: Case, left_out: set[str]) -> Iterator[Objection]:
         advice = "if their work is complete, leave them out with `molecule repair --skip STEP`"
         yield Objection(Risk.REPEAT, reason, steps, advice)
     elif not case.past.is_complete and (
-        steps := tuple(one.path for one in once if one.path not in _refreshed(case))
+        steps := tuple(one.path for one in once if one.path not in keyed | _refreshed(case))
     ):
         reason = "the timeline is incomplete, so these steps may have had an effect"
         yield Objection(Risk.REPEAT, reason, steps)

@@ -27,7 +27,8 @@ def comes_again(case: Case) -> bool:
         return False
     if any(map(past.may_have_run, source.early_marks)) or has_moved_bookmark(case):
         return False
-    return source.resends or not case.has_completed
+    resends = source.resends and (past.offers_again or not source.reports_resending)
+    return resends or not case.has_completed
 
 
 def has_moved_bookmark(case: Case) -> bool:

@@ -59,6 +59,8 @@ def find(definition: ProcessDefinition) -> SourceProfile | None:
         and not definition.trigger.capabilities.is_schedule,
         resends=not definition.progress.bookmarks
         and all(_resends(definition, one) for one in every if step_roles.saves_progress(one)),
+        reports_resending=any(one.resends for one in definition.progress.baselines.values())
+        and bool(adding),
         mark=mark,
         early_marks=tuple(one.path for one in changing if one is not writes[-1]),
         adding=tuple(
@@ -74,9 +76,9 @@ def is_guarded(definition: ProcessDefinition, write: StepNode) -> bool:
     """Return whether a write recognises a record that another execution has sent."""
     if write.once_per is not None or _has_own_key(write):
         return True
-    earlier = step_roles.before(definition.steps, write.path)
-    return write.path in definition.progress.receivers or any(
-        one.capabilities.claims_keys for one in earlier
+    plan = definition.progress
+    return any(
+        write.path in each for each in (plan.inherited, plan.receivers, *plan.protected.values())
     )
 
 

@@ -6,6 +6,7 @@ from typing import Final
 
 from molecule.data.batches.contract import BatchOperation, JointOperation
 from molecule.definition.analysis import decided_writes, own_source, rereads, step_roles
+from molecule.definition.process import state_usage
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.engine.control import start_at_step
 from molecule.engine.recovery import version_checks
@@ -116,6 +117,8 @@ class _Analysis:
             is_loop=node.spec.per == "block:rounds",
             once_key=once_key,
             once_for_ms=once_for_ms,
+            is_once_per_change=node.once_per is None
+            and any(one.capabilities.compares_baseline for one in earlier),
             is_rewritable=path in plan.rewritable,
             decided_by=decided_by,
             updates=updates,
@@ -133,7 +136,12 @@ class _Analysis:
     def _once_key(self, node: StepNode) -> tuple[str, int]:
         if (own := node.once_per) is not None:
             return f"{own.name} {own.key.source}", own.keep_ms
-        return "", 0
+        inherited = self._definition.progress.inherited.get(node.path)
+        if inherited is None or inherited.is_split:
+            return "", 0
+        tracker = next(one for one in self._every if one.path == inherited.tracker)
+        sources = (one.source for one in state_usage.expressions_in(tracker.config))
+        return " ".join((inherited.source, inherited.name, *sources)), inherited.keep_ms
 
     def _rewinds_to(self, earlier: list[StepNode]) -> int:
         changing = {

@@ -58,6 +58,8 @@ class StepProfile:
     once_key: str = ""
     """The name and the source of the key under which it sends each record once, if any."""
     once_for_ms: int = 0
+    is_once_per_change: bool = False
+    """Whether that key comes from `diff`, and so recognises only a record's latest change."""
     is_rewritable: bool = False
     """Whether a rerun on another version writes its records again."""
     decided_by: str = ""

@@ -22,6 +22,8 @@ class SourceProfile:
     """Whether a run also delivers its own input, which no other run does for it."""
     resends: bool
     """Whether a new run also gets the rows that a completed one has kept as dead letters."""
+    reports_resending: bool
+    """Whether that holds only for the runs whose timeline says so."""
     mark: str
     """The write that may take delivered rows out of the source, if any."""
     early_marks: tuple[str, ...]

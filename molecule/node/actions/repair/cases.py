@@ -208,7 +208,9 @@ class CaseReader:
                 path
                 for path, one in former.steps.items()
                 if path in guarded and has_performed(former, past, path)
-                if one.once_key != case.profile.steps[path].once_key or age_ms >= one.once_for_ms
+                if one.once_key != case.profile.steps[path].once_key
+                or age_ms >= one.once_for_ms
+                or path not in past.keyed
             }
         return frozenset(guarded)
 

@@ -9,6 +9,7 @@ from contextlib import aclosing
 from typing import Final
 
 from molecule.access.policy import Actor
+from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.executions import dead_letter_resolution, event_reruns, repairs
 from molecule.cluster.rules.executions.data_loss_window import LONG_AGO_MS
 from molecule.model.errors import Conflict, InvalidInput
@@ -42,6 +43,7 @@ class RepairCommands:
         """Complete a request so that it resumes or reruns an execution."""
         view, content, repair = subject.view or {}, subject.content, self._repair(subject, plan)
         request.version, (request.environment, request.process) = subject.version.id, subject.owner
+        repair.repeats_records = self._repeats_records(plan)
         repair.is_whole = plan.way is Way.RERUN and not subject.case.is_part
         if plan.has_new_keys and content not in (b"", b"[]"):
             content = await self._sources.payloads.expand(content)
@@ -128,6 +130,7 @@ class RepairCommands:
             command.track.update(view["track"])
             command.came_at_ms = LONG_AGO_MS if view.get("assume") else 0
             command.repair.CopyFrom(self._repair(subject, plan))
+        command.repair.repeats_records = self._repeats_records(plan)
         stored = await self._sources.payloads.payload(content, execution=command.execution)
         command.input.CopyFrom(stored)
         if not command.redrive.edited:
@@ -159,6 +162,10 @@ class RepairCommands:
         if view and view["state"] == ExecutionState.FAILED and await self._sources.ran_to_end(view):
             reference.failed_documents = view["dead_letters"]
         return reference
+
+    def _repeats_records(self, plan: Plan) -> bool:
+        rules = self._sources.state().rules_version
+        return plan.repeats_records and rules >= feature_gates.RECORD_GUARANTEES
 
     def _held_key(self, execution: str) -> str:
         key = dead_letter_resolution.held_key(self._sources.state(), execution)

@@ -99,13 +99,13 @@ class RunHistory:
                 result = replace(result, running=name)
                 continue
             run, is_since = await self._run(other), _has_ended_since(other, reader)
-            sent |= dict.fromkeys(run.sent.sent - sent.keys() if is_since else (), name)
+            sent.update((path, name) for path in run.sent.sent.difference(sent) if is_since)
             is_whole = read.has_read and run.ran_to_end and not other["begins_at"]
             if is_later and is_whole and is_offered:
                 return replace(result, finished_read=name)
             if await self._is_open(other, source):
                 owing = await self._sent(other)
-                unmarked |= dict.fromkeys(owing.unmarked, name)
+                unmarked.update((path, name) for path in owing.unmarked)
                 is_heir = owing.sent or first["id"] != first["origin"]
                 if is_later and is_heir and other["state"] == ExecutionState.FAILED:
                     result = replace(result, later_read=result.later_read or name)

@@ -10,7 +10,7 @@ from molecule.model.runtime.version_traits import (
     PASSES_PARKED_RUN,
     TAKES_TURNS,
 )
-from tests.fakes.billing import open_billing
+from tests.fakes.invoice_application import open_billing
 
 pytestmark = pytest.mark.slow
 
@@ -43,7 +43,10 @@ def priced(expression):
     return f"{{id: row, type: map, to: {{id: id, price: '{expression}'}}}}"
 
 
+PAY_ONCE = with_(PAY, "once_per: {payment: id}")
 WORKLISTS = {
+    "key": [UNPAID, PAY_ONCE, MARK],
+    "cursor with a key": [CURSOR, PAY_ONCE],
     "statement": [UNPAID, PAY, MARK],
     "upsert": [UNPAID, PAY, UPSERT_MARK],
     "foreach": [UNPAID, f"{{id: each, type: foreach, steps: [{PAY}, {MARK}]}}"],
@@ -265,3 +268,41 @@ async def test_a_row_that_one_branch_has_mapped_is_repaired_from_its_source(bill
         await billing.node.act("redrive", letter["id"])
     assert await billing.repair() == []
     assert (billing.records, billing.rows("prices")) == ([{"id": 1, "price": 200}], [(1, 2)])
+
+
+async def test_a_key_that_was_added_after_a_payment_does_not_cover_it(billing):
+    await deploy(billing, "statement")
+    await billing.run(refused=[3])
+    await deploy(billing, "key")
+    assert await billing.repair() == []
+    assert billing.paid == ALL
+
+
+async def test_a_retry_pays_the_rows_that_have_moved_to_the_positions_of_paid_ones(billing):
+    await deploy(billing, "key")
+    failed = await billing.run(refused=[3])
+    billing.sql("DELETE FROM invoices WHERE id < 3")
+    await billing.node.retry(failed)
+    await billing.node.settle()
+    assert billing.paid == ALL
+
+
+@pytest.mark.parametrize(("repeat", "paid"), [(False, [1]), (True, [1, 1])])
+async def test_a_correction_pays_again_only_on_request(billing, repeat, paid):
+    await billing.deploy(PAY_ONCE, priced("1"), KEEP)
+    await billing.run({"id": 1, "price": 5})
+    await billing.deploy(PAY_ONCE, priced("price"), KEEP)
+    await billing.node.bulk("retry", {"process": "job", "state": "COMPLETED"}, repeat=repeat)
+    assert (billing.paid, billing.rows("prices")) == (paid, [(1, 5)])
+
+
+@pytest.mark.parametrize("way", ["run", "repair"])
+async def test_a_change_that_was_set_aside_is_delivered_from_the_current_row(billing, way):
+    row = "{id: row, type: map, to: {id: value.id, price: value.price}}"
+    await billing.deploy(READ, "{id: new, type: diff, by: id}", row, *upsert(with_(PAY, SET_ASIDE)))
+    for _ in range(2):
+        await billing.run(refused=[2])
+    billing.sql("UPDATE invoices SET price = 11 WHERE id = 2")
+    await getattr(billing, way)()
+    assert (billing.paid, billing.records[-1]["price"]) == (ALL, 11)
+    assert await billing.open_failures() == 0
