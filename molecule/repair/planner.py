@@ -91,7 +91,7 @@ def summary(chosen: Plan) -> str:
     how = "as new work" if chosen.has_new_keys else "without a second effect"
     clauses = (
         (left_out, "will leave out the records that are done or outdated"),
-        (chosen.rewritten, "will write the values of the new version"),
+        (chosen.rewritten, "will write all records again, as the current version maps them"),
         (chosen.uncorrected, "will not correct the records that an earlier version has sent"),
         (resent, f"will send the same records again, {how}"),
     )
@@ -137,7 +137,12 @@ def _candidates(case: Case, request: RepairRequest) -> Iterator[Plan]:
 
 def _rerun(case: Case, request: RepairRequest) -> Plan:
     """Plan a rerun. One that repeats effects gets new keys, so that no target skips a part."""
-    if not (request.ways or case.is_part) and shared_source.should_read_again(case):
+    needs_new_keys = bool(case.past.once) and not (request.has_new_keys or request.may_repeat)
+    if (
+        (needs_new_keys or not request.ways)
+        and not case.is_part
+        and shared_source.should_read_again(case)
+    ):
         return reruns.new_run(case, request)
     result = reruns.rerun(case, request)
     # A completed execution owes nothing, so the operator can only mean to send it again.

@@ -20,7 +20,9 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
     ]
     done = {} if request.has_new_keys else _finished_once_effects(case)
     skipped = [*request.skipped, *(each for entries in done.values() for each in entries)]
-    keyed = set() if request.has_new_keys else case.repeatable
+    # A target would take another row at the position of a sent one for a repeat of that one.
+    may_shift = (case.is_load and not case.begins_at) or case.is_input_erased
+    keyed = set() if request.has_new_keys or may_shift else case.repeatable
     objections = [*_obstacles(case), *_repeated_once(case, {*done, *request.skipped}, keyed)]
     if request.has_new_keys:
         objections += _with_new_keys(case, steps)
@@ -37,7 +39,7 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
     may_race = is_current and any(one.depends_on_order for one in steps)
     if may_race and case.newer.running:
         objections.append(ordering.busy(case.newer.running))
-    is_corrected = case.has_other_version and not request.has_new_keys
+    is_corrected = (case.has_other_version or case.is_input_erased) and not request.has_new_keys
     written = [
         one for one in steps if one.kind and is_corrected and case.past.may_have_run(one.path)
     ]
@@ -186,7 +188,8 @@ def _with_same_keys(case: Case, steps: list[StepProfile]) -> Iterator[Objection]
     elif not past.is_complete and (case.former_profile or case.profile).undoes:
         reason = "the timeline is incomplete, so it is unknown whether effects were undone"
         yield Objection(Risk.REPEAT, reason)
-    if case.is_input_erased:
+    is_rewritten = not case.skipped and all(one.is_rewritable for one in steps if one.kind)
+    if case.is_input_erased and not is_rewritten:
         reason = (
             "a person's records were erased from the input, so the other records could get each "
             "other's effect keys"

@@ -25,7 +25,7 @@ INSERT INTO invoices (id) VALUES (1), (2), (3), (4);
 
 
 class Billing:
-    """`POST /` adds a record once per idempotency key, `GET /ID` finds it and `PUT /ID` replaces it."""
+    """`POST /` adds a record once per key, `GET /ID` finds it and `PUT /ID` replaces it."""
 
     def __init__(self, folder, database, node):
         self.folder, self.sql, self.node = folder, database.execute, node

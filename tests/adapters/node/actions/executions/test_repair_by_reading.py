@@ -279,7 +279,7 @@ async def test_a_key_that_was_added_after_a_payment_does_not_cover_it(billing):
 
 
 async def test_a_retry_pays_the_rows_that_have_moved_to_the_positions_of_paid_ones(billing):
-    await deploy(billing, "key")
+    await deploy(billing, "cursor with a key")
     failed = await billing.run(refused=[3])
     billing.sql("DELETE FROM invoices WHERE id < 3")
     await billing.node.retry(failed)
