@@ -420,6 +420,8 @@ class ExecutionRunner:
     async def _checkpoint_and_hand_back(self) -> None:
         """End the attempt with a checkpoint of its progress, from which the next owner resumes."""
         self.stop()
+        if self._write_log is not None:
+            await self._write_log.finish()
         instructions = self._interpreter.pause() if self._interpreter is not None else []
         final = next((each for each in instructions if isinstance(each, Commit | Finish)), None)
         if isinstance(final, Finish):

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from molecule.model.errors import MoleculeError
-from molecule.model.records.write_claims import DIGEST_BYTES, GRANTED, SEARCHED_MAX
+from molecule.model.records.write_claims import DIGEST_BYTES, GRANTED, SEARCHED_MAX, split_digests
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.write_log_pb2 import ClaimWrites, WriteEntry, WritePage
@@ -44,6 +44,8 @@ class WriteLogClient:
         """The requests that are in flight without a claim."""
         self._read: dict[bool, NewerEntries] = {}
         """The entries of all records, by `follows_read`."""
+        self._held: list[tuple[WriteEntry, NewerEntries]] = []
+        self._answers: dict[int, NewerEntries] = {}
         self._turn = asyncio.Lock()
         self._timer: asyncio.TimerHandle | None = None
         self._check: asyncio.Task[None] | None = None
@@ -63,6 +65,7 @@ class WriteLogClient:
     def end(self, entry: WriteEntry, outcome: "WriteEntry.Outcome.ValueType") -> None:
         """Report a request's outcome with the next command."""
         entry.outcome = outcome
+        self._answers.pop(entry.number, None)
         if self._unclaimed.pop(entry.number, None) is None:
             self._reports.ended[entry.number] = WriteEntry(number=entry.number, outcome=outcome)
         else:
@@ -73,6 +76,32 @@ class WriteLogClient:
         """End a request that an earlier entry describes well enough."""
         if self._unclaimed.pop(entry.number, None) is None:
             self.end(entry, WriteEntry.UNKNOWN)
+
+    def hold(self, entry: WriteEntry) -> None:
+        """End a refused request, but keep its claim for the smaller requests that follow."""
+        if (answer := self._answers.pop(entry.number, None)) is None:
+            self.end(entry, WriteEntry.REFUSED)
+        else:
+            self._held.append((entry, answer))
+
+    def release_held(self) -> None:
+        """Give up the claims of `hold`."""
+        while self._held:
+            self.end(self._held.pop()[0], WriteEntry.REFUSED)
+
+    def reuse_claims(self, entries: Sequence[WriteEntry]) -> list[NewerEntries]:
+        """Start a request under the held claims. If they do not cover it, release them."""
+        held = [(set(split_digests(one.records)), answer) for one, answer in self._held]
+        answers = []
+        for entry in entries if held else ():
+            wanted = split_digests(entry.records)
+            answers += [answer for own, answer in held if wanted and own.issuperset(wanted)][:1]
+        if len(answers) < len(entries):
+            self.release_held()
+            return []
+        for entry in entries:
+            self.start_unclaimed(entry)
+        return answers
 
     async def claim(self, entry: WriteEntry, *, wants_own_input: bool) -> NewerEntries | None:
         """Lock an entry's records, or return None if another request holds one."""
@@ -96,6 +125,7 @@ class WriteLogClient:
                 pages.append(WritePage.FromString(base64.b64decode(outcome.value)))
             self._claims += 1
             _add_pages(result, pages)
+            self._answers[entry.number] = result
             return result
 
     async def _ask(self, command: ClaimWrites) -> w.WordOutcome:
@@ -139,6 +169,7 @@ class WriteLogClient:
     async def finish(self) -> None:
         """Wait for a command in flight, which would be stale after the attempt's end."""
         self._is_closed = True
+        self.release_held()
         if self._check is not None:
             await asyncio.wait([self._check])
         self.close()

@@ -65,7 +65,9 @@ class WriteGuard:
         whole = part_ids.parent_of(order.execution) or order.execution
         self._origin = order.origin or whole
         self._is_repair = self._origin != whole or bool(order.set_aside_from)
-        self._is_repeat = self._is_repair or order.attempt > 1
+        # An interleaved batch never goes back behind a committed write, not even in a failover.
+        self._is_interleaved = any(one.is_interleaved for one in plans.writes.values())
+        self._is_repeat = self._is_repair or (order.attempt > 1 and not self._is_interleaved)
         self._has_failed = False
         self._written = self._waits = 0
         self._own: list[WriteEntry] = []
@@ -86,7 +88,7 @@ class WriteGuard:
         count = _count(item)
         self._written += count
         is_long = self._written > _UNCONTESTED_MAX and not self._plans.has_messages
-        if plan and is_long and count and not self._needs_claim():
+        if plan and is_long and count and not (self._has_failed or self._needs_claim()):
             return await self._send_unlisted(plan, item, facts, opened)
         store = self._lists.store if item.write or item.joint else None
         try:
@@ -111,7 +113,8 @@ class WriteGuard:
 
     def _needs_claim(self) -> bool:
         is_unordered = self._plans.allows_overlap and not self._is_repeat
-        return self._has_failed or not (self._log.is_exclusive or is_unordered)
+        may_go_back = self._has_failed and not self._is_interleaved
+        return may_go_back or not (self._log.is_exclusive or is_unordered)
 
     async def _computed(self, work: Callable[[], _T], *, is_small: bool) -> _T:
         return work() if is_small else await self._lists.in_thread(work)
@@ -151,9 +154,11 @@ class WriteGuard:
     async def _claim_and_send(
         self, form: RequestForm, entries: list[WriteEntry], facts: WriteFacts, opened: OpenedProcess
     ) -> Event:
-        item, verdicts = form.item, []
+        item, verdicts, held = form.item, [], self._log.reuse_claims(entries)
         for at, (part, entry) in enumerate(zip(form.parts, entries, strict=True)):
-            newer = await self._log.claim(entry, wants_own_input=self._is_repeat)
+            newer = (
+                held[at] if held else await self._log.claim(entry, wants_own_input=self._is_repeat)
+            )
             if newer is None:
                 del entries[at:]
                 await asyncio.sleep(_PAUSES_S[min(self._waits, len(_PAUSES_S) - 1)])
@@ -244,6 +249,11 @@ class WriteGuard:
         outcome, unwritten = WriteEntry.REFUSED, set[int]()
         if isinstance(event, RequestFailed):
             self._has_failed = True
+            if self._is_interleaved and event.failure.error_class is ErrorClass.DATA:
+                for entry in entries:
+                    self._log.hold(entry)
+                return
+            self._log.release_held()
             if not retries.is_certainly_not_done(event.failure, sent=event.sent):
                 outcome = WriteEntry.UNKNOWN
         elif isinstance(event, RequestPerformed) and not _was_ignored(form.item, event.reply):
