@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.state.due_times import DueTimes
+from molecule.cluster.state.keyed_store import KeyedStore
 from tests.properties import logs
 
 _NOT_RESTORED: Final = {"ClusterState.shares", "ClusterState.turn", "Usage.token_last"}
@@ -25,6 +26,8 @@ def _plain(value: Any) -> Any:
     """Values that compare by what they hold, and by order where that decides something."""
     if isinstance(value, DueTimes):
         return sorted(value.due(1 << 60))
+    if isinstance(value, KeyedStore):
+        return value.now_ms, value.keys_max, value.salt, value.counts, list(value.between())
     if is_dataclass(value) and not isinstance(value, type):
         return {
             one.name: _plain(set(found) if one.name in _UNORDERED else found)

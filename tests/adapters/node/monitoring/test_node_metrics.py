@@ -258,6 +258,15 @@ async def test_an_outbox_shows_its_waiting_and_missing_events(watched: Watched) 
     assert watched.figure("site_outbox_missing_events", **labels) == 1
 
 
+async def test_the_keyed_store_shows_how_full_it_is(watched: Watched) -> None:
+    keyed = watched.node.state.keyed
+    keyed.keys_max = 4
+    keyed.put("space", b"key", b"value")
+    await watched.cluster.update()
+    assert watched.figure("keyed_store_keys") == 1
+    assert watched.figure("keyed_store_fill_ratio") == 0.25
+
+
 async def test_lists_that_a_step_collects_are_one_queue_however_many_keys_there_are(
     watched: Watched,
 ) -> None:
