@@ -215,7 +215,7 @@ _OPTIONS: Final[dict[str, Schema]] = {
     "outdated_writes": _enum_schema(
         "skip",
         "replay",
-        doc="Has no effect on built-in steps, which never leave outdated values.",
+        doc="Whether an upsert with `effect_key` sends a replaced row together with the latest.",
     ),
     "pool_scope": _enum_schema(
         "connection",

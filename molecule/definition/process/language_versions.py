@@ -459,7 +459,8 @@ DEFAULTS: Final[tuple[Default, ...]] = (
         version_1="replay",
         version_2="skip",
         release_0_5="replay",
-        effect="Only extensions read it. Built-in steps never leave outdated values.",
+        effect="With `skip`, an upsert with its own `effect_key` leaves out a replaced row even "
+        "if its transaction has the latest one.",
         applies=_may_overwrite_records,
     ),
     Default(

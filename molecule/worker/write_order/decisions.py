@@ -76,6 +76,8 @@ class LateWrite:
     origin: str
     set_aside_from: str
     stored: Spellings
+    has_new_keys: bool
+    """Whether an unsent document is taken to have an effect key that its target has not seen."""
 
     def verdicts(self, logged: History) -> dict[int, Verdict]:
         """Return the verdicts by the index of the record. The other records are written."""
@@ -103,7 +105,7 @@ class LateWrite:
 
     def _will_be_applied(self, at: int, same: list[Logged]) -> bool:
         sent = [one for one in self._tries(at, same) if one.entry.outcome != WriteEntry.REFUSED]
-        return self.plan.reapplies or not (sent or self.plan.step.effect_key)
+        return self.plan.reapplies or (self.has_new_keys and not sent)
 
     def _tries(self, at: int, same: list[Logged]) -> list[Logged]:
         """Return the earlier requests with this very document."""
@@ -111,7 +113,9 @@ class LateWrite:
         return [x for x in same if (x.author.step, x.document) == own and self._is_sibling(x)]
 
     def _is_sibling(self, other: Logged) -> bool:
-        is_lasting = self.plan.skips_written and not other.entry.is_newer
+        # An operator may have corrected a redriven row, which no rerun then restores.
+        is_corrected = other.author.is_redrive and not self.plan.follows_list
+        is_lasting = (self.plan.skips_written or is_corrected) and not other.entry.is_newer
         return other.entry.origin == self.origin and (
             is_lasting or other.author.reading == self.author.reading
         )

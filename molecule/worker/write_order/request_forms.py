@@ -36,6 +36,8 @@ class Part:
 
     plan: OrderedWrite
     records: Records
+    has_distinct_keys: bool = False
+    """Whether the step's own `effect_key` differs for all documents of the request."""
 
 
 class RequestForm(ABC):
@@ -128,7 +130,8 @@ class BatchRequest(RequestForm):
             chosen = rows.take(prepared.indexes).documents()
             declared = [_own_key(plan, one, names_of(one)) for one in chosen]
             records = request_records.of_declared(plan, declared, documents)
-        self.parts = [Part(plan, records)]
+        is_distinct = bool(plan.step.effect_key) and len(set(prepared.keys.all())) == len(documents)
+        self.parts = [Part(plan, records, is_distinct)]
 
     def without(self, edits: Edits) -> PerformRequest | None:
         """Prepare the remaining rows."""

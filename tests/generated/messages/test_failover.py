@@ -193,4 +193,7 @@ async def test_a_retry_compares_keys_as_the_table_does(collation, tiers, tmp_pat
         await database.run("DROP TRIGGER k")
         await node.retry(*executions(node))
         await node.settle()
+        # No row is left that could show whether "B" and "b" are one key.
+        assert "the record B was not written" in str(await node.bulk("repair"))
+        await node.bulk("repair", overwrite=collation == "BINARY")
     assert await database.run("SELECT tier FROM t ORDER BY tier") == [tiers]

@@ -4,9 +4,7 @@ import random
 
 import pytest
 
-from molecule.model.errors import Conflict
 from molecule.model.operations.dead_letters import LIST_DEAD_LETTERS, REDRIVE_DEAD_LETTER
-from molecule.node.actions.repair import sources
 from tests.generated.messages import streams
 from tests.generated.messages.consumer import consuming, deliver, files_of, messages_of
 from tests.generated.messages.test_equivalence import database, delete, executions, put
@@ -15,12 +13,7 @@ __all__ = ["database"]
 
 
 @pytest.mark.parametrize("others", [0, 990])
-@pytest.mark.parametrize("is_compared", [True, False])
-async def test_a_repair_does_not_undo_later_messages_of_its_batch(
-    others, is_compared, tmp_path, database, monkeypatch
-):
-    if not is_compared:
-        monkeypatch.setattr(sources, "_PREDICTED_BATCH_BYTES_MAX", 0)
+async def test_a_repair_does_not_undo_later_messages_of_its_batch(others, tmp_path, database):
     files = files_of(streams.steps_of("decision", "t"), database.settings)
     await database.run(
         "INSERT INTO t (id, name, email) VALUES (7, '', 'x'), (8, '', 'y'), (9, '', 'z')"
@@ -33,15 +26,16 @@ async def test_a_repair_does_not_undo_later_messages_of_its_batch(
         assert len(executions(node)) == 1
         await database.run("DELETE FROM t WHERE id BETWEEN 7 AND 9")
         await node.bulk("repair")
-        # Without a comparison, only a rerun of the whole batch is safe.
-        assert bool(node.started[-1].begins_at) == is_compared
     (rows,) = await database.run("SELECT id, email FROM t WHERE id < 10 ORDER BY id")
     assert rows == [(2, "new"), (3, "z")]
 
 
-@pytest.mark.parametrize(("count", "warns"), [(3, False), (15_000, True)])
-async def test_the_plan_warns_if_a_list_is_too_long_to_compare(count, warns, tmp_path, database):
-    write = {"type": "sql.upsert", "connection": "db", "table": "t", "match": "id"}
+@pytest.mark.parametrize("warns", [False, True])
+async def test_the_plan_warns_only_about_a_write_without_a_key(warns, tmp_path, database):
+    write = {"type": "sql.execute", "connection": "db", "effect": "idempotent"}
+    write["statement"] = "REPLACE INTO t (id, name) VALUES (:id, :name)"
+    write["parameters"], count = {"id": "id", "name": "name"}, 3
+    write |= {} if warns else {"record_key": {"row": "id"}}
     steps = [
         {"id": "rows", "type": "split", "path": "rows", "max": count},
         {"id": "save", **write, "on_error": "dead_letter"},
@@ -102,7 +96,7 @@ async def test_each_retry_of_partial_rows_ends_like_a_first_run(
 
 
 @pytest.mark.parametrize("cause", ["own key", "another execution", "redrive"])
-async def test_a_retry_asks_if_it_would_not_write_the_newer_value_again(cause, tmp_path, database):
+async def test_a_retry_keeps_a_newer_value_that_it_does_not_write_again(cause, tmp_path, database):
     await database.run("CREATE TABLE p (id integer, a integer, b integer)")
     settings = {"exactly_once": True, "effect_key": "$string(row)"} if cause == "own key" else {}
     later = {"bug": int(cause == "redrive"), "row": {"id": 1, "b": 2}}
@@ -116,6 +110,6 @@ async def test_a_retry_asks_if_it_would_not_write_the_newer_value_again(cause, t
             letters = (await node.read(LIST_DEAD_LETTERS.name, ""))["items"]
             await node.act(REDRIVE_DEAD_LETTER.name, max(one["id"] for one in letters))
         await node.settle()
-        with pytest.raises(Conflict, match="had newer data"):
-            await node.retry(first)
-    assert await database.run("SELECT * FROM p") == [[(1, None, 2)]]
+        await node.retry(first)
+        await node.settle()
+    assert await database.run("SELECT * FROM p") == [[(1, 1, 2)]]
