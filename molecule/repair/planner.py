@@ -55,7 +55,7 @@ def plan(case: Case, request: RepairRequest) -> Plan:
 
 def needs_whole(case: Case, request: RepairRequest) -> bool:
     """Return whether the plan depends on `Case.whole`, which takes longer to gather."""
-    if request.ways or not (case.letter or case.is_part):
+    if request.ways or case.refused_write or not (case.letter or case.is_part):
         return False
     own = plan(case, request)
     return own.way is not Way.NOTHING and (bool(own.objections) or _prefers_rerun(case))
