@@ -67,5 +67,5 @@ class InMemoryLists(LongLists):
     def _new_store(self) -> BatchStore:
         return InMemoryBatchStore(self._documents, self._spill, self.size)
 
-    async def _in_thread(self, work: Callable[..., _Result], *arguments: Any) -> _Result:
+    async def in_thread(self, work: Callable[..., _Result], *arguments: Any) -> _Result:
         return work(*arguments)
