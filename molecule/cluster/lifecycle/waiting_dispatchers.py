@@ -63,6 +63,15 @@ def recall(
     _send_signal(state, caller, ended, details, changes)
 
 
+def report_unrepaired(
+    state: ClusterState, caller: Execution, failed: ExecutionId, changes: Changes
+) -> None:
+    """Signal a caller that a failed execution cannot be started again."""
+    error = f"a new start would repeat a `once` effect, so first run `molecule repair {failed}`"
+    details = {"state": ExecutionState.FAILED.value, "result": "none", "error": error}
+    _send_signal(state, caller, failed, details, changes)
+
+
 def signal_completion(
     state: ClusterState,
     ended: Execution,

@@ -10,7 +10,9 @@ from typing import Final
 
 from molecule.cluster.handlers.executions import submission_commands
 from molecule.cluster.lifecycle import waiting_dispatchers
+from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.executions import (
+    awaited_restarts,
     child_executions,
     dispatched_records,
     fencing,
@@ -51,8 +53,9 @@ def dispatch_execution(
         return early_outcome
     submission = wire.SubmitExecution()
     submission.CopyFrom(command.submission)
+    previous = ""
     if command.wait:
-        submission.idempotency_key = _retry_key(state, submission.idempotency_key)
+        submission.idempotency_key, previous = _retry_key(state, submission.idempotency_key)
     refusal = _validate(state, execution, submission, wait=command.wait)
     if refusal is not None:
         return refusal
@@ -60,20 +63,41 @@ def dispatch_execution(
     earlier = dispatched_records.judge(state, execution, command) if has_key else None
     if earlier is not None and earlier.verdict is Verdict.FULL:
         return Rejected("limit", {"limit": "stored_keys_max"})
-    if earlier and not (command.wait and dispatched_records.has_failed(state, earlier.execution)):
-        return _answer(state, execution, command, ExecutionId(earlier.execution), changes)
+    previous = earlier.execution if earlier else previous
+    if previous and not (command.wait and _may_restart(state, previous)):
+        return _answer(state, execution, command, ExecutionId(previous), changes, is_earlier=True)
+    if previous and (origin := awaited_restarts.origin_for(state, previous, submission)):
+        submission.origin = origin
+    return _start(state, execution, command, submission, changes, failed=previous)
 
+
+def _may_restart(state: ClusterState, started: str) -> bool:
+    has_failed = dispatched_records.has_failed(state, started)
+    return has_failed and not awaited_restarts.is_blocked(state, started)
+
+
+def _start(
+    state: ClusterState,
+    execution: Execution,
+    command: wire.DispatchExecution,
+    submission: wire.SubmitExecution,
+    changes: Changes,
+    *,
+    failed: str,
+) -> Outcome:
     outcome = submission_commands.submit_execution(state, submission, changes)
     if isinstance(outcome, Rejected):
         return outcome
     started = ExecutionId(str(outcome.facts["execution"]))
-    if has_key:
+    if command.HasField("record"):
         dispatched_records.on_started(state, execution, command, started)
     if started == submission.execution:
         child = state.executions[started]
         child.depth = execution.depth + 1
-        if earlier is not None:  # A repair of the failed one would deliver the record again.
-            repairs.on_redelivered(state, earlier.execution, child, changes)
+        if command.wait and state.rules_version >= feature_gates.RECORD_GUARANTEES:
+            dispatched_records.on_awaited(state, child, submission)
+        if failed:  # A repair of the failed one would deliver the record again.
+            repairs.on_redelivered(state, failed, child, changes)
         writers.on_dispatched(state, execution, child, changes)
         if execution.progress is not None and execution.progress.assume:
             # The child may have been started before a restore, under an id that was lost.
@@ -90,9 +114,15 @@ def _answer(
     command: wire.DispatchExecution,
     started: ExecutionId,
     changes: Changes,
+    *,
+    is_earlier: bool = False,
 ) -> Outcome:
-    if command.wait and command.HasField("record") and started not in state.executions:
-        needs_result = command.record.needs_result
+    has_ended = command.wait and started not in state.executions
+    is_open = has_ended and is_earlier and not repairs.is_closed(state, started)
+    if is_open and dispatched_records.has_failed(state, started):
+        waiting_dispatchers.report_unrepaired(state, execution, started, changes)
+    elif has_ended and (is_earlier or command.HasField("record")):
+        needs_result = command.record.needs_result or not command.HasField("record")
         waiting_dispatchers.recall(state, execution, started, changes, needs_result=needs_result)
     elif command.wait:
         waiting_dispatchers.wait_for(state, execution, started, changes)
@@ -145,17 +175,20 @@ def _is_deleted_for(
     return accepted_at_ms > target.deleted_at_ms and not (own is not None and own.is_deleted)
 
 
-def _retry_key(state: ClusterState, key: str) -> str:
+def _retry_key(state: ClusterState, key: str) -> tuple[str, str]:
     """Return the idempotency key with which a calling execution starts another execution.
 
     A retry of the caller reuses the effect keys of the first run. If `key` therefore belongs to a
-    failed or cancelled execution, a numbered suffix is added so that a new execution starts.
+    failed or cancelled execution, a numbered suffix is added so that a new execution starts. The
+    second result is then that failed execution, or its latest repair.
     """
-    candidate = key
+    candidate, failed = key, ""
     for number in range(2, _RESTARTS_MAX):
         execution_id = state.keys.get(IdempotencyKey(candidate))
         ended = stored_keys.find(state, execution_id)
         if ended is None or ended.state is ExecutionState.COMPLETED:
             break
-        candidate = f"{key}~{number}"
-    return candidate
+        candidate, failed = f"{key}~{number}", ended.id
+    if execution_id is not None or not (failed and dispatched_records.has_failed(state, failed)):
+        return candidate, ""
+    return candidate, dispatched_records.latest_repair(state, failed)

@@ -7,6 +7,7 @@ it ended, long after the cluster has forgotten it, so the keyed store lists thos
 from typing import Final
 
 from molecule.cluster.rules.data import once_per_record
+from molecule.cluster.rules.executions import awaited_restarts
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
 from molecule.model.records.record_keys import DEFAULT_KEEP_MS, Refusal, Verdict
@@ -28,10 +29,20 @@ def judge(
         return refusal
     if refusal.verdict not in (Verdict.SENT, Verdict.DIFFERS):
         return None  # The change is new to the other process, which must decide what it means.
-    started = refusal.result.encode()
-    while successor := state.keyed.get(_UNDELIVERED, started):
-        started = successor
-    return Refusal(Verdict.SENT, started.decode())
+    return Refusal(Verdict.SENT, latest_repair(state, refusal.result))
+
+
+def latest_repair(state: ClusterState, started: str) -> str:
+    """Return the execution that has last taken over an awaited one, or else that one."""
+    while successor := state.keyed.get(_UNDELIVERED, started.encode()):
+        started = successor.decode()
+    return started
+
+
+def on_awaited(state: ClusterState, child: Execution, submission: wire.SubmitExecution) -> None:
+    """List a new execution for which its caller waits, with or without a record's key."""
+    _list(state, child.id, "")
+    awaited_restarts.on_started(state, child, submission)
 
 
 def has_failed(state: ClusterState, started: str) -> bool:
@@ -58,10 +69,12 @@ def on_repaired(state: ClusterState, failed: str, repair: Execution) -> None:
     if state.keyed.count(_UNDELIVERED) and has_failed(state, failed):
         _list(state, failed, repair.id)
         _list(state, repair.id, "")
+        awaited_restarts.on_repaired(state, failed, repair)
 
 
 def on_finished(state: ClusterState, execution: Execution) -> None:
     """Remove a completed execution from the list."""
+    awaited_restarts.on_finished(state, execution)
     if execution.state is ExecutionState.COMPLETED and state.keyed.count(_UNDELIVERED):
         name = execution.id.encode()
         if (execution.depth or execution.origin) and state.keyed.entry(_UNDELIVERED, name):

@@ -11,6 +11,7 @@ from typing import Any
 
 from molecule.cluster.rules.data import document_refs
 from molecule.cluster.rules.executions import (
+    awaited_restarts,
     child_executions,
     dead_letter_resolution,
     event_reruns,
@@ -63,6 +64,7 @@ def record_steps(
         changes.add_event(state, execution, "step", step_facts(state, step), always=is_compensation)
         if is_compensation:
             event_reruns.count_lasting_effects(state, execution, 1, changes)
+            awaited_restarts.on_compensated(state, execution)
         if is_compensation and execution.origin:
             compensated_step = step.detail.partition("\n")[0].removeprefix(COMPENSATION_PREFIX)
             origin_facts = {"execution": execution.id, "step": truncate(state, compensated_step)}
