@@ -2,6 +2,7 @@
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Receipt, Request, StepContext
+from molecule.component.data_flow import DataFlow
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import UNDECLARED
@@ -69,6 +70,7 @@ from molecule.model.errors import StepError
 class SqlExecute(WriteOperation):
     """Runs a statement. Its effect is `once` by default, as it may not be idempotent."""
 
+    data_flow = DataFlow(reads_document=False)
     path_settings = ()
     session_state = "writes"
 

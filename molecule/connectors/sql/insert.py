@@ -4,6 +4,7 @@ from dataclasses import replace
 
 from molecule.component.config import Config
 from molecule.component.contract import Reply, Request, StepContext
+from molecule.component.data_flow import DataFlow
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import declared_writes, time_rules
@@ -82,6 +83,7 @@ class SqlInsert(TableWriteOperation):
             check_column_name(name, "returning")
             for name in dict.fromkeys(config.texts("returning"))
         )
+        self.data_flow = DataFlow(reads_document=not config.has("values"))
         self.writes = declared_writes.of_rows(WriteKind.APPEND, self._target, self._source)
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
         self.returns_results = bool(self._returning)

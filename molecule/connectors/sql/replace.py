@@ -17,6 +17,7 @@ from molecule.component.contract import (
     Request,
     StepContext,
 )
+from molecule.component.data_flow import DataFlow
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import declared_writes, time_rules
@@ -114,6 +115,7 @@ class SqlReplace(time_rules.DateOrderTraits, CoreCapabilities):
         self._if_empty = config.optional_text("if_empty") or ("clear" if source.where else "fail")
         self.needs_all_rows = not source.has_children
         self.reapplies_writes = True
+        self.data_flow = DataFlow(reads_document=not (config.has("values") or source.has_children))
         self.writes = declared_writes.of_replacement(
             self._target.name, source.where, has_children=source.has_children
         )

@@ -2,6 +2,7 @@
 
 from molecule.component.config import Config
 from molecule.component.contract import Reply, Request, StepContext
+from molecule.component.data_flow import DataFlow
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import declared_writes, time_rules
@@ -70,6 +71,7 @@ class SqlUpsert(TableWriteOperation):
 
     def __init__(self, config: Config) -> None:
         super().__init__(config, RowSource(config))
+        self.data_flow = DataFlow(reads_document=not config.has("values"))
         self.writes = declared_writes.of_rows(WriteKind.OVERWRITE, self._target, self._source)
 
     def prepare(self, document: Document, context: StepContext) -> Request:

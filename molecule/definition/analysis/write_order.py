@@ -129,6 +129,8 @@ class _Analysis:
         """Return whether the values may come from a lookup of the record itself, like a counter."""
         if self._current_read(step):
             return False
+        if step.writes.kind is WriteKind.DELETE and step.writes.is_tabular:
+            return False  # It takes nothing but its key from the document.
         key = _union(self._key(step))
         lookups = (self._steps[path] for path in self._lineage.of_result(step).reads - key.reads)
         return any(
