@@ -7,6 +7,7 @@ from molecule.definition.process.model import StepNode
 from molecule.engine.accounting import business_keys
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.run_state import Run
+from molecule.expression.expression import Expression
 from molecule.model.document import Document
 from molecule.model.runtime.error_details import RECORD_NAME
 
@@ -36,3 +37,16 @@ def _candidates(
     yield {name: name for name in node.writes.key}
     if definition.progress.baselines and "change" in (document.fields or ()):
         yield {"key": "key"}
+    # A step without a key, such as a POST, has the record that the other steps name.
+    for step in (node, *reversed(list(definition.all_steps()))):
+        yield {name: name for name in _key_fields(step)}
+
+
+def _key_fields(step: StepNode) -> Iterator[str]:
+    """Yield the fields that a step copies into its key."""
+    claimed = step.component.key if step.capabilities.claims_keys else None
+    sent = step.once_per.key if step.once_per else None
+    yield from step.writes.key
+    for key in (step.record_key, sent, claimed, *step.writes.key_sources):
+        if isinstance(key, Expression | str) and (link := business_keys.field_link(key)):
+            yield link["field"]

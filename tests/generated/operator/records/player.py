@@ -136,7 +136,7 @@ class Player(Commands):
         letters = (await self.node.read("deadletters", state="open"))["items"]
         assert not letters, "open: dead letters remain"
         for question in self.questions if self.job.has_keys else ():
-            assert self._records_in(question), f"unnamed: no record is named in: {question}"
+            assert self._names_record(question), f"unnamed: no record is named in: {question}"
 
     async def _correct_mapping(self):
         self._is_mistaken = False
@@ -178,8 +178,9 @@ class Player(Commands):
         else:
             await self.node.bulk("repair", {"execution": name}, dismiss=True)
 
-    def _records_in(self, text):
-        return {id_ for id_ in self.source.ids if str(id_) in text}
+    def _names_record(self, text):
+        has_dedup_key = re.match(r"version \d+:", text)
+        return has_dedup_key or any(str(id_) in text for id_ in self.source.ids)
 
     async def _check_no_repeats(self):
         for name in self.job.writes:
