@@ -48,7 +48,7 @@ def encode_comparisons(compared: Mapping[str, SetComparison]) -> list[state_pb2.
             source=comparison.source,
             merged=_encode_whole(comparison.merged) if comparison.merged else None,
             sent=comparison.sent,
-            index=comparison.index,
+            index=comparison.read_index,
         )
         for step, comparison in sorted(compared.items())
     ]
@@ -80,7 +80,7 @@ def _encode_details(baseline: Baseline) -> state_pb2.BaselineDetails | None:
         previous=_encode_whole(baseline.previous) if baseline.previous else None,
         source=baseline.source,
         sent=baseline.sent,
-        index=baseline.index,
+        index=baseline.read_index,
         previous_index=baseline.previous_index,
     )
 

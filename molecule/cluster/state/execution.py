@@ -191,8 +191,8 @@ class Baseline(NamedTuple):
     source: str = ""
     sent: tuple[str, ...] = ()
     """Each is an unsettled set's digest, its baseline's digest and its `SetComparison.sent`."""
-    index: int = 0
-    """The `SetComparison.index` of the settled set."""
+    read_index: int = 0
+    """The `SetComparison.read_index` of the settled set."""
     previous_index: int = 0
 
     @property
@@ -224,7 +224,7 @@ class SetComparison(NamedTuple):
     """One set that can replace all sets of an uncertain `before`."""
     sent: str = ""
     """The changes that `once` steps have sent; see `model/encoding/sent_changes.py`."""
-    index: int = 0
+    read_index: int = 0
     """The log index of the comparison, from rules version 11 on."""
 
     @property

@@ -72,7 +72,7 @@ def compare_set(state: ClusterState, command: wire.CompareSet, changes: Changes)
         before = _adopt(state, execution, command, changes)
         comparison = SetComparison(given, before, command.name, command.has_target, command.source)
         if command.has_target and state.rules_version >= record_keys.RULES:
-            comparison = comparison._replace(index=state.index)
+            comparison = comparison._replace(read_index=state.index)
     _add_references(state, comparison.sets, changes)
     if former is not None:
         document_refs.release(state, changes, former.digests)
@@ -80,7 +80,7 @@ def compare_set(state: ClusterState, command: wire.CompareSet, changes: Changes)
     before = comparison.before
     answer = _answer(before)
     if command.is_indexed:
-        answer = f"@{comparison.index} {before.index} {before.previous_index}\n{answer}"
+        answer = f"@{comparison.read_index} {before.read_index} {before.previous_index}\n{answer}"
     return state_effect_results.cache_result(
         execution, command.effect_key, CachedResult(COMPARED, answer), changes
     )
@@ -136,8 +136,8 @@ def _settle(
         (comparison.merged or before.settled) if undelivered else None,
         comparison.source,
         sent if unseen else (),
-        comparison.index,
-        before.index if undelivered else 0,
+        comparison.read_index,
+        before.read_index if undelivered else 0,
     )
     _put(state, execution, name, baseline, changes)
 
@@ -166,7 +166,7 @@ def _abandon(
             comparison.merged,
             _without(current.unsettled, before.unsettled),
             sent=_without(current.sent, before.sent),
-            index=current.index,
+            read_index=current.read_index,
         )
     if comparison.submitted != current.settled:
         current = current._replace(unsettled=(*current.unsettled, comparison.submitted))

@@ -2,6 +2,8 @@
 
 import pytest
 
+from molecule.node.erasure import stored_responses
+from molecule.node.erasure.subject import Subject
 from molecule.wire.v1 import commands_pb2 as c
 from tests.fakes.billing import ALL, MARK, READ, post
 from tests.fakes.node_side import OwnerDied
@@ -57,6 +59,7 @@ async def test_a_key_belongs_to_its_name_and_a_different_request_warns(shop):
     assert shop.sent() == shop.sent("mail") == [1]
     assert "warning" not in await shop.timeline(same)
     assert "has sent a different request" in await shop.timeline(changed)
+    assert "warning: a different" in str(await shop.node.read("records", "", key="invoice=1"))
 
 
 @pytest.mark.parametrize("key", ["n", "'[id, n]'"])
@@ -167,3 +170,22 @@ async def test_a_key_outlasts_its_result(shop, cause):
     await shop.run({"id": 1}, process="other")
     assert "first_result_not_kept" in await shop.timeline(await shop.run({"id": 1}, state="FAILED"))
     assert (shop.sent(), shop.rows("marks")) == ([1], [(1, 1)])
+
+
+async def test_a_response_is_found_by_its_content_for_erasure(shop):
+    await shop.apply(PAY)
+    await shop.run({"id": "customer-ada"}, {"id": "customer-bob"})
+    node = shop.node.node
+
+    async def search(person):
+        subject = Subject(environment="dev", key_name="id", key_value=person)
+        return [one async for one in stored_responses.search(node.state, subject)]
+
+    (finding,) = await search("customer-ada")
+    assert (finding.location, finding.obstacle) == ("job", None)
+    finding.command.environment = "dev"
+    await node.commit_command(erase_data=finding.command)
+    await shop.run({"id": "customer-ada"})
+    assert not await search("customer-ada")
+    assert await search("customer-bob")
+    assert shop.sent() == ["customer-ada", "customer-bob"]
