@@ -145,7 +145,7 @@ class AssignmentClient:
         if any(outcome.answer == WaitReason.STANDBY for outcome in outcomes):
             self._standby_needs = item.checkpoint.sequence
         signals = outcomes[len(confirmations)].value if item.signal_check is not None else ""
-        refused = outcomes[len(commands) - 1].value if item.intents else ""
+        refused = outcomes[-1].value if any(one.record for one in item.intents) else ""
         refusals = record_key_encoding.refusals(refused) if refused else None
         return CommitReceipt(sent_us, int(signals) if signals else None, refusals)
 

@@ -17,7 +17,7 @@ def findings(*steps):
         "connections/db.yaml": "{connection: db, connector: sql}",
         "connections/bank.yaml": "{connection: bank, connector: http}",
     }
-    result = lint(files, REGISTRY, Limits())
+    result = lint({path: text.encode() for path, text in files.items()}, REGISTRY, Limits())
     advice = [one.what for one in (*result.warnings, *result.suggestions) if "once_per" in one.hint]
     return " ".join([*(one.what for one in result.faults), *advice])
 
