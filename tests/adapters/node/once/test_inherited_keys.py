@@ -168,3 +168,19 @@ async def test_a_caught_row_that_is_past_an_insert_waits_for_a_repair(lists, eac
         await lists.run()
     await lists.repair()
     assert lists.rows("copies") == lists.rows("invoices")
+    await lists.repair(skip=["attempt/add"])
+    assert sorted(lists.sent()) == ALL
+
+
+@trackers
+async def test_a_request_of_a_cancelled_run_is_repeated_only_by_an_operator(shop, tracker):
+    await shop.apply(READ, tracker, post())
+    shop.unanswered = {("pay", 2)}
+    await shop.node.act("cancel", await shop.run(state="IN_DOUBT"))
+    shop.unanswered = set()
+    shop.node.node.at_ms += 3_600_000
+    await shop.run()
+    await shop.repair()
+    assert (shop.sent(), await shop.dead_letters()) == (ALL, ["change_may_repeat"])
+    await shop.repair(repeat=True)
+    assert shop.sent() == [*ALL, 2]

@@ -59,7 +59,8 @@ async def test_a_key_belongs_to_its_name_and_a_different_request_warns(shop):
     assert shop.sent() == shop.sent("mail") == [1]
     assert "warning" not in await shop.timeline(same)
     assert "has sent a different request" in await shop.timeline(changed)
-    assert "warning: a different" in str(await shop.node.read("records", "", key="invoice=1"))
+    trace = await shop.node.read("records", "", **{"track.invoice": "1"})
+    assert "warning: a different" in str(trace)
 
 
 @pytest.mark.parametrize("key", ["n", "'[id, n]'"])
@@ -137,6 +138,21 @@ async def test_undo_frees_only_the_key_that_its_execution_has_sent(shop):
     shop.refused = set()
     await shop.run({"id": 1}, {"id": 2})
     assert (shop.sent(), shop.sent("refund")) == ([1, 2, 2], [2])
+
+
+async def test_only_a_repair_with_repeat_pays_again(shop):
+    await shop.apply(PAY)
+    await shop.run({"id": 1}, {"id": 1})
+    completed = {"process": "job", "state": "COMPLETED"}
+    await shop.node.bulk("retry", completed, repeat=True)
+    assert shop.sent() == [1, 1]
+    assert "repeats_record" in await shop.timeline(shop.node.started[-1].execution)
+    shop.refused = {("pay", 1)}
+    await shop.node.bulk("retry", completed, repeat=True)
+    shop.refused = set()
+    await shop.run({"id": 1})
+    await shop.node.bulk("retry", completed)
+    assert shop.sent() == [1, 1]
 
 
 @pytest.mark.parametrize(("setting", "days"), [("", 400), ("once_for: 3d", 3)])
