@@ -56,7 +56,7 @@ def redrive(case: Case, letter: DeadLetter, request: RepairRequest) -> Plan:
         # An operator who names a step is assumed to have checked what ran before it.
         objections += _compensations(case, first) if request.start is None else ()
     if not letter.is_unsubmitted:
-        harmless = {*request.skipped, *case.repeatable}
+        harmless = {*request.skipped, *(() if letter.needs_review else case.repeatable)}
         objections += _repeats(case, letter, [s for s in owed if s.path not in harmless])
     return _plan(Way.REDRIVE, case, request, start, owed, objections)
 
@@ -95,7 +95,8 @@ def _plan(  # noqa: PLR0917
         way=way,
         execution=case.execution,
         begins_at=start,
-        repeats_records=request.may_repeat and request.ways == (Way.REDRIVE,),
+        repeats_records=request.may_repeat
+        and (request.ways == (Way.REDRIVE,) or bool(case.letter and case.letter.needs_review)),
         skipped=tuple(dict.fromkeys([*request.skipped, *case.skipped, *order.skipped])),
         uncompared=order.uncompared,
         objections=(*objections, *order.objections),
