@@ -39,7 +39,11 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
     may_race = is_current and any(one.depends_on_order for one in steps)
     if may_race and case.newer.running:
         objections.append(ordering.busy(case.newer.running))
-    is_corrected = (case.has_other_version or case.is_input_erased) and not request.has_new_keys
+    # If a failed row cannot be compared with the later ones, writing them all keeps their order.
+    is_unordered = case.has_letters and case.newer.has_unknown_siblings and not case.newer.is_logged
+    is_corrected = (
+        case.has_other_version or case.is_input_erased or is_unordered
+    ) and not request.has_new_keys
     written = [
         one for one in steps if one.kind and is_corrected and case.past.may_have_run(one.path)
     ]

@@ -171,6 +171,9 @@ class _Analysis:
             if _union(key).inputs
             if not any(step_roles.delivers(self._steps[path]) for path in _union(key).reads)
         ]
+        # A process that waits may be waiting for the record's next input, as a debounce does.
+        if not strict and any(one.spec.waits and not one.is_block for one in self._every):
+            return None
         copies = [
             {one.source for one in key if one.source and not one.is_converted} for key in keys
         ]

@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
-from molecule.component.contract import Receipt, Reply, RowKeys
+from molecule.component.contract import Receipt, Reply, RowKeys, StepContext
 from molecule.component.writes import WrittenRecord
 from molecule.data.batches.ordered_writes import OrderedReply, OrderedRequest
 from molecule.data.rows.row_batches import Rows
@@ -123,12 +123,14 @@ class BatchRequest(RequestForm):
         self.item = replace(item, write=write_preparation.ReadyWrite.of(write, prepared))
         ids = rows.document_ids()
         documents: list[str] = [ids[at] for at in prepared.indexes]
-        if plan.step.record_key is None:
+        if plan.is_tabular:
             records = request_records.of_rows(plan, prepared.rows, documents)
         else:
             names_of = write.names_of or (lambda x: context_for(write.context, x.properties).names)
             chosen = rows.take(prepared.indexes).documents()
-            declared = [_own_key(plan, one, names_of(one)) for one in chosen]
+            declared = [
+                _named(plan, one, replace(write.context, names=names_of(one))) for one in chosen
+            ]
             records = request_records.of_declared(plan, declared, documents)
         is_distinct = bool(plan.step.effect_key) and len(set(prepared.keys.all())) == len(documents)
         self.parts = [Part(plan, records, is_distinct)]
@@ -266,6 +268,13 @@ class InterleavedRequest(RequestForm):
 def _own_key(plan: OrderedWrite, document: Document, names: Names) -> list[WrittenRecord]:
     key = plan.step.record_key
     return [WrittenRecord(key.text(document, names))] if key else []
+
+
+def _named(plan: OrderedWrite, document: Document, context: StepContext) -> list[WrittenRecord]:
+    if (records := plan.step.writes.records) is None:
+        return _own_key(plan, document, context.names)
+    # A batch has only the bodies, and the key may be in another part of the request.
+    return list(records(adapted(plan.step.component).prepare(document, context)))
 
 
 def _listing(failures: dict[int, Failure]) -> Failure:

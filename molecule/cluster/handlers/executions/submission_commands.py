@@ -244,6 +244,8 @@ def _outcome_for_known_key(state: ClusterState, command: wire.SubmitExecution) -
         return None
     original = state.executions.get(execution_id) or stored_keys.require(state, execution_id)
     if original.body_digest != fingerprint(command.body_digest):
+        if stored_keys.is_past_window(state, execution_id):
+            return None
         return Rejected("key_conflict", {"execution": original.id})
     if (successor := event_reruns.successor_outcome(state, original.id, command)) is not None:
         return successor

@@ -55,6 +55,14 @@ def add(state: ClusterState, ended: EndedExecution) -> None:
         _put(state, state.keyed.digest(digest.encode()), ended)
 
 
+def is_past_window(state: ClusterState, execution: ExecutionId) -> bool:
+    """Return whether a key is only kept for a resent request, so that another body may reuse it."""
+    ended = None if execution in state.ended else find(state, execution)
+    return (
+        ended is not None and _expires_at_ms(state, ended._replace(key_kept_ms=0)) <= state.time_ms
+    )
+
+
 def lacks_room(state: ClusterState, command: wire.SubmitExecution) -> bool:
     """Return whether a new input's key would have to go to a full store. Repairs are exempt."""
     if state.keyed.has_room() or command.origin or command.HasField("redrive"):

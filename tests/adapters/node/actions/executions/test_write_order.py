@@ -238,3 +238,15 @@ async def test_a_failure_stays_open_while_it_owes_a_later_step(tmp_path):
         await shop.node._bulks.covered.tick()
         await shop.node.bulk("repair")
         assert list(shop.sql("SELECT n FROM seen")) == [(2,), (-2,), (-1,)]
+
+
+async def test_the_retry_of_a_large_input_from_before_the_upgrade_keeps_its_order(
+    tmp_path, monkeypatch
+):
+    monkeypatch.setattr(newer_work, "is_logged", lambda *_: False)
+    monkeypatch.setattr(pages, "append", lambda *_: None)
+    async with shop_with(tmp_path, SPLIT, SET_ASIDE) as shop:
+        name = await shop.run(listed((1, 1), (2, 1), (1, 2)) | {"pad": "x" * 300_000}, refusing=[1])
+        await shop.node.retry(name)
+        await shop.node.settle()
+        assert shop.rows() == [(1, 2), (2, 1)]
