@@ -13,7 +13,7 @@ from molecule.config import Limits
 from molecule.definition.authoring import language_upgrade
 from tests.components import postgresql_server
 from tests.upgrade import releases
-from tests.upgrade.single_node import Api, running_node, wait_for
+from tests.upgrade.single_node import Api, free_address, running_node, wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
@@ -48,13 +48,15 @@ def commented(files: dict[str, str], comment: str) -> dict[str, str]:
     return {path: f"# {comment}\n{text}" for path, text in files.items()}
 
 
-def node_on_same_data(folder: Path, release: str):
+def node_on_same_data(folder: Path, release: str, **settings: object):
     home = folder / release
-    home.mkdir()
+    home.mkdir(parents=True)
     for data in list(folder.glob("*/data")):
         data.rename(home / "data")
     source = releases.ROOT if release == "current" else releases.shared_source(release)
-    return running_node(source, home, variables={"PGWORD": postgresql_server.PASSWORD})
+    return running_node(
+        source, home, settings=settings, variables={"PGWORD": postgresql_server.PASSWORD}
+    )
 
 
 def upgrade_twice(folder: Path, settings: str) -> None:
@@ -162,3 +164,32 @@ async def test_no_deployment_changes_the_times_rows_or_types_of_0_5_0(tmp_path: 
             "CREATE TABLE readings (run text, id text, at timestamp, UNIQUE (run, id))"
         )
         await asyncio.to_thread(deploy_on_every_path, tmp_path, server.settings())
+
+
+def test_a_rollout_keeps_the_valid_rows_at_an_old_and_an_upgraded_site(tmp_path: Path) -> None:
+    disk = tmp_path / "disk"
+    disk.mkdir()
+    (disk / "in.csv").write_text(READINGS)
+    hub_on = partial(node_on_same_data, tmp_path / "hub", hub={"address": free_address()})
+
+    def written_after_rollout(name: str) -> list[str]:
+        read = {"type": "file.read", "path": "in.csv", "format": "csv", "on_error": "dead_letter"}
+        save = {"type": "file.write", "path": name + "/${id}", "format": "json"}
+        steps = [one | {"id": one["format"], "connection": "disk"} for one in (read, save)]
+        hub.apply("dev", {"load": steps}, connections={"disk": ("file", {"root": str(disk)})})
+        hub.call("PUT", "environments/dev/sites", {"sites": ["plant"]})
+        wait_for(lambda: save["path"] in site.send("GET", "environments/dev/files").text, name)
+        site.call("POST", "executions?wait=60s", {"process": "load", "input": {}}, key=name)
+        return sorted(path.name for path in disk.glob(f"{name}/*"))
+
+    site_on = partial(node_on_same_data, tmp_path / "site")
+    with hub_on("0.5.0") as hub, site_on("0.5.0") as site:
+        token = hub.call("POST", "sites", {"name": "plant"})["token"]
+        site.call("PUT", "uplink", {"token": token, "proxy": "none"})
+        assert written_after_rollout("released") == ["a", "c"]
+    with hub_on("current") as hub:
+        finalize(hub)
+        for release in (list(releases.listed())[-1], "current"):  # A site may lag by one release.
+            with site_on(release) as site:
+                finalize(site)
+                assert written_after_rollout(release) == ["a", "c"]
