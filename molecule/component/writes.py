@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple, Protocol, runtime_checkable
 
-from molecule.component.contract import Request
+from molecule.component.contract import Reply, Request
 from molecule.model.effect import WriteKind
 
 
@@ -18,6 +18,22 @@ class WrittenRecord(NamedTuple):
     """
     values: tuple[object, ...] = ()
     """The value of each field, if known. Two writes of an equal value do not conflict."""
+
+
+class ListItems(Protocol):
+    """Handles the records of a request one by one, by their indexes in `Writes.records`."""
+
+    def positions(self, body: Any) -> Sequence[int]:
+        """Return the position of each record in its document, or none if that is not a list."""
+        ...
+
+    def without(self, body: Any, edits: Mapping[int, frozenset[str] | None]) -> Any:
+        """Return the body without these fields, or records for None. Return None if it is empty."""
+        ...
+
+    def unwritten(self, body: Any, reply: Reply) -> set[int]:
+        """Return the records that a successful request has not written."""
+        ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +65,10 @@ class Writes:
     """The values of the reply to a request that is left out. Without them, `output` needs it."""
     stored_keys: Callable[[Any, Sequence[Mapping[str, Any]]], Awaitable[list[str]]] | None = None
     """Given a client and keys of a table, returns equal strings for those that name one row."""
+    key_kind: str = ""
+    """Which key names the records, if the target has several, such as an id and a number."""
+    items: ListItems | None = None
+    """Set if the records of a request can be left out, and can fail, one by one."""
 
 
 APPENDS: Final = Writes(WriteKind.APPEND)

@@ -1,5 +1,6 @@
 """The operations on one resource: `fhir.read`, `fhir.create` and `fhir.update`."""
 
+import hashlib
 import re
 from typing import Any, Final
 
@@ -26,6 +27,7 @@ from molecule.sdk import (
     Template,
     WriteKind,
     Writes,
+    WrittenRecord,
     data_error,
     operation,
 )
@@ -181,7 +183,6 @@ class FhirCreate(_ResourceOperation, Capabilities):
 class FhirUpdate(_ResourceOperation):
     """Returns the stored resource."""
 
-    writes = Writes(WriteKind.OVERWRITE)
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:
@@ -196,3 +197,26 @@ class FhirUpdate(_ResourceOperation):
             version="version",
         )
         self.effect = Effect.ONCE if config.has("version") else Effect.IDEMPOTENT
+        where = self._templates.get("where")
+        names = sorted(where.shape) if where and isinstance(where.shape, dict) else ["where"]
+        self.writes = Writes(
+            WriteKind.OVERWRITE,
+            records=_updated_resource,
+            key_sources=(where or self._templates.get("id") or self._own_id(),),
+            is_partial=config.has("version"),
+            key_kind=" ".join(names) if where else "id",
+        )
+
+    def _own_id(self) -> object:
+        """Return the source of the ID inside the resource."""
+        if (resource := self._templates.get("resource")) is None:
+            return "id"
+        return [resource.shape.get("id")] if isinstance(resource.shape, dict) else resource
+
+
+def _updated_resource(request: Request) -> list[WrittenRecord]:
+    name, _, query = request.body["path"][1:].partition("?")
+    if query:  # It may name a patient, and errors show the key.
+        name += f"?{hashlib.sha256(query.encode()).hexdigest()[:32]}"
+    fields = None if "If-Match" in request.body["headers"] else ()
+    return [WrittenRecord(name, fields, (request.body["content"],))]

@@ -38,7 +38,6 @@ class BaseDelete(CoreCapabilities):
 
     purpose = Purpose.HOUSEKEEPING
     handles_files = True
-    writes = Writes(WriteKind.DELETE, records=named_by("path"), consumes=True)
     effect = Effect.IDEMPOTENT
     default_output = "keep"
     paths = PathStyle()
@@ -46,6 +45,12 @@ class BaseDelete(CoreCapabilities):
     def __init__(self, config: Config) -> None:
         self._path = config.template("path")
         self._stamp = config.optional_template("stamp")
+        self.writes = Writes(
+            WriteKind.DELETE,
+            records=named_by("path"),
+            consumes=True,
+            key_sources=self._path.interpolated,
+        )
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the file's path and its expected version marker (`stamp`)."""

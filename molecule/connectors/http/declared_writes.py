@@ -19,12 +19,18 @@ _KINDS: Final = {
 
 def of_request(method: str, path: Template | None) -> Writes:
     """Return the declaration of a request whose path names its record."""
+    if path is None or not isinstance(path.shape, StringTemplate) or not path.interpolated:
+        return of_path(method, (), is_item=False)
+    # A path that does not end with a value may be a collection, whose key is in the body.
+    return of_path(method, path.interpolated, is_item=not isinstance(path.shape.parts[-1], str))
+
+
+def of_path(method: str, sources: tuple[object, ...], *, is_item: bool) -> Writes:
+    """Return the declaration for a path with these computed parts."""
     if method not in _KINDS:
         return SENDS
-    if path is None or not isinstance(path.shape, StringTemplate) or not path.interpolated:
+    if not sources:
         return Writes(_KINDS[method])
-    # A path that does not end with a value may be a collection, whose key is in the body.
-    is_item = not isinstance(path.shape.parts[-1], str)
 
     def records(request: Request) -> list[WrittenRecord]:
         name, content = request.body["path"], request.body["content"]
@@ -40,7 +46,7 @@ def of_request(method: str, path: Template | None) -> Writes:
     return Writes(
         _KINDS[method],
         records=records,
-        key_sources=path.interpolated,
+        key_sources=sources,
         is_partial=is_partial,
         without_fields=_without_fields,
     )

@@ -14,7 +14,7 @@ from molecule.sdk.record_batches import Entry
 
 RECORDS_MAX: Final = 5_000
 TRACE_ID: Final = "objectWriteTraceId"
-_PER_REQUEST: Final = 100
+PER_REQUEST: Final = 100
 _REJECTED: Final = (400, 409)
 
 
@@ -22,11 +22,10 @@ async def write_batch(
     client: HubSpot, path: str, request: Request, call: CallContext, *, traced: bool
 ) -> Reply:
     """Send the next batch of a request. With `traced`, each record gets one result or error."""
-    entries, failed = record_batches.split_invalid(request)
-    if not entries:
-        return record_batches.batch_reply(request, (), failed, accepted=0)
-    size = entries[0].get("batch_size", _PER_REQUEST)
-    batch, remaining = entries[:size], entries[size:]
+    _, failed = record_batches.split_invalid(request)
+    batch, remaining = record_batches.next_batch(request.body, PER_REQUEST)
+    if not batch:
+        return record_batches.batch_reply(request, (), failed, remaining, accepted=0)
     inputs = [
         entry["record"] | ({TRACE_ID: str(entry["position"])} if traced else {}) for entry in batch
     ]

@@ -22,7 +22,6 @@ from molecule.sdk import (
     Spec,
     StepContext,
     WriteKind,
-    Writes,
     data_error,
     operation,
     record_batches,
@@ -65,7 +64,6 @@ _EXAMPLE_ENTRY: Final = {
 class HubSpotUpsert:
     """The result is HubSpot's `{id, new, properties}` for each written record, in any order."""
 
-    writes = Writes(WriteKind.OVERWRITE, by_row=True)
     effect = Effect.IDEMPOTENT
     default_output = "keep"
 
@@ -75,6 +73,10 @@ class HubSpotUpsert:
         self._reader = record_batches.RecordReader(
             config, self._input, records_max=batches.RECORDS_MAX
         )
+        canonical = str.lower if self._id_property == "email" else str
+        self.writes = record_batches.KeyedBatches(
+            WriteKind.OVERWRITE, self._id_property, batches.PER_REQUEST, canonical, "properties"
+        ).writes(self._object, config)
 
     def _input(self, record: dict[str, Any]) -> dict[str, Any]:
         properties = {name: property_text(value, name) for name, value in record.items()}

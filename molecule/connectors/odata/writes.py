@@ -10,9 +10,9 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.exact_numbers import decimal_of
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.component.writes import APPENDS, Writes
+from molecule.component.writes import APPENDS
 from molecule.connectors.http.error_responses import check_not_web_page
-from molecule.connectors.odata import urls
+from molecule.connectors.odata import declared_writes, urls
 from molecule.connectors.odata.connector import OData
 from molecule.connectors.odata.resource import (
     COMMON_FIELDS,
@@ -88,6 +88,9 @@ class _EntityWrite:
     def __init__(self, config: Config) -> None:
         self.resource = Resource(config)
         self._body = config.optional_template("body")
+        self.writes = APPENDS
+        if self._verb != "create":
+            self.writes = declared_writes.of_entity(WriteKind.OVERWRITE, self.resource, config)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Evaluate the key and the properties."""
@@ -148,7 +151,6 @@ class _EntityWrite:
 class ODataCreate(_EntityWrite):
     """Creates an entity and returns it."""
 
-    writes = APPENDS
     effect = Effect.ONCE
     _verb = "create"
 
@@ -186,7 +188,6 @@ class ODataCreate(_EntityWrite):
 class ODataUpdate(_EntityWrite):
     """Updates an entity with PATCH, or MERGE in OData v2."""
 
-    writes = Writes(WriteKind.OVERWRITE)
     effect = Effect.IDEMPOTENT
     _verb = "update"
 
@@ -230,7 +231,6 @@ class ODataUpdate(_EntityWrite):
 class ODataUpsert(_EntityWrite):
     """Updates and then creates, because few services implement OData's own upsert."""
 
-    writes = Writes(WriteKind.OVERWRITE)
     effect = Effect.IDEMPOTENT
     _verb = "upsert"
 
@@ -290,12 +290,12 @@ class ODataUpsert(_EntityWrite):
 class ODataDelete:
     """Deletes an entity."""
 
-    writes = Writes(WriteKind.DELETE)
     effect = Effect.IDEMPOTENT
     default_output = "keep"
 
     def __init__(self, config: Config) -> None:
         self.resource = Resource(config)
+        self.writes = declared_writes.of_entity(WriteKind.DELETE, self.resource, config)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Evaluate the key and the ETag."""

@@ -86,7 +86,8 @@ class _Call(HttpRequest):
         options |= {"layout": None, "encode_path": True}
         request = Config({**values, **options}, in_verify=config.in_verify)
         super().__init__(request)
-        self._head = OperationHead(operation, config, request)
+        self._head = head = OperationHead(operation, config, request)
+        self.writes = head.writes(self._method)
         self._takes_body = BODY in operation.inputs or self._method in SAFE_METHODS
         self.sends_document = self._body is None and self._method in ("POST", "PUT", "PATCH")
         self._key_header = str(operation.binding.get("key_header", "Idempotency-Key"))

@@ -8,6 +8,8 @@ from urllib.parse import quote
 
 from molecule.component.config import Config
 from molecule.component.imported_api import ApiOperation
+from molecule.component.writes import Writes
+from molecule.connectors.http import declared_writes
 from molecule.connectors.http.messages import RequestHead, sanitize_path, with_query
 from molecule.connectors.http.parameters import flatten, query_pairs, without_nulls
 from molecule.data.codec import lossless_json
@@ -115,6 +117,15 @@ class OperationHead(RequestHead):
         self._has_extra_headers = self._headers.shape != {}
         if missing := set(self._pieces[1::2]) - self._in_path.keys():
             raise InvalidConfig(f"the operation has no input for {{{min(missing)}}} in its path")
+
+    def writes(self, method: str) -> Writes:
+        """Return the declaration of a request with this head."""
+        sources = tuple(one.template for one in self._in_path.values() if not one.template.fixed)
+        ends_with_key = bool(sources) and self._pieces[-1] in ("", "/", ".json")
+        ends_with_key = ends_with_key and not self._in_path[self._pieces[-2]].template.fixed
+        # A computed header may choose the tenant, and thereby another record.
+        is_plain = self._headers.fixed and all(one.template.fixed for one in self._in_headers)
+        return declared_writes.of_path(method, sources, is_item=ends_with_key and is_plain)
 
     def path(self, document: Document, names: Names) -> str:
         """Return the percent-encoded path, including the query string."""

@@ -23,6 +23,7 @@ from molecule.component.contract import (
 )
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
+from molecule.component.writes import Writes
 from molecule.connectors.http.json_api import unexpected_response
 from molecule.connectors.salesforce import bulk_csv, soql
 from molecule.connectors.salesforce.connector import ERRORS, Salesforce
@@ -30,7 +31,7 @@ from molecule.connectors.salesforce.records import OBJECT, require_field, requir
 from molecule.connectors.support import record_batches
 from molecule.connectors.support.target_errors import refused
 from molecule.model.document import Document
-from molecule.model.effect import Effect, ErrorClass
+from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.errors import InvalidConfig, StepError
 
 _RECORDS_MAX: Final = 100_000
@@ -95,6 +96,8 @@ class SalesforceBulk:
     def __init__(self, config: Config) -> None:
         self._object = soql.check_name(config.text("object"), "object")
         self._action = config.text("action")
+        kind = WriteKind.DELETE if self._action == "delete" else WriteKind.OVERWRITE
+        self.writes = Writes(kind, (self._object.lower(),), by_row=True)
         self._external_id = config.optional_text("external_id")
         if (self._action == "upsert") != bool(self._external_id):
             raise InvalidConfig("external_id: is required for `upsert`, and not allowed otherwise")

@@ -12,6 +12,7 @@ from molecule.connectors.http.json_api import Response, unexpected_response
 from molecule.connectors.salesforce import soql
 from molecule.connectors.salesforce.connector import ERRORS, Salesforce, describe_errors
 from molecule.connectors.support import record_batches
+from molecule.connectors.support.keyed_batches import KeyedBatches
 from molecule.connectors.support.record_batches import RecordReader
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
@@ -71,6 +72,11 @@ def require_id(record: dict[str, Any]) -> str:
     return value
 
 
+def _short_id(id_: str) -> str:
+    """Return an id without the three characters that only encode the case of the others."""
+    return id_[:15]
+
+
 class _CollectionWrite:
     """Writes a record or a list of records. The result is one `{id, created}` per record."""
 
@@ -85,6 +91,10 @@ class _CollectionWrite:
         self._object = soql.check_name(config.text("object"), "object")
         self._reader = RecordReader(config, self._checked, records_max=self._records_max)
 
+    def _keyed(self, kind: WriteKind, key: str, config: Config) -> Writes:
+        canonical = _short_id if key.lower() == "id" else str
+        return KeyedBatches(kind, key, _PER_REQUEST, canonical).writes(self._object, config)
+
     def _checked(self, record: dict[str, Any]) -> dict[str, Any]:
         return record
 
@@ -94,10 +104,10 @@ class _CollectionWrite:
 
     async def perform(self, client: Salesforce, request: Request, call: CallContext) -> Reply:
         """Send the next records. Those that another transaction had locked are sent again."""
-        entries, failed = record_batches.split_invalid(request)
-        batch, remaining = entries[:_PER_REQUEST], entries[_PER_REQUEST:]
+        _, failed = record_batches.split_invalid(request)
+        batch, remaining = record_batches.next_batch(request.body, _PER_REQUEST)
         if not batch:
-            return record_batches.batch_reply(request, (), failed, accepted=0)
+            return record_batches.batch_reply(request, (), failed, remaining, accepted=0)
         response = await self._send(client, [entry["record"] for entry in batch], call)
         outcomes = await response.json(list)
         if len(outcomes) != len(batch):
@@ -153,13 +163,13 @@ class _CollectionWrite:
 class SalesforceUpsert(_CollectionWrite):
     """Upserts records."""
 
-    writes = Writes(WriteKind.OVERWRITE, by_row=True)
     _action = "upsert"
 
     def __init__(self, config: Config) -> None:
         super().__init__(config)
         self._external_id = soql.check_name(config.text("external_id"), "external_id")
         self._path = f"/composite/sobjects/{self._object}/{self._external_id}"
+        self.writes = self._keyed(WriteKind.OVERWRITE, self._external_id, config)
 
     def _checked(self, record: dict[str, Any]) -> dict[str, Any]:
         # An upsert by an empty `Id` would insert a record each time it is repeated.
@@ -198,8 +208,11 @@ class SalesforceCreate(_CollectionWrite):
 class SalesforceUpdate(_CollectionWrite):
     """Updates records."""
 
-    writes = Writes(WriteKind.OVERWRITE, by_row=True)
     _action = "update"
+
+    def __init__(self, config: Config) -> None:
+        super().__init__(config)
+        self.writes = self._keyed(WriteKind.OVERWRITE, "Id", config)
 
     def _checked(self, record: dict[str, Any]) -> dict[str, Any]:
         require_id(record)
@@ -218,8 +231,11 @@ class SalesforceUpdate(_CollectionWrite):
 class SalesforceDelete(_CollectionWrite):
     """Moves records to the recycle bin."""
 
-    writes = Writes(WriteKind.DELETE, by_row=True)
     _action = "delete"
+
+    def __init__(self, config: Config) -> None:
+        super().__init__(config)
+        self.writes = self._keyed(WriteKind.DELETE, "Id", config)
 
     def _checked(self, record: dict[str, Any]) -> dict[str, Any]:
         return {"Id": require_id(record)}

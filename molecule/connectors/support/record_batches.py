@@ -79,6 +79,16 @@ def split_invalid(request: Request) -> tuple[list[Entry], list[FailedRecord]]:
     return [each for each in entries if "error" not in each], invalid
 
 
+def next_batch(body: Any, size: int) -> tuple[list[Entry], list[Entry]]:
+    """Return the valid entries that a request sends, which may be none, and the remaining ones.
+
+    The first entry's `batch_size` replaces `size`.
+    """
+    entries = [each for each in body["entries"] if "error" not in each]
+    count = body.get("limit", entries[0].get("batch_size", size) if entries else 0)
+    return entries[:count], entries[count:]
+
+
 def failure(entry: Entry, code: str, message: str) -> FailedRecord:
     """Return the failure of one entry."""
     return FailedRecord(entry["position"], entry["input"], code, message)
@@ -107,11 +117,12 @@ def batch_reply(
     written = request.body.get("written", 0) + len(results)
     rejected = request.body.get("rejected", 0) + len(failed)
     progress = {"entries": list(remaining), "written": written, "rejected": rejected}
+    body = {name: one for name, one in request.body.items() if name != "limit"}
     settled = len(request.body["entries"]) - len(remaining)
     return Reply(
         tuple(results),
         f"{request.target}: {written} written, {rejected} failed",
-        next_request=Request(request.target, request.body | progress) if remaining else None,
+        next_request=Request(request.target, body | progress) if remaining else None,
         failed_records=tuple(failed),
         next_delay_ms=delay_ms,
         receipt=None if accepted is None else Receipt(settled, accepted, skipped),

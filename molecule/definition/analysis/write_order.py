@@ -22,7 +22,7 @@ _REPLACING = (WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.REPLACE)
 def plan(definition: ProcessDefinition) -> WriteOrder:
     """Return the plan of a process. A replication orders its own changes."""
     every = list(step_roles.nested(definition.steps))
-    if definition.row_shape or not any(map(_names_records, every)):
+    if definition.row_shape or not any(_names_records(x) or _merges_unnamed(x) for x in every):
         return WriteOrder()
     return _Analysis(definition, every).plan()
 
@@ -46,6 +46,15 @@ def _names_records(step: StepNode) -> bool:
     )
 
 
+def _merges_unnamed(step: StepNode) -> bool:
+    """Return whether the step overwrites rows by keys that the write log does not get."""
+    declared = step.writes
+    is_keyed = declared.by_row and declared.kind in (WriteKind.OVERWRITE, WriteKind.DELETE)
+    return (
+        is_keyed and step_roles.delivers(step) and not (declared.is_private or _names_records(step))
+    )
+
+
 class _Analysis:
     def __init__(self, definition: ProcessDefinition, every: list[StepNode]) -> None:
         self._definition, self._top, self._every = definition, definition.steps, every
@@ -64,7 +73,9 @@ class _Analysis:
         return WriteOrder(
             writes=writes,
             reads=frozenset(filter(None, map(self._current_read, ordered))),
-            input_key=None if allows_overlap else self._input_key(list(writes.values())),
+            input_key=None
+            if allows_overlap
+            else self._turns() or self._input_key(list(writes.values())),
             allows_overlap=allows_overlap,
             has_messages=self._definition.trigger.batches_messages,
         )
@@ -158,8 +169,20 @@ class _Analysis:
             self._lineage.of_field(step, one)
             if isinstance(one, str)
             else self._lineage.of_setting(step, one)
-            for one in sources
+            for source in sources
+            for one in ([source] if isinstance(source, str) else expressions_in(source))
         ]
+
+    def _turns(self) -> InputKey | None:
+        """Return the key by which runs take turns, if only that keeps a merge in order."""
+        merges = [one for one in self._every if _merges_unnamed(one) and self._inputs(one)]
+        if not merges:
+            return None
+        # Runs that read the present rows of different partitions need not wait for each other.
+        paths: list[tuple[str, ...]] = [()]  # No input has a key here, so all share one queue.
+        if all(map(self._current_read, merges)):
+            paths = _encoded(frozenset.intersection(*map(self._inputs, merges))) or paths
+        return InputKey(paths, is_exact=False, is_required=True)
 
     def _input_key(self, writes: list[OrderedWrite]) -> InputKey | None:
         keys = [self._key(self._parent(one.step) or one.step) for one in writes]

@@ -80,7 +80,7 @@ class _Analysis:
         later = [*step_roles.nested([node]), *step_roles.after(self._top, path)]
         earlier = list(step_roles.before(self._top, path))
         is_write = path in self._writes
-        logged = self._definition.write_order.writes.get(path)
+        logged = self._definition.write_order.writes.get(path) if self._has_one_key(node) else None
         decided_by, updates = self._decisions.get(path, ("", ()))
         stores_bookmark = any(path in one.puts for one in self._bookmarks.values())
         once_key, once_for_ms = self._once_key(node)
@@ -92,7 +92,9 @@ class _Analysis:
             kind=node.writes.kind if is_write else None,
             depends_on_order=is_write and self._depends_on_order(node),
             names_records=is_write and self._names_records(node),
-            logged_key=f"{logged.target} {sorted(logged.key)}" if logged else "",
+            logged_key=f"{logged.target} {sorted(logged.key)}{node.writes.key_kind}"
+            if logged
+            else "",
             reapplies_writes=node.effect is Effect.IDEMPOTENT
             and node.capabilities.reapplies_writes,
             appends_list=node.appends_list,
@@ -161,7 +163,16 @@ class _Analysis:
     def _names_records(self, write: StepNode) -> bool:
         if self._removing[write.path] and write.writes.targets:
             return parent_deletion(self._every, write) is not None
-        return write.writes.records is not None
+        return write.writes.records is not None and self._has_one_key(write)
+
+    def _has_one_key(self, write: StepNode) -> bool:
+        """Return False if another step may write the same record under another kind of key."""
+        own = write.writes
+        return not own.key_kind or all(
+            one.writes.key_kind in ("", own.key_kind)
+            for one in self._every
+            if (one.connection, one.writes.targets) == (write.connection, own.targets)
+        )
 
     def _consumes_source(self, write: StepNode) -> bool:
         may_consume = write.writes.consumes or write.writes.kind is WriteKind.UNKNOWN

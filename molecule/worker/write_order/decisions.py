@@ -184,7 +184,7 @@ class LateWrite:
             return Verdict(Action.UNCLEAR, newer)
         if plan.is_tabular and plan.can_skip:
             return Verdict(Action.NARROW, newer, replaced)
-        if plan.step.writes.without_fields and replaced < own:
+        if (plan.step.writes.without_fields or plan.step.writes.items) and replaced < own:
             # An API may require a field that both have set to one value, such as the record's id.
             changed = frozenset().union(*(self._changed(at, one) for one in conflicts))
             return Verdict(Action.NARROW, newer, changed)

@@ -66,6 +66,10 @@ class RequestForm(ABC):
         """Return the documents that a successful request has not written."""
         return set()
 
+    def unwritten_items(self, _reply: Reply, /) -> set[int]:
+        """Return the records of the first document that a successful request has not written."""
+        return set()
+
 
 class SingleRequest(RequestForm):
     """One document, and the following ones if the step writes ahead."""
@@ -107,6 +111,11 @@ class SingleRequest(RequestForm):
         """Return the following documents that the reply does not answer."""
         answered = {at for at, one in enumerate(reply.upcoming, 1) if one is not None}
         return set(range(1, len(self.item.upcoming_keys) + 1)) - answered
+
+    def unwritten_items(self, reply: Reply, /) -> set[int]:
+        """Ask the operation."""
+        items = self._plan.step.writes.items
+        return items.unwritten(self.item.request.body, reply) if items else set()
 
 
 class BatchRequest(RequestForm):
@@ -283,6 +292,11 @@ def _listing(failures: dict[int, Failure]) -> Failure:
 
 def _edited(plan: OrderedWrite, body: Any, verdicts: Mapping[int, Verdict]) -> tuple[Any, int]:
     """Return what remains of a document's body, or None, and the number of skipped rows."""
+    if items := plan.step.writes.items:
+        edits = {
+            at: x.replaced if x.action is Action.NARROW else None for at, x in verdicts.items()
+        }
+        return items.without(body, edits), list(edits.values()).count(None)
     if not plan.is_tabular:
         first, narrow = verdicts[min(verdicts)], plan.step.writes.without_fields
         if narrow is not None and first.action is Action.NARROW:

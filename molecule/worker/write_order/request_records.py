@@ -33,7 +33,12 @@ def of_requests(plan: OrderedWrite, requests: Sequence[Request], documents: list
     if plan.is_tabular:
         return _of_tables(plan, [one.body for one in requests], documents)
     declared = plan.step.writes.records or (lambda _: [WrittenRecord(plan.step.path)])
-    return of_declared(plan, [list(declared(one)) for one in requests], documents)
+    result = of_declared(plan, [list(declared(one)) for one in requests], documents)
+    items = plan.step.writes.items
+    if items and (positions := items.positions(requests[0].body)):
+        # These are the ids of the items' dead letters, which a redrive compares.
+        result.documents[: len(positions)] = [f"{documents[0]}.{one}" for one in positions]
+    return result
 
 
 def of_declared(

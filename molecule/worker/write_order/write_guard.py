@@ -249,7 +249,7 @@ class WriteGuard:
     def _end(
         self, form: RequestForm, entries: list[WriteEntry], facts: WriteFacts, event: Event
     ) -> None:
-        outcome, unwritten = WriteEntry.REFUSED, set[int]()
+        outcome, unwritten, items = WriteEntry.REFUSED, set[int](), set[int]()
         if isinstance(event, RequestFailed):
             self._has_failed = True
             if self._is_interleaved and event.failure.error_class is ErrorClass.DATA:
@@ -261,10 +261,13 @@ class WriteGuard:
                 outcome = WriteEntry.UNKNOWN
         elif isinstance(event, RequestPerformed) and not _was_ignored(form.item, event.reply):
             outcome, unwritten = WriteEntry.WRITTEN, form.unwritten(event.reply)
+            items = form.unwritten_items(event.reply)
         for part, entry in zip(form.parts, entries, strict=False):
-            self._log.end(entry, WriteEntry.REFUSED if unwritten else outcome)
-            rows = enumerate(part.records.rows if unwritten else ())
-            if written := [at for at, (document, _) in rows if document not in unwritten]:
+            self._log.end(entry, WriteEntry.REFUSED if unwritten or items else outcome)
+            rows = enumerate(part.records.rows if unwritten or items else ())
+            if written := [
+                at for at, (document, _) in rows if document not in unwritten and at not in items
+            ]:
                 self._log.start_unclaimed(subset := _entry(part, facts, written))
                 self._log.end(subset, outcome)
 
@@ -276,6 +279,8 @@ def _count(item: PerformRequest) -> int:
     if item.write is not None:
         return count_documents(item.write.documents)
     body = item.request.body
+    if items := item.step.writes.items:
+        return len(items.positions(body)) or 1
     return len(body) if isinstance(body, list) else 1 + len(item.upcoming_keys)
 
 
@@ -314,7 +319,7 @@ def _unlisted_writer(plan: OrderedWrite, entries: Iterable[WriteEntry]) -> str:
 
 def _with_whole_documents(part: Part, verdicts: dict[int, Verdict]) -> dict[int, Verdict]:
     """Refuse a document of which only some records are outdated, unless rows can be removed."""
-    if part.plan.is_tabular:
+    if part.plan.is_tabular or part.plan.step.writes.items:
         return verdicts
     rows = enumerate(part.records.rows)
     kept = Counter(

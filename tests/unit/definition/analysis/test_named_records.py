@@ -1,0 +1,51 @@
+"""Every operation that may overwrite a record names it, or is listed here with a reason."""
+
+import json
+
+import pytest
+
+from molecule.definition.analysis import step_roles
+from molecule.model.effect import WriteKind
+from molecule.model.records import record_labels
+from tests.unit.definition.analysis.test_extents import example, parsed
+from tests.unit.definition.builders import REGISTRY
+
+TAKE_TURNS = "delta.write iceberg.write snowflake.write sql.write salesforce.bulk"
+UNNAMED = {
+    TAKE_TURNS: "One commit or job holds the whole list, so runs take turns.",
+    "file.move ftp.move sftp.move smb.move": "Leaving a move out would leave its source behind.",
+    "sql.execute sql.call": "Only the author knows the record, and names it in `record_key`.",
+    "fhir.batch fhir.transaction odata.batch salesforce.composite": "Documents choose the actions.",
+    "singer.write": "The target decides whether it appends or merges.",
+    "delta.maintain iceberg.maintain": "No row changes.",
+    "http.download": "The content is fetched at the time of the write.",
+}
+
+
+def definition_with(name, *earlier):
+    step = json.dumps(example(REGISTRY.steps[name]) | {"id": "x"})
+    return parsed("{type: manual}", *earlier, step).definition
+
+
+def test_every_overwriting_operation_names_its_records_or_has_a_reason():
+    names = [name for name, one in REGISTRY.steps.items() if one.kind == "operation"]
+    steps = filter(step_roles.delivers, (definition_with(name).steps[0] for name in names))
+    unnamed = {
+        step.type
+        for step in steps
+        if step.writes.kind not in (WriteKind.APPEND, WriteKind.SEND)
+        if not (step.writes.records and step.writes.key_sources)
+    }
+    assert unnamed == {name for names in UNNAMED for name in names.split()}
+
+
+@pytest.mark.parametrize("name", TAKE_TURNS.split())
+def test_all_inputs_of_an_unnamed_merge_share_one_queue(name):
+    key = definition_with(name).write_order.input_key
+    assert key.is_required
+    assert record_labels.digests(key, b'[{"value": {"id": 7}}]') == []
+
+
+def test_reads_of_different_partitions_do_not_take_turns():
+    read = "{id: r, type: sql.query, connection: src, statement: 'SELECT :d', parameters: {d: day}}"
+    assert definition_with("sql.write", read).write_order.input_key.paths == [("value", "day")]
