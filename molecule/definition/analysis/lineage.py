@@ -184,7 +184,11 @@ class Lineage:
         flow, output = step.data_flow, step.output
         is_list = step.spec.per == "list"
         if flow.records is Records.MERGES or (is_list and flow.records is Records.UNKNOWN):
-            return at.mixed(used | at.condition)
+            mixed = at.mixed(used | at.condition)
+            if not step.built_in_type:
+                return mixed
+            # A parent or a property gets into the value only through the step's expressions.
+            return mixed._replace(value=computed([at.value], used | at.condition))
         result = self._result(step, at, used)
         if output.mode is OutputMode.KEEP and not is_list:
             return at

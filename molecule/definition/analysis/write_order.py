@@ -159,9 +159,17 @@ class _Analysis:
         for one in filter(step_roles.reads, step_roles.before(self._top, step.path)):
             if one.output.mode is OutputMode.REPLACE and one.path in used.reads:
                 is_current = one.spec.reads_current or not any(expressions_in(one.config))
-                is_source = one.effect is Effect.PURE and used.inputs <= self._inputs(one)
-                return one.path if is_current and is_source else ""
+                is_source = used.inputs <= self._inputs(one) or self._is_polled(one)
+                return one.path if is_current and is_source and one.effect is Effect.PURE else ""
         return ""
+
+    def _is_polled(self, read: StepNode) -> bool:
+        """Return whether the read supplies the records, even if a script may also see the input."""
+        steps = (read, *step_roles.after(self._top, read.path))
+        has_progress = read.path in self._definition.rereads.reads and any(
+            map(step_roles.saves_progress, steps)
+        )
+        return has_progress or self._definition.trigger.capabilities.is_schedule
 
     def _key(self, step: StepNode) -> list[Origin]:
         sources = (step.record_key,) if step.record_key else step.writes.key_sources
