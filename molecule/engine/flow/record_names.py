@@ -40,6 +40,7 @@ def _candidates(
     # A step without a key, such as a POST, has the record that the other steps name.
     for step in (node, *reversed(list(definition.all_steps()))):
         yield {name: name for name in _key_fields(step)}
+    yield {"id": "id"}  # The keys may all be in a dispatched process.
 
 
 def _key_fields(step: StepNode) -> Iterator[str]:

@@ -38,4 +38,7 @@ class RecordNames:
         except MoleculeError:
             return ""
         keys = ", ".join(f"{key} {value}" for key, value in view.get("track", {}).items())
+        # A cancelled execution has no failed document. Derived keys are digests, and name nothing.
+        if not keys and (key := view.get("concurrency_key") or "")[:1].isalnum():
+            keys = f"key {key}"
         return details.get(error_details.RECORD_NAME, keys)
