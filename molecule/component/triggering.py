@@ -129,6 +129,8 @@ class TriggerSubmission:
     """
     more_items: tuple[int, ...] = ()
     """The serial numbers of further items that are removed together with `item`."""
+    file_modified_ms: int = 0
+    """The modification time of a watched file. A failed file that returns with it keeps its age."""
 
 
 class SubmissionRefused(MoleculeError):

@@ -1,5 +1,6 @@
 """Delays, overlaps and repairs do not change what the targets finally hold."""
 
+from dataclasses import replace
 from fnmatch import fnmatch
 
 import pytest
@@ -7,6 +8,7 @@ import pytest
 from molecule.definition.process.options import OPTION_NAMES
 from tests.adapters.node.deployment_site import REGISTRY
 from tests.generated.operator.records import player
+from tests.generated.operator.records.catalog import NEUTRAL_STEPS
 from tests.generated.operator.records.drawing import generate
 from tests.generated.operator.records.jobs import Job
 
@@ -66,3 +68,48 @@ async def test_a_job_without_a_guarantee_is_found(write, options, kind):
     events = (("change", changes), ("resend", (0,)))
     problem = await player.check(Job("webhook", (write,), options=options, events=events))
     assert problem.startswith(kind)
+
+
+def _prices(*prices):
+    """Return the events that give one record these prices in one input, and let it run."""
+    return ("change", tuple((0, price, 0) for price in prices)), ("wait", 0)
+
+
+_REFUSE_2, _ACCEPT = ("refuse_price", ("mirror", 2)), ("refuse", ())
+_OLD_FAILURE = (_REFUSE_2, *_prices(1, 2), _ACCEPT, ("days", 3))
+FOUND = {
+    "a retry's new read behind diff is the newest": Job(
+        "submissions",
+        ("mirror",),
+        "diff",
+        events=(_REFUSE_2, *_prices(2), *_prices(1), _ACCEPT, ("retry", 0), *_prices(3)),
+    ),
+    "an old file is put back": Job(
+        "files", ("mirror",), events=(*_OLD_FAILURE, *_prices(3), ("put_back", 0))
+    ),
+    "old lines are put back": Job(
+        "file lines", ("mirror",), events=(*_OLD_FAILURE, *_prices(3), ("put_back", 0))
+    ),
+    "the newest lines are put back": Job(
+        "file lines", ("mirror",), events=(*_OLD_FAILURE, ("put_back", 0))
+    ),
+    "an unused lookup": Job(
+        "lists", ("mirror",), neutral=(("lookup", 0),), events=(*_OLD_FAILURE, *_prices(3))
+    ),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", FOUND)
+async def test_a_found_history_holds_without_a_question(name):
+    async with player.player_of(FOUND[name]) as one:
+        for event in (("redeploy", 0), *FOUND[name].events, ("finish", 0)):
+            await one.play(*event)
+        assert not one.questions
+
+
+async def test_a_new_read_is_the_newest_even_if_its_rows_may_depend_on_the_input(monkeypatch):
+    fields = NEUTRAL_STEPS["map"]["to"] | {"price": "$trigger.is_free ? 0 : price"}
+    monkeypatch.setitem(NEUTRAL_STEPS, "map", {"type": "map", "to": fields})
+    job = replace(FOUND["a retry's new read behind diff is the newest"], neutral=(("map", 0),))
+    assert await player.check(job) is None

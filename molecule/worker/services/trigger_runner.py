@@ -543,6 +543,7 @@ class TriggerRunner(TriggerContext):
             came_at_ms=min(max(submission.came_at_ms, 0), instants.MS_MAX),
             names_event=submission.names_event,
             rerun_failed_before_ms=submission.rerun_failed_before_ms,
+            file_modified_ms=submission.file_modified_ms,
         )
         for document in submission.documents:
             if isinstance(document.value, Stored):

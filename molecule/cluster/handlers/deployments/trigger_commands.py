@@ -13,6 +13,7 @@ from molecule.cluster.lifecycle import deadline_breaches
 from molecule.cluster.rules import standby_protection
 from molecule.cluster.rules.executions import fencing, step_records
 from molecule.cluster.rules.scheduling import placement, trigger_index
+from molecule.cluster.rules.write_order import returned_files
 from molecule.cluster.state.cluster_state import ClusterState, Group, TriggerAssignment
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -130,6 +131,7 @@ def settle_group(state: ClusterState, command: wire.SettleGroup, changes: Change
     changes.dirty.mark("groups", group.id)
     changes.groups[group.id] = None
     del state.groups[group.id]
+    returned_files.on_settled(state, group.id, has_failed=bool(group.failed or group.cancelled))
     override_commands.remove_order(state, group.id, changes)
     return Applied()
 

@@ -34,7 +34,7 @@ from molecule.cluster.rules.scheduling import (
     quotas,
     run_queues,
 )
-from molecule.cluster.rules.write_order import record_queues, writers
+from molecule.cluster.rules.write_order import record_queues, returned_files, writers
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, Group, Version
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -145,6 +145,8 @@ def submit_execution(
     if execution.origin or is_redrive:
         _inherit_key_position(state, execution, command)
         writers.inherit_age(state, execution, command.repair.age)
+    elif command.file_modified_ms:
+        returned_files.on_accepted(state, execution, command.file_modified_ms)
     queue = QueueName(command.environment, command.item.queue) if command.item.queue else None
     taken = item_queues.find(state, queue, command.item.serial) if queue is not None else None
     if (

@@ -108,6 +108,7 @@ class FileProgress:
             through=through,
             came_at_ms=self.content.source.version.came_at_ms,
             rerun_failed_before_ms=self.opened_at_ms,
+            file_modified_ms=self.content.source.version.modified_ns // 1_000_000,
         )
 
     def add_bad_record(self, record: records.BadRecord) -> None:

@@ -18,6 +18,7 @@ from molecule.model.errors import (
     WrongState,
 )
 from molecule.worker.attempts import attempt_start
+from molecule.worker.write_order import write_guard
 from tests.fakes.working_node import working_node
 from tests.generated.operator import questions
 from tests.generated.operator.commands import Commands
@@ -215,7 +216,10 @@ async def player_of(job):
             open_systems(Path(folder), job) as systems,
             working_node(Path(folder), _limits(job.batch_rows)) as node,
         ):
-            with mock.patch.object(attempt_start, "start_clock", return_value=node.node.now_ms):
+            with (
+                mock.patch.object(attempt_start, "start_clock", return_value=node.node.now_ms),
+                mock.patch.object(write_guard, "_PAUSES_S", (0,)),
+            ):
                 yield Player(job, node, systems)
 
 
