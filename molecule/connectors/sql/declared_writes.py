@@ -69,7 +69,7 @@ def inferred(statement: str, *, exactly_once: bool) -> Writes:
 def _records(kind: WriteKind, key: tuple[str, ...], request: Request) -> Iterator[WrittenRecord]:
     for row in request.body if isinstance(request.body, list) else [request.body]:
         fields = () if kind is WriteKind.DELETE else tuple(name.casefold() for name in row)
-        record = repr([(name.casefold(), str(row[name])) for name in key])
+        record = " ".join(f"{name.casefold()}={str(row[name])!r}" for name in key)
         yield WrittenRecord(record, fields, tuple(row.values()) if fields else ())
 
 

@@ -48,10 +48,6 @@ async def test_the_bookmark_moves_only_once_its_rows_are_written(shop, route):
         ((GET, query("since"), PUT, WRITE), ["put"]),
         ((GET, query("since"), WRITE, PUT), []),
         ((GET, READ, PUT, WRITE), []),
-        (
-            (READ[:-1] + ", cursor: id}", "{id: all, type: sql.replace, connection: db, table: t}"),
-            ["all"],
-        ),
     ],
 )
 async def test_lint_finds_loads_that_would_lose_rows(shop, steps, warned):

@@ -19,7 +19,7 @@ async def test_a_lack_that_passes_is_no_fault_of_the_request(
 ) -> None:
     """Else the node would refuse it for good, and the caller would give up."""
 
-    def build(*_: object) -> None:
+    def build(*_: object, **__: object) -> None:
         raise lack
 
     monkeypatch.setattr(package, "build", build)
@@ -34,7 +34,7 @@ async def test_a_lack_that_passes_is_no_fault_of_the_request(
 async def test_a_file_that_an_extension_misses_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
     """Asked again it would miss it again."""
 
-    def build(*_: object) -> None:
+    def build(*_: object, **__: object) -> None:
         raise FileNotFoundError(errno.ENOENT, "No such file or directory", "rates.csv")
 
     monkeypatch.setattr(package, "build", build)
