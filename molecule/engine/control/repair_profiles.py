@@ -37,7 +37,8 @@ class _Analysis:
         self._every = every = list(step_roles.nested(definition.steps))
         self._writes = {one.path: one for one in every if step_roles.delivers(one)}
         self._removing = {one.path: rereads.removing_steps(every, one) for one in every}
-        self._is_ordered = definition.options.concurrency_by is not None
+        options = definition.options
+        self._is_ordered = options.concurrency_by is not None and options.concurrency_limit <= 1
         self._sources = [one for one in every if step_roles.reads(one)]
         self._bookmarks = definition.progress.bookmarks
         self._decisions = decided_writes.find(definition.steps)

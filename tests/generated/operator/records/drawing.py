@@ -76,7 +76,7 @@ def is_well_defined(job):
         (job.block.startswith("try") or job.options.get("overlap") == "skip", job.poll),
         # The product refuses these combinations.
         ("overlap" in job.options, "concurrency" not in job.options),
-        (job.options.get("failover") == "restart", not job.has_effects),
+        (job.options.get("failover") == "restart", not job.has_effects and job.poll != "bookmark"),
         (job.options.get("failover") == "restart", "customers" not in job.writes),
     )
     return all(required for condition, required in rules if condition)

@@ -43,7 +43,7 @@ class Player(Commands):
         self.source, self._turns = Source(job, node, systems), node.interleave(job.seed)
         self.change, self.resend = self.source.change, self.source.resend
         self._revision, self._is_mistaken = 0, False
-        self.questions = []
+        self.questions, self._unnamed = [], []
         self._by_hand = set()
         """The versions of the changes that a person has taken over, because the planner asked."""
         node.was_performed = systems.performed_keys.__contains__
@@ -136,8 +136,7 @@ class Player(Commands):
         assert not (await self.node.read("failures"))["items"], "open: failures are still listed"
         letters = (await self.node.read("deadletters", state="open"))["items"]
         assert not letters, "open: dead letters remain"
-        for question in self.questions if self.job.has_keys else ():
-            assert self._names_record(question), f"unnamed: no record is named in: {question}"
+        assert not (self._unnamed and self.job.has_keys), f"unnamed: {self._unnamed}"
 
     async def _correct_mapping(self):
         self._is_mistaken = False
@@ -168,8 +167,15 @@ class Player(Commands):
         """Leave an item's changes to a person. They may be missing, but never repeated."""
         self.questions.append(item["detail"])
         name = item["item"]
+        if "this file was processed before" in item["detail"]:
+            return  # The notice names a file. Its records are still owed by their executions.
         shown = await self.node.read("deadletter" if "." in name else "documents", name)
         versions = re.findall(r"'version': (\d+)", str(shown["documents"]))
+        # A cancelled poll has neither an input nor a failed row, so it has no record to name.
+        is_run = self.job.poll and "." not in name and not versions
+        is_empty = is_run and (await self.node.read("execution", name))["state"] == "CANCELLED"
+        if not (is_empty or self._names_record(item["detail"])):
+            self._unnamed.append(item["detail"])
         # The input of a poll has no rows, so the person must check them all.
         self._by_hand.update(map(int, versions or range(len(self.source.changes))))
 
