@@ -32,6 +32,7 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
     objections += shared_source.check(case, request, steps, Way.RERUN)
     objections += ordering.later_reruns(case, [s for s in steps if s.path not in keyed])
     objections += _passed_reservations(case, request)
+    objections += _old_mapping(case, steps)
     is_current = case.profile.reads_current and not case.begins_at
     objections += () if is_current else lookups.check(case, case.begins_at, steps)
     order = ordering.check(case, request, [] if is_current else steps, Way.RERUN)
@@ -119,6 +120,17 @@ def _obstacles(case: Case) -> Iterator[Objection]:
     if early and not (case.ran_to_end or case.begins_at):
         reason = "these steps may have removed rows from the source that were not yet delivered"
         yield Objection(Risk.REPEAT, reason, early)
+
+
+def _old_mapping(case: Case, steps: list[StepProfile]) -> Iterator[Objection]:
+    """Object to resending a completed redrive, whose document may predate a corrected mapping."""
+    first = case.profile.steps.get(case.begins_at)
+    is_resent = case.state == ExecutionState.COMPLETED and not case.has_letters
+    writes = tuple(one.path for one in steps if one.depends_on_order)
+    if first and first.rewinds_to and is_resent and case.has_other_version and writes:
+        reason = "its stored document has the values of an earlier version, which would reach"
+        advice = f"to map the input again, use `molecule execution retry {case.origin}`"
+        yield Objection(Risk.OVERWRITE, reason, writes, advice)
 
 
 def _passed_reservations(case: Case, request: RepairRequest) -> Iterator[Objection]:

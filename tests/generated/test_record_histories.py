@@ -113,3 +113,11 @@ async def test_a_new_read_is_the_newest_even_if_its_rows_may_depend_on_the_input
     monkeypatch.setitem(NEUTRAL_STEPS, "map", {"type": "map", "to": fields})
     job = replace(FOUND["a retry's new read behind diff is the newest"], neutral=(("map", 0),))
     assert await player.check(job) is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("on_error", ["dead_letter", "fail_document"])
+async def test_a_corrected_mapping_reaches_a_record_that_was_redriven(on_error):
+    events = (("mistake", 0), ("refuse", ("put", (0,))), *_prices(1), _ACCEPT, ("redrive", 0))
+    job = Job("webhook", ("put",), has_mapping=True, on_error=on_error, events=events)
+    assert await player.check(job) is None

@@ -147,7 +147,11 @@ class Player(Commands):
         elif self.source.changes:
             completed = {"process": "job", "state": "COMPLETED"}
             for item in await self.node.bulk("retry", completed, repeat=True):
-                if item["outcome"] == "conflict" and "--overwrite" in item["detail"]:
+                if advice := re.search(r"map the input again.* retry (\w+)", item["detail"]):
+                    self.questions.append(item["detail"])
+                    await self.node.retry(advice[1])
+                    await self.wait()
+                elif item["outcome"] == "conflict" and "--overwrite" in item["detail"]:
                     await self._take_over(item)
 
     async def _repair_everything(self):
