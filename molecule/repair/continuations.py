@@ -45,10 +45,20 @@ def redrive(case: Case, letter: DeadLetter, request: RepairRequest) -> Plan:
     start = request.start
     if start is None:
         start = lookups.redrive_start(case.profile, letter.stood_at)
+    problem, held = start_problem(case.profile, letter, request), case.profile.steps.get(start)
+    if problem and held and not request.ways:
+        block = _fitting_block(case.profile, start) if held.entry else start
+        former = case.former_profile or case.profile
+        is_same = not held.entry or block == _fitting_block(former, start)
+        if block and is_same and not case.profile.steps[block].is_loop:
+            start, problem = block, ""
+        elif held.entry:
+            problem = (
+                f"{start} is inside {held.entry}, which can only be started as a whole: check its "
+                "targets, deliver what they lack, and use `molecule repair --dismiss`"
+            )
     owed = _steps_from(case.profile, start)
-    objections = []
-    if problem := start_problem(case.profile, letter, request):
-        objections.append(Objection(Risk.IMPOSSIBLE, problem))
+    objections = [Objection(Risk.IMPOSSIBLE, problem)] if problem else []
     if letter.is_unreadable and not request.is_corrected:
         objections.append(UNREADABLE)
     for first in owed[:1]:
@@ -67,11 +77,20 @@ def start_problem(profile: RepairProfile, letter: DeadLetter, request: RepairReq
         return "the step at which the document stopped is unknown: specify the step to start from"
     start = letter.stood_at if request.start is None else request.start
     step = profile.steps.get(start)
-    # The stored document fits the block's other paths only if its own path has not changed it.
-    block = profile.steps.get(step.entry) if step else None
-    fits = bool(step and block and step.rewinds_to <= block.index)
+    fits = bool(_fitting_block(profile, start))
     entry = step.entry if step else None
     return repair_profile.start_problem(start, entry, fits_entry=fits) if start else ""
+
+
+def _fitting_block(profile: RepairProfile, start: str) -> str:
+    """Return the block that must start instead of a step, if the step's document can enter it."""
+    step = profile.steps.get(start)
+    block = profile.steps.get(step.entry) if step else None
+    if step is None or block is None or step.rewinds_to > block.index:
+        return ""
+    # Its other paths may have run for the document, wherever they are in the file.
+    inside = (one for one in profile.steps.values() if one.path.startswith(f"{block.path}/"))
+    return "" if any(_is_single(one) and one is not step for one in inside) else block.path
 
 
 def _plan(  # noqa: PLR0917

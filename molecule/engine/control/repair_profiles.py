@@ -148,9 +148,7 @@ class _Analysis:
 
     def _rewinds_to(self, earlier: list[StepNode]) -> int:
         changing = {
-            one.path
-            for one in earlier
-            if decided_writes.reshapes(one) or one.effect is not Effect.PURE
+            one.path for one in earlier if decided_writes.reshapes(one) or one.is_unrepeatable
         }
         numbered = enumerate(self._definition.all_steps(), 1)
         return max((number for number, one in numbered if one.path in changing), default=0)

@@ -67,7 +67,7 @@ class StepProfile:
     updates: tuple[str, ...] = ()
     """The writes that this lookup selects for a record that it has found."""
     rewinds_to: int = 0
-    """The index of the earliest step since which nothing has changed or sent its document."""
+    """The index of the earliest step from which its document can safely run again."""
     entry: str = ""
     """The enclosing block at which an execution must start instead, if any."""
     needs_list: tuple[str, ...] = ()

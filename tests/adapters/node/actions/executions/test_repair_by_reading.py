@@ -306,3 +306,17 @@ async def test_a_change_that_was_set_aside_is_delivered_from_the_current_row(bil
     await getattr(billing, way)()
     assert (billing.paid, billing.records[-1]["price"]) == (ALL, 11)
     assert await billing.open_failures() == 0
+
+
+async def test_an_unchanged_row_enters_its_branch_again_behind_dedup(billing):
+    paths = f"{{shop: [{BOOK}, {with_(PAY, SET_ASIDE)}], books: [{KEEP}]}}"
+    await billing.deploy(
+        "{id: new, type: dedup, key: id}", f"{{id: both, type: branch, paths: {paths}}}"
+    )
+    await billing.run({"id": 1, "price": 2}, refused=ALL)
+    assert await billing.repair() == []
+    assert (billing.paid, billing.rows("ledger"), billing.rows("prices")) == (
+        [1],
+        [(1, 2)],
+        [(1, 2)],
+    )
