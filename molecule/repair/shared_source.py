@@ -67,6 +67,13 @@ def proven_successor(case: Case) -> str:
     return case.others.finished_read if source.is_worklist or case.letter is None else ""
 
 
+def must_run_next(case: Case) -> bool:
+    """Return whether a plan relies on having seen no unfinished run of the same source."""
+    source = case.profile.source
+    is_exposed = source is not None and source.is_shared and bool(source.unrepeatable)
+    return is_exposed and comes_again(case) and not case.others.running
+
+
 def check(
     case: Case, request: RepairRequest, owed: Iterable[StepProfile], way: Way
 ) -> Iterator[Objection]:

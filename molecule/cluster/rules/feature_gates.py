@@ -103,6 +103,7 @@ FIELDS: Final[dict[str, int]] = {
     "ConfirmEffects.records": 11,
     "DispatchExecution.record": 11,
     "Repair.repeats_records": 11,
+    "Repair.runs_next": 11,
     "EraseData.record_results": 11,
     "HeldBack.undelivered": 10,
     "RecordCheckpoint.partial_delivery": 10,

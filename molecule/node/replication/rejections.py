@@ -210,7 +210,7 @@ ERRORS: Final[Mapping[str, tuple[type[MoleculeError], str]]] = {
     "repair_outdated": (
         Conflict,
         (
-            "another repair of the same input has just started, so this one did nothing; repeat "
+            "another run of the same input has just started, so this one did nothing; repeat "
             "the command to see what is still open"
         ),
     ),

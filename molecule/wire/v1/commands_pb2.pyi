@@ -7184,6 +7184,7 @@ class Repair(_message.Message):
     EXECUTION_FIELD_NUMBER: _builtins.int
     SEEN_INDEX_FIELD_NUMBER: _builtins.int
     IS_WHOLE_FIELD_NUMBER: _builtins.int
+    RUNS_NEXT_FIELD_NUMBER: _builtins.int
     CLOSES_FIELD_NUMBER: _builtins.int
     LETTERS_FIELD_NUMBER: _builtins.int
     SKIPPED_FIELD_NUMBER: _builtins.int
@@ -7195,6 +7196,8 @@ class Repair(_message.Message):
     """The log index up to which the plan knew of other repairs."""
     is_whole: _builtins.bool
     """The whole input runs again."""
+    runs_next: _builtins.bool
+    """The plan holds only if no other run is ahead of it in turn."""
     repeats_records: _builtins.bool
     """An operator wants confirmed record keys to be sent again."""
     @_builtins.property
@@ -7217,6 +7220,7 @@ class Repair(_message.Message):
         execution: _builtins.str = ...,
         seen_index: _builtins.int = ...,
         is_whole: _builtins.bool = ...,
+        runs_next: _builtins.bool = ...,
         closes: _abc.Iterable[_builtins.str] | None = ...,
         letters: _abc.Iterable[Global___LetterRef] | None = ...,
         skipped: _abc.Iterable[_builtins.str] | None = ...,
@@ -7225,7 +7229,7 @@ class Repair(_message.Message):
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["age", b"age"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["age", b"age", "closes", b"closes", "execution", b"execution", "is_whole", b"is_whole", "letters", b"letters", "repeats_records", b"repeats_records", "seen_index", b"seen_index", "skipped", b"skipped"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["age", b"age", "closes", b"closes", "execution", b"execution", "is_whole", b"is_whole", "letters", b"letters", "repeats_records", b"repeats_records", "runs_next", b"runs_next", "seen_index", b"seen_index", "skipped", b"skipped"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

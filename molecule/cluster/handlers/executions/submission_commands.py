@@ -105,6 +105,7 @@ def submit_execution(
     )
     if command.HasField("repair"):
         refusal = refusal or repairs.check(state, command.origin, command.repair)
+        refusal = refusal or overlap_policy.check_next(state, version, command)
     is_resume = command.HasField("resume")
     if is_resume:
         refusal = refusal or resume_points.check(state, command)

@@ -50,6 +50,18 @@ def check_skip(
     return Rejected("overlap", {"execution": before[0].id, "state": before[0].state.value})
 
 
+def check_next(
+    state: ClusterState, version: Version, command: wire.SubmitExecution
+) -> Rejected | None:
+    """Reject a repair if a run that its plan has not seen may send the same rows before it."""
+    before = _predecessors(state, version, command) if command.repair.runs_next else ()
+    is_overtaken = any(
+        one.origin != command.origin and run_queues.key_of(one) not in state.key_holds
+        for one in before
+    )
+    return Rejected("repair_outdated") if is_overtaken else None
+
+
 def _check_waiting_run(
     state: ClusterState, version: Version, command: wire.SubmitExecution
 ) -> Rejected | None:

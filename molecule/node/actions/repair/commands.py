@@ -23,6 +23,7 @@ from molecule.node.operation_handlers import View
 from molecule.node.replication import protobuf_conversion
 from molecule.node.submission import large_inputs
 from molecule.node.submission.submitter import Submitter, new_execution_id
+from molecule.repair import shared_source
 from molecule.repair.facts import Plan, Way
 from molecule.storage.row_types import DeadLetterRow
 from molecule.wire.v1 import commands_pb2 as c
@@ -43,7 +44,7 @@ class RepairCommands:
         """Complete a request so that it resumes or reruns an execution."""
         view, content, repair = subject.view or {}, subject.content, self._repair(subject, plan)
         request.version, (request.environment, request.process) = subject.version.id, subject.owner
-        repair.repeats_records = self._repeats_records(plan)
+        self._set_flags(repair, subject, plan)
         repair.is_whole = plan.way is Way.RERUN and not subject.case.is_part
         if plan.has_new_keys and content not in (b"", b"[]"):
             content = await self._sources.payloads.expand(content)
@@ -130,7 +131,7 @@ class RepairCommands:
             command.track.update(view["track"])
             command.came_at_ms = LONG_AGO_MS if view.get("assume") else 0
             command.repair.CopyFrom(self._repair(subject, plan))
-        command.repair.repeats_records = self._repeats_records(plan)
+        self._set_flags(command.repair, subject, plan)
         stored = await self._sources.payloads.payload(content, execution=command.execution)
         command.input.CopyFrom(stored)
         if not command.redrive.edited:
@@ -163,9 +164,10 @@ class RepairCommands:
             reference.failed_documents = view["dead_letters"]
         return reference
 
-    def _repeats_records(self, plan: Plan) -> bool:
-        rules = self._sources.state().rules_version
-        return plan.repeats_records and rules >= feature_gates.RECORD_GUARANTEES
+    def _set_flags(self, repair: c.Repair, subject: Subject, plan: Plan) -> None:
+        if self._sources.state().rules_version >= feature_gates.RECORD_GUARANTEES:
+            repair.repeats_records = plan.repeats_records
+            repair.runs_next = shared_source.must_run_next(subject.case)
 
     def _held_key(self, execution: str) -> str:
         key = dead_letter_resolution.held_key(self._sources.state(), execution)

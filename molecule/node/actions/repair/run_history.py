@@ -9,6 +9,7 @@ import orjson
 
 from molecule.cluster.lifecycle import execution_json
 from molecule.cluster.rules.executions import repairs
+from molecule.cluster.rules.scheduling import run_queues
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.codec import payload
 from molecule.model.document import Stored
@@ -149,6 +150,8 @@ class RunHistory:
                 execution_json.execution_view(state, one)
                 for one in state.executions.values()
                 if (one.environment, one.process) == owner and not part_ids.parent_of(one.id)
+                # The repair of a dead letter runs before the executions that it has kept waiting.
+                if one.attempts or one.origin or run_queues.key_of(one) not in state.key_holds
             ]
         yield from (one for one in self.planned if owner_of(one) == owner)
         yield from self._live[owner]

@@ -320,3 +320,20 @@ async def test_an_unchanged_row_enters_its_branch_again_behind_dedup(billing):
         [(1, 2)],
         [(1, 2)],
     )
+
+
+async def test_a_run_that_overtakes_the_plan_of_a_resume_stops_it(billing):
+    await deploy(billing, "statement")
+    failed, forwarder = await billing.run(refused=ALL), billing.node.node.forwarder
+    propose = forwarder.propose_with_retry
+
+    async def after_another_run(*arguments, **options):
+        forwarder.propose_with_retry = propose
+        await billing.node.submit({})
+        return await propose(*arguments, **options)
+
+    forwarder.propose_with_retry = after_another_run
+    with pytest.raises(Conflict):
+        await billing.node.act("resume_execution", failed)
+    await billing.node.settle()
+    assert billing.paid == ALL
