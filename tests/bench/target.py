@@ -29,6 +29,7 @@ class Target:
         """Listen on a free port and set `url`."""
         app = web.Application()
         app.router.add_put("/echo/{step}", self._echo)
+        app.router.add_post("/echo/{step}", self._echo)
         app.router.add_route("*", "/held/{name}", self._held)
         app.router.add_post("/doubt/{key}", self._doubt)
         self._runner = web.AppRunner(
