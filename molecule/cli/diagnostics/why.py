@@ -142,6 +142,7 @@ def _print_next_step(next_step: "NextStep", console: str) -> None:
     """Print the next step. `console` is the console's address, or empty if it has no such page."""
     lines = {
         "next step": next_step["text"],
+        "record": next_step.get("record", ""),
         "where": next_step["location"],
         "console": console and console + next_step["link"],
         "command": next_step["command"] if console else "",

@@ -169,7 +169,10 @@ class _Analysis:
         has_progress = read.path in self._definition.rereads.reads and any(
             map(step_roles.saves_progress, steps)
         )
-        return has_progress or self._definition.trigger.capabilities.is_schedule
+        definition = self._definition
+        trigger = definition.trigger.capabilities
+        is_load = trigger.only_starts and definition.rereads.reads.get(read.path, False)
+        return has_progress or trigger.is_schedule or (is_load and not definition.reads_parent)
 
     def _key(self, step: StepNode) -> list[Origin]:
         sources = (step.record_key,) if step.record_key else step.writes.key_sources

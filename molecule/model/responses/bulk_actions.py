@@ -37,7 +37,7 @@ class BulkSample(TypedDict):
     error_code: ErrorCode[str | None]
     error: ErrorText[str | None]
     reason: ReasonOrNote[str | None]
-    record: NotRequired[ErrorText[str]]
+    record: NotRequired[BusinessKey[str]]
     track: BusinessKey[dict[str, str] | None]
 
 
@@ -84,6 +84,7 @@ class BulkItem(TypedDict):
     outcome: Metadata[str]
     execution: Metadata[str]
     detail: ErrorText[str]
+    record: NotRequired[BusinessKey[str]]
 
 
 class BulkItemPage(TypedDict):

@@ -7,6 +7,7 @@ from typing_extensions import TypedDict
 from molecule.model.responses.executions import ResultDocument
 from molecule.model.responses.next_steps import NextStep
 from molecule.model.responses.sensitivity import (
+    BusinessKey,
     DocumentId,
     ErrorCode,
     ErrorText,
@@ -43,7 +44,7 @@ class DeadLetterHead(TypedDict):
     settled_at_ms: NotRequired[Metadata[int | None]]
     settled_by: NotRequired[Metadata[str | None]]
     reason: NotRequired[Note[str | None]]
-    record: NotRequired[ErrorText[str]]
+    record: NotRequired[BusinessKey[str]]
     next_step: NotRequired[NextStep | None]
 
 

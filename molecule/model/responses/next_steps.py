@@ -1,10 +1,10 @@
 """The part of a response that says what to do about a failure."""
 
-from typing import Literal
+from typing import Literal, NotRequired
 
 from typing_extensions import TypedDict
 
-from molecule.model.responses.sensitivity import ErrorText, Metadata
+from molecule.model.responses.sensitivity import BusinessKey, ErrorText, Metadata
 
 NextStepKind = Literal[
     "credential", "connection", "table", "key_table", "value", "step", "environment"
@@ -24,3 +24,4 @@ class NextStep(TypedDict):
     location: ErrorText[str]
     link: Metadata[str]
     command: Metadata[str]
+    record: NotRequired[BusinessKey[str]]

@@ -112,7 +112,7 @@ class OperatorControlQueries:
         for item in page:
             is_refused = item["detail"] and item["outcome"] != "done"
             if is_refused and (record := await self._record_name(item["item"])):
-                item["detail"] = f"{record}: {item['detail']}"
+                item["record"] = record
         return {"items": page, "next": following}
 
     @handles_read(LIST_CHANGES)

@@ -1,6 +1,6 @@
 """Derive the next step for a failure from its error code and its structured details.
 
-Invariant: only `location` depends on a document. All other fields hold fixed text and names from
+Invariant: only `location` and `record` depend on a document. The others hold fixed text and names from
 definitions, so viewers and hubs may see them.
 """
 
@@ -64,8 +64,6 @@ class FailedStep:
         """The position of the data that failed."""
         labels, details = _LOCATION_LABELS.items(), self.details
         parts = {name: f"{label} {details[name]}" for name, label in labels if name in details}
-        if RECORD_NAME in details:
-            parts["record"] = details[RECORD_NAME]
         return ", ".join(parts.values())
 
 
@@ -89,6 +87,11 @@ def for_doubt(failure: FailedStep) -> NextStep:
 
 def next_step(failure: FailedStep) -> NextStep:
     """Return what to do about a failure, and the console page on which to do it."""
+    record = failure.details.get(RECORD_NAME)
+    return _advice(failure) | {"record": record} if record else _advice(failure)
+
+
+def _advice(failure: FailedStep) -> NextStep:
     if failure.code == "binding_refused":
         text = "Correct the connection, or ask an administrator to run the command in the error."
         return _result("environment", text, _path("environments", failure.environment))

@@ -97,6 +97,7 @@ function Items({ bulk }: { bulk: Bulk }) {
           <Badge tone="danger">Rejected: {outcome}</Badge>
         ),
     },
+    { header: "Record", cell: ({ record }) => record && <Guarded text={record} /> },
     {
       header: "New execution or reason",
       cell: ({ execution, detail }) =>

@@ -45,6 +45,11 @@ export function NextStep(props: Props) {
         <p>
           <strong>Next step:</strong> <Prose text={step.text} />
         </p>
+        {step.record && (
+          <p>
+            Record: <Guarded text={step.record} />
+          </p>
+        )}
         {step.location && (
           <small>
             Where: <Guarded text={step.location} />

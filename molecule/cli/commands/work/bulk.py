@@ -14,7 +14,7 @@ app = App(name="bulk", help="Monitor and stop bulk actions.")
 _COLUMNS: Final = (
     *("id", "action", "state", "items", "done", "refused", "open", "actor", "begun_at_ms"),
 )
-_ITEM_COLUMNS: Final = ("item", "outcome", "execution", "detail")
+_ITEM_COLUMNS: Final = ("item", "outcome", "execution", "record", "detail")
 _BulkId = Annotated[str, Parameter(help="Bulk action ID from `molecule bulk list`.")]
 
 

@@ -178,7 +178,7 @@ class Player(Commands):
         # A cancelled poll has neither an input nor a failed row, so it has no record to name.
         is_run = self.job.poll and "." not in name and not versions
         is_empty = is_run and (await self.node.read("execution", name))["state"] == "CANCELLED"
-        if not (is_empty or self._names_record(item["detail"])):
+        if not (is_empty or self._names_record(f"{item.get('record')}: {item['detail']}")):
             self._unnamed.append(item["detail"])
         # The input of a poll has no rows, so the person must check them all.
         self._by_hand.update(map(int, versions or range(len(self.source.changes))))
