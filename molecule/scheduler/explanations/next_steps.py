@@ -1,6 +1,6 @@
 """Derive the next step for a failure from its error code and its structured details.
 
-Invariant: only `location` and `record` depend on a document. The others hold fixed text and names from
+Invariant: only `location` and `record` depend on a document. Others hold fixed text and names from
 definitions, so viewers and hubs may see them.
 """
 
