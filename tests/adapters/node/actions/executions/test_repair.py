@@ -260,5 +260,5 @@ async def test_a_dead_letter_behind_dedup_is_not_paid_again_after_a_retry(source
         player.targets.refuse()
         await player.node.retry(player.node.started[-1].execution)
         await player.node.bulk("redrive")
-        await player.repair_all()
+        assert not (await player.node.read("deadletters", state="open"))["items"]
         assert player.targets.rows("pay") == player.changes
