@@ -48,7 +48,8 @@ def refuse_retried_batch(facts: ExecutionFacts, documents: Sequence[Document]) -
 async def document_ids(item: PerformRequest, lists: LongLists) -> list[str]:
     """Return the documents of a request whose step has generated effect keys."""
     if item.write is None:
-        return [item.effect_key.rpartition("/")[2]]
+        # A rerun on another version adds a suffix to the key.
+        return [item.facts.document.id if item.facts else item.effect_key.rpartition("/")[2]]
     documents = item.write.documents
     if is_batch(documents[0]):
         documents = await lists.documents(documents)
