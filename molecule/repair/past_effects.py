@@ -83,7 +83,8 @@ def summarise(events: Iterable[Mapping[str, Any]], *, refused_step: str = "") ->
     """
     past = PastEffects()
     intents: dict[str, list[str]] = {}
-    done, unkeyed = set(), set()
+    done: set[str] = set()
+    unkeyed: set[str] = set()
     for event in events:
         kind, facts = event["kind"], event["facts"]
         if kind == "intent" and facts["class"] == Effect.ONCE:

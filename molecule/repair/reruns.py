@@ -119,7 +119,8 @@ def _obstacles(case: Case) -> Iterator[Objection]:
     early = tuple(path for path in _consumers(case) if path != writes[-1])
     if early and not (case.ran_to_end or case.begins_at):
         reason = "these steps may have removed rows from the source that were not yet delivered"
-        yield Objection(Risk.REPEAT, reason, early)
+        advice = "check the targets, and if they have these rows, use `molecule repair --dismiss`"
+        yield Objection(Risk.REPEAT, reason, early, advice)
 
 
 def _old_mapping(case: Case, steps: list[StepProfile]) -> Iterator[Objection]:

@@ -1,6 +1,7 @@
 """Declare what an HTTP request writes."""
 
 import json
+from collections.abc import Mapping
 from typing import Any, Final
 
 import orjson
@@ -15,14 +16,25 @@ _KINDS: Final = {
     "PATCH": WriteKind.OVERWRITE,
     "DELETE": WriteKind.DELETE,
 }
+_NEUTRAL_HEADERS: Final = frozenset(
+    {"accept", "content-type", "idempotency-key", "prefer", "traceparent", "user-agent"}
+)
+"""Standard headers that neither select a record, as a tenant's id does, nor set a condition."""
 
 
-def of_request(method: str, path: Template | None) -> Writes:
+def are_neutral(headers: object) -> bool:
+    """Return whether a map of headers, or the shape of its template, has only neutral names."""
+    return isinstance(headers, Mapping) and _NEUTRAL_HEADERS.issuperset(map(str.lower, headers))
+
+
+def of_request(method: str, path: Template | None, headers: Template | None) -> Writes:
     """Return the declaration of a request whose path names its record."""
     if path is None or not isinstance(path.shape, StringTemplate) or not path.interpolated:
         return of_path(method, (), is_item=False)
     # A path that does not end with a value may be a collection, whose key is in the body.
-    return of_path(method, path.interpolated, is_item=not isinstance(path.shape.parts[-1], str))
+    is_item = not isinstance(path.shape.parts[-1], str)
+    is_plain = headers is None or are_neutral(headers.shape)
+    return of_path(method, path.interpolated, is_item=is_item and is_plain)
 
 
 def of_path(method: str, sources: tuple[object, ...], *, is_item: bool) -> Writes:
@@ -34,8 +46,7 @@ def of_path(method: str, sources: tuple[object, ...], *, is_item: bool) -> Write
 
     def records(request: Request) -> list[WrittenRecord]:
         name, content = request.body["path"], request.body["content"]
-        is_conditional = any(one.lower().startswith("if-") for one in request.body["headers"])
-        if is_item and not is_conditional:
+        if is_item and are_neutral(request.body["headers"]):
             if method != "PATCH":
                 return [WrittenRecord(name, (), (method, content))]
             if fields := _plain_fields(content):

@@ -166,7 +166,9 @@ class HttpRequest(CoreCapabilities):
             Effect.PURE if self._method in SAFE_METHODS else _EFFECTS.get(self._method, Effect.ONCE)
         )
         self.reapplies_writes = self._method in ("PUT", "DELETE")
-        self.writes = declared_writes.of_request(self._method, config.optional_template("path"))
+        self.writes = declared_writes.of_request(
+            self._method, config.optional_template("path"), config.optional_template("headers")
+        )
         self.default_output = "replace" if self._method in SAFE_METHODS else "keep"
         if self._method in SAFE_METHODS and self._body is not None:
             raise InvalidConfig(f"body: not allowed with {self._method}")

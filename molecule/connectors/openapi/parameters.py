@@ -123,8 +123,8 @@ class OperationHead(RequestHead):
         sources = tuple(one.template for one in self._in_path.values() if not one.template.fixed)
         ends_with_key = bool(sources) and self._pieces[-1] in ("", "/", ".json")
         ends_with_key = ends_with_key and not self._in_path[self._pieces[-2]].template.fixed
-        # A computed header may choose the tenant, and thereby another record.
-        is_plain = self._headers.fixed and all(one.template.fixed for one in self._in_headers)
+        named = dict.fromkeys(one.name for one in self._in_headers)
+        is_plain = all(map(declared_writes.are_neutral, (self._headers.shape, named)))
         return declared_writes.of_path(method, sources, is_item=ends_with_key and is_plain)
 
     def path(self, document: Document, names: Names) -> str:

@@ -146,6 +146,24 @@ async def test_deletions_keep_their_place(tmp_path, api, *, kind, write, delete,
     assert list(api.records.values()) == [{"id": "7"}]
 
 
+@pytest.mark.parametrize(
+    "step",
+    [
+        {"type": "http.request", "method": "PUT", "path": "/items/${id}"},
+        {"type": "shop.put", "item": "${id}"},
+    ],
+)
+async def test_another_tenants_write_does_not_replace_a_failed_one(tmp_path, api, step):
+    step = step | {"headers": {"Company": "${company}"}}
+    async with job(tmp_path, ("http", api.settings), step) as node:
+        api.is_refusing = True
+        await run(node, {"id": "7", "company": "a"})
+        api.is_refusing = False
+        await run(node, {"id": "7", "company": "b"})
+        await node.bulk("repair", overwrite=True)
+    assert sorted(api.records) == ["a/items/7", "b/items/7"]
+
+
 async def test_an_entity_of_another_company_is_another_record(tmp_path, api):
     update = {"type": "odata.update"} | ENTITY
     steps = [update | {"when": f'to = "{x}"', "headers": {"Company": x}} for x in "ab"]
