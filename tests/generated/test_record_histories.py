@@ -121,3 +121,12 @@ async def test_a_corrected_mapping_reaches_a_record_that_was_redriven(on_error):
     events = (("mistake", 0), ("refuse", ("put", (0,))), *_prices(1), _ACCEPT, ("redrive", 0))
     job = Job("webhook", ("put",), has_mapping=True, on_error=on_error, events=events)
     assert await player.check(job) is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("turns", range(6, 18))
+async def test_a_retry_keeps_the_dead_letters_of_a_cancelled_load_with_a_bookmark(turns):
+    events = (("refuse", ("children", (0,))), ("change", ((0, 1, 0),)), ("run", turns))
+    events += (("cancel", 0), _ACCEPT, ("retry", 0))
+    job = Job("schedule", ("children",), poll="bookmark", on_error="dead_letter", events=events)
+    assert await player.check(job) is None
