@@ -87,6 +87,13 @@ FOUND = {
     "an old file is put back": Job(
         "files", ("mirror",), events=(*_OLD_FAILURE, *_prices(3), ("put_back", 0))
     ),
+    "a returned file that dispatches is mapped again": Job(
+        "files",
+        ("mirror",),
+        has_mapping=True,
+        block="dispatch and wait",
+        events=(("mistake", 0), *_OLD_FAILURE, *_prices(3), ("put_back", 0)),
+    ),
     "old lines are put back": Job(
         "file lines", ("mirror",), events=(*_OLD_FAILURE, *_prices(3), ("put_back", 0))
     ),

@@ -58,9 +58,7 @@ def on_dispatched(
     state: ClusterState, caller: Execution, child: Execution, changes: Changes
 ) -> None:
     """Give a dispatched execution the age of its caller's input, if its data comes from there."""
-    traits = state.versions[caller.process, caller.version].traits
-    is_active = state.rules_version >= feature_gates.RECORD_GUARANTEES
-    if not (is_active and version_traits.DISPATCHES_INPUT in traits):
+    if not _passes_age_on(state, caller):
         return
     age, serial = age_of(state, caller), child.accepted_serial
     child.data_age = DataAge(
@@ -68,6 +66,12 @@ def on_dispatched(
     )
     if child.state is ExecutionState.ASSIGNED:
         on_assigned(state, child, changes)
+
+
+def _passes_age_on(state: ClusterState, caller: Execution) -> bool:
+    traits = state.versions[caller.process, caller.version].traits
+    is_active = state.rules_version >= feature_gates.RECORD_GUARANTEES
+    return is_active and version_traits.DISPATCHES_INPUT in traits
 
 
 def on_accepted(state: ClusterState, execution: Execution, changes: Changes) -> None:
@@ -201,7 +205,8 @@ def on_finished(state: ClusterState, execution: Execution, changes: Changes) -> 
     """Stop counting an execution, and remember a failure."""
     count_label(state, execution, -1)
     name = (execution.environment, execution.process)
-    if name not in state.write_logs or part_ids.parent_of(execution.id):
+    needs_age = name in state.write_logs or _passes_age_on(state, execution)
+    if not needs_age or part_ids.parent_of(execution.id):
         return
     if has_failed := execution.state is not ExecutionState.COMPLETED:
         count_failures(state, *name, 1, changes)
