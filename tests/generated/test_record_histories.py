@@ -87,13 +87,7 @@ FOUND = {
     "an old file is put back": Job(
         "files", ("mirror",), events=(*_OLD_FAILURE, *_prices(3), ("put_back", 0))
     ),
-    "a returned file that dispatches is mapped again": Job(
-        "files",
-        ("mirror",),
-        has_mapping=True,
-        block="dispatch and wait",
-        events=(("mistake", 0), *_OLD_FAILURE, *_prices(3), ("put_back", 0)),
-    ),
+    "a returned file that dispatches is mapped again": generate(2165),
     "old lines are put back": Job(
         "file lines", ("mirror",), events=(*_OLD_FAILURE, *_prices(3), ("put_back", 0))
     ),
@@ -136,4 +130,13 @@ async def test_a_retry_keeps_the_dead_letters_of_a_cancelled_load_with_a_bookmar
     events = (("refuse", ("children", (0,))), ("change", ((0, 1, 0),)), ("run", turns))
     events += (("cancel", 0), _ACCEPT, ("retry", 0))
     job = Job("schedule", ("children",), poll="bookmark", on_error="dead_letter", events=events)
+    assert await player.check(job) is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("write", ["pay", "ledger"])
+async def test_an_empty_run_does_not_hide_the_one_that_sent_a_dead_letters_row(write):
+    polls = (("poll", 0), ("wait", 0)) * 2
+    events = (("refuse", (write, (0,))), *_prices(1), _ACCEPT, *polls, ("redrive", 0))
+    job = Job("schedule", (write,), "unpaid", changes="new", on_error="dead_letter", events=events)
     assert await player.check(job) is None

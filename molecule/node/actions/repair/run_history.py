@@ -103,8 +103,11 @@ class RunHistory:
             sent.update((path, name) for path in run.sent.sent.difference(sent) if is_since)
             is_whole = read.has_read and run.ran_to_end and not other["begins_at"]
             if is_later and is_whole and is_offered:
-                return replace(result, finished_read=name)
-            if await self._is_open(other, source):
+                result = replace(result, finished_read=result.finished_read or name)
+            # The latest run may have found nothing, because an earlier one had sent the rows.
+            if result.finished_read and sent.keys() >= set(source.unrepeatable):
+                break
+            if not result.finished_read and await self._is_open(other, source):
                 owing = await self._sent(other)
                 unmarked.update((path, name) for path in owing.unmarked)
                 is_heir = owing.sent or first["id"] != first["origin"]
