@@ -12,6 +12,8 @@ from tests.upgrade.single_node import running_node
 
 NOT_STORED: frozenset[str] = frozenset({"deadline_at_ms", "answer_not_before_ms"})
 """Response fields that a restart moves forward, by the time for which the cluster was down."""
+ADVICE = ".next_step.text"
+"""The running version words its advice, which is not stored."""
 
 
 def differences(expected: Any, actual: Any, path: str) -> Iterator[str]:
@@ -25,7 +27,7 @@ def differences(expected: Any, actual: Any, path: str) -> Iterator[str]:
     elif isinstance(expected, list) and isinstance(actual, list) and len(expected) == len(actual):
         for index, (value, other) in enumerate(zip(expected, actual, strict=True)):
             yield from differences(value, other, f"{path}[{index}]")
-    elif expected != actual:
+    elif expected != actual and not (actual and path.endswith(ADVICE)):
         yield f"{path} was {expected!r:.200} and is {actual!r:.200}"
 
 
