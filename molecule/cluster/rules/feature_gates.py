@@ -40,6 +40,7 @@ FINALIZING_COMMANDS: Final = frozenset({"finalize_upgrade", "activate_rules"})
 FIELDS: Final[dict[str, int]] = {
     "Bounds.stored_keys_max": 11,
     "SubmitExecution.key_kept_ms": 11,
+    "SubmitExecution.file_modified_ms": 11,
     "Listener.rate_each": 6,
     "Listener.rate_limit": 6,
     "Listener.rate_per_ms": 6,

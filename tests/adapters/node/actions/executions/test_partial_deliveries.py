@@ -123,7 +123,7 @@ async def test_only_a_repair_finishes_a_partly_delivered_row(job, read, writes, 
     ("fields", "dedup", "requests"),
     [({}, {}, 2), ({"effect": "once"}, {}, 1), ({"effect": "once"}, {"protect": "none"}, 2)],
 )
-async def test_version_1_holds_back_a_row_only_for_a_declared_effect(fields, dedup, requests):
+async def test_version_1_leaves_out_a_request_only_for_a_declared_effect(fields, dedup, requests):
     plan = Plan("deduplicated batches", ("pay", "mirror"))
     async with player_of(plan) as player:
         process = plan.process(2) | {"molecule": 1}
@@ -136,7 +136,7 @@ async def test_version_1_holds_back_a_row_only_for_a_declared_effect(fields, ded
         player.targets.refuse()
         await player.source.deliver(player.changes)
         assert len(player.targets.rows("pay")) == requests
-        assert player.targets.rows("mirror") == ([] if requests == 1 else [(1, 5)])
+        assert player.targets.rows("mirror") == [(1, 5)]
 
 
 @pytest.mark.parametrize("ids", [[1], [1, 2]])
