@@ -129,7 +129,7 @@ async def test_version_1_leaves_out_a_request_only_for_a_declared_effect(fields,
         process = plan.process(2) | {"molecule": 1}
         del process["steps"][1]["write_kind"]
         process["steps"][1] |= fields
-        process["steps"][0] |= dedup
+        process["steps"][0] = process["steps"][0] | dedup  # Other plans share this step.
         await player.node.apply(player.targets.files(process))
         player.targets.refuse("mirror", [1])
         await player.change([(1, 5)])

@@ -220,8 +220,8 @@ async def test_only_the_record_that_a_newer_input_has_created_needs_a_person(bil
     for id_ in (1, 2):
         await billing.run({"id": id_, "price": 5}, refused=ALL)
     await billing.run({"id": 1, "price": 6})
-    (question,) = await billing.repair()
-    assert question.startswith("customer 1: ")
+    (question,) = (x for x in await billing.node.bulk("repair") if x["outcome"] != "done")
+    assert question["record"] == "customer 1"
     (letter,) = (await billing.node.read("deadletters", state="open"))["items"]
     assert letter["record"] == (await billing.plan())["samples"][0]["record"] == "customer 1"
     assert billing.records == [{"id": 1, "price": 6}, {"id": 2, "price": 5}]
