@@ -44,7 +44,7 @@ class _Node(BenchCluster):
     async def deploy(self, outside: systems.Systems) -> None:
         processes = {}
         for job in _COUNTS:
-            await outside.create(name := f"{job}_{self._side}")
+            await outside.create(name := f"{job}{self._side}")
             trigger = {"type": "http.listen", "method": "POST", "path": f"/{name}"}
             trigger["reply"] = "result" if job == "webhooks" else "accepted"
             key = {"id": "id + 0"} if job == "computed" else {}
@@ -57,12 +57,12 @@ class _Node(BenchCluster):
         await outside.deploy(self, **processes)
 
     async def run(self, driver: Driver, job: str, count: int) -> Cost:
-        name, files = f"{job}_{self._side}", self.local.files
+        name, files = f"{job}{self._side}", self.local.files
         contender = Contender(name, self.pids, self.nodes[_NODE].http, str(files.ca), files.token)
         if job in ("webhooks", "messages"):
             send = driver.webhooks if job == "webhooks" else driver.to_database
             return await send(contender, count)
-        act = partial(self.post, _NODE, body={"reason": NAME}, environment=servers.ENVIRONMENT)
+        act = partial(self.post, _NODE, body={"reason": NAME, "environment": servers.ENVIRONMENT})
         await act(f"/processes/{name}/pause")
         return await driver.backlog(contender, count, partial(act, f"/processes/{name}/resume"))
 
