@@ -73,7 +73,8 @@ def _of_tables(plan: OrderedWrite, bodies: Sequence[Any], documents: list[str]) 
 
 def _keys(plan: OrderedWrite, names: tuple[str, ...]) -> Iterator[tuple[list[str], Fields]]:
     """Yield the columns of each key that a row with these columns has, and what it sets."""
-    if plan.key:
+    # A batch from which no row was selected still has the columns of its input.
+    if plan.key and plan.key.issubset(names):
         fields = () if plan.step.writes.kind is WriteKind.DELETE else names
         yield sorted(plan.key), None if plan.is_opaque else fields
     if plan.parent_key and plan.parent_key.issubset(names):

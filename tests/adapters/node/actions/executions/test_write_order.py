@@ -250,3 +250,16 @@ async def test_the_retry_of_a_large_input_from_before_the_upgrade_keeps_its_orde
         await shop.node.retry(name)
         await shop.node.settle()
         assert shop.rows() == [(1, 2), (2, 1)]
+
+
+@pytest.mark.parametrize("batch_rows", [2, 1000])
+async def test_a_condition_may_select_no_row_of_a_batch(tmp_path, batch_rows):
+    delete = UPSERT | {"id": "remove", "type": "sql.delete", "when": "n = 0"}
+    rename = {"id": "rename", "type": "map", "to": {"key": "id", "n": "n"}}
+    upsert = UPSERT | {"when": "n > 0", "values": {"id": "key", "n": "n"}}
+    steps = SPLIT, rename, delete | {"values": {"id": "key"}}, upsert
+    async with shop_with(tmp_path, *steps, batch_rows=batch_rows) as shop:
+        await shop.run(listed(*((id_, 1) for id_ in range(200))))
+        await shop.run(listed(*((id_, 0) for id_ in range(1, 200))))
+        assert not await shop.open_failures()
+        assert shop.rows() == [(0, 1)]
