@@ -52,19 +52,24 @@ nav:
       - console.md
       - comparison.md
       - limitations.md
+      - glossary.md
   - Building:
       - processes.md
+      - How-to guides: how-to/*
       - reference/testing.md
       - reference/replay.md
       - reference/schema-checks.md
-      - Applications: applications/*
-      - connectors.md
-      - connector-batches.md
-      - connector-testing.md
-      - connector-protocols.md
-      - connector-sync.md
+      - Replication: replication/*
+      - sync.md
+      - mcp.md
+      - boomi.md
       - Complete examples: patterns/*
       - Example files: examples/*
+      - Writing a connector: extending/*
+  - Connectors:
+      - connectors/*
+      - Recipes:
+          - connectors/recipes/microsoft-365.md
   - Operating:
       - Deployment:
           - operations/servers.md
@@ -84,15 +89,25 @@ nav:
           - operations/*
           - chaos.md
       - Runbooks: runbooks/*
-  - Concepts:
-      - architecture.md
-      - execution-contract.md
-      - reliability.md
-      - consensus.md
-      - design-decisions.md
-      - glossary.md
   - Reference:
+      - reference/README.md
+      - reference/language.md
+      - Steps and triggers:
+          - reference/components.md
+          - reference/triggers.md
+          - reference/steps/control.md
+          - reference/steps/transform.md
+          - reference/steps/lists.md
+          - reference/steps/state.md
+          - reference/steps/waiting.md
+          - reference/steps/output.md
+          - reference/steps/xml.md
+          - reference/steps/sync.md
       - reference/*
-  - Project:
+  - Upgrading:
+      - upgrading/*
       - changelog.md
+  - Internals:
+      - internals/*
+      - reference/performance.md
       - "*"

@@ -1,6 +1,6 @@
 """Define the recovery time goals of the execution contract, by fault kind and victim.
 
-The table is in `docs/execution-contract.md`.
+The table is in `docs/internals/execution-contract.md`.
 
 Invariant: a goal applies only to the faults that the contract names for it. With fewer than 100
 samples, the maximum substitutes for the 99th percentile.

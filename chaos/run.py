@@ -9,7 +9,7 @@
     ./dev chaos locations       half-broken nodes, long loads and the loss of a location
     ./dev chaos company         2,000 processes and real servers for 90 minutes, with faults
     ./dev chaos report FOLDER   check the history of a run again and render its report
-    ./dev chaos record          store the results of full runs for docs/reliability.md
+    ./dev chaos record          store the results of full runs for docs/internals/reliability.md
 
 Run a command with --help for details.
 """

@@ -1,4 +1,4 @@
-"""Molecule: a clustered integration runtime. Start reading at `docs/architecture.md`."""
+"""Molecule: a clustered integration runtime. Start reading at `docs/internals/architecture.md`."""
 
 from molecule import former_paths as _former_paths
 

@@ -1,29 +1,41 @@
 """Generates the reference of connectors, triggers and steps from their specs.
 
-Repeated facts are written once. Common fields and long lists of choices have their own sections,
-and a component that resembles an earlier one (`sftp.read` and `file.read`) refers to it.
+Each connector has a page, and so has each package of built-in steps. A page is complete by itself,
+and an entry refers only to earlier entries of the same page.
 """
 
 import inspect
-from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+import posixpath
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import cache, partial
 from typing import Final, NamedTuple
 
 from molecule.component import registry
-from molecule.component.registry import Component, Registry
+from molecule.component.registry import Component
 from molecule.component.spec import ConnectorSpec, Field, FieldKind, Spec
 from molecule.definition.process import language_versions
 from molecule.model.effect import Effect
 from tools.markdown_format import code_list, default_value, slug, table
 
+INDEX_PAGE: Final = "reference/components.md"
+"""Links in the descriptions of specs are relative to this page."""
+COMPATIBILITY_PAGE: Final = "upgrading/compatibility.md"
 _INPUT: Final = {
     "document": "",
     "list": "Receives all documents at once.",
     "block": "Contains nested steps.",
 }
-_MIN_USES_OF_COMMON_FIELD: Final = 3
-_MIN_CHOICES_OF_VALUE_LIST: Final = 8
-_MIN_WORDS_TO_CROSS_REFERENCE: Final = 10
+_PAGE_OF_PACKAGE: Final = {"data": "xml"}
+_EVERYDAY_FIELDS: Final = frozenset(
+    {
+        *("ambiguous_dates", "generated_columns", "if_duplicate", "max_snapshots", "per"),
+        *("on_error_scope", "rounding", "shape", "unbounded_decimals", "zero_dates"),
+    }
+)
+"""Fields whose default depends on the language version, but which new processes also set."""
+_MIN_WORDS_TO_CROSS_REFERENCE: Final = 15
+_KIND_ORDER: Final = {"connector": 0, "trigger": 1}
 
 
 class FieldDoc(NamedTuple):
@@ -31,7 +43,6 @@ class FieldDoc(NamedTuple):
 
     name: str
     kind: str
-    choices: tuple[str, ...]
     default: str
     description: str
 
@@ -40,185 +51,120 @@ def describe_field(name: str, field: Field) -> FieldDoc:
     """Extract the documented properties of a field."""
     kind = "map of expressions" if field.kind is FieldKind.MAPPING else field.kind.value
     default = "required" if field.required else default_value(field.default)
-    notes = [f"Formerly `{field.former_name}`."] if field.former_name else []
-    notes += [f"`{new}` was formerly `{old}`." for old, new in field.former_choices]
-    return FieldDoc(name, kind, tuple(field.choices), default, " ".join([field.doc, *notes]))
+    return FieldDoc(name, code_list(field.choices) or kind, default, field.doc)
 
 
 def field_table(fields: Mapping[str, Field]) -> str:
     """Return a self-contained table of fields, for use outside the component reference."""
     docs = (describe_field(name, field) for name, field in fields.items())
-    rows = (
-        (f"`{doc.name}`", code_list(doc.choices) or doc.kind, doc.default, doc.description)
-        for doc in docs
-    )
+    rows = ((f"`{doc.name}`", doc.kind, doc.default, doc.description) for doc in docs)
     return table(("Field", "Type", "Default", "Description"), rows)
 
 
-def components() -> str:
-    """Return the reference of all built-in components."""
-    return render(registry.discover(extensions=False))
-
-
-def render(known: Registry) -> str:
-    """Return the reference: connectors with their triggers and operations, then everything else."""
-    writer = _ReferenceWriter(list(known.components()))
-    index, connectors = [], []
-    for name, connector in sorted(known.connectors.items()):
-        members = [component for component in known.components() if component.connector == name]
-        triggers = [component for component in members if component.kind == "trigger"]
-        operations = [component for component in members if component.kind == "operation"]
-        index.append((_link(connector), _links(triggers), _links(operations)))
-        connectors.append(writer.entry(connector, "###"))
-        connectors += [writer.entry(component, "####") for component in (*triggers, *operations)]
-
-    def standalone(by_name: Mapping[str, Component]) -> list[str]:
-        # A step such as `data.hash` shares only its prefix with a connector.
-        return [
-            writer.entry(component, "###")
-            for _, component in sorted(by_name.items())
-            if component.kind == "step" or component.connector not in known.connectors
-        ]
-
-    return "\n\n".join(
-        [
-            writer.conventions(),
-            "## Connectors",
-            table(("Connector", "Triggers", "Operations"), index),
-            *connectors,
-            "## Triggers without a connector",
-            *standalone(known.triggers),
-            "## Steps",
-            *standalone(known.steps),
-            *writer.shared_sections(),
-        ]
-    )
-
-
-class _ReferenceWriter:
-    """Formats entries in page order, so that each can refer to an earlier one."""
-
-    def __init__(self, all_components: Sequence[Component]) -> None:
-        uses = Counter(doc for component in all_components for doc in _fields(component))
-        # A name has at most one common definition, so that the name alone identifies it.
-        self._common: dict[str, FieldDoc] = {}
-        for doc, count in uses.most_common():
-            if count >= _MIN_USES_OF_COMMON_FIELD:
-                self._common.setdefault(doc.name, doc)
-        self._value_lists = _name_value_lists(uses.elements())
-        failovers = Counter(
-            component.spec.across_failover
-            for component in all_components
-            if isinstance(component.spec, Spec)
-        )
-        self._default_failover = max(failovers, key=failovers.__getitem__, default="")
-        self._written_in_full: list[Component] = []
-        self._first_use: dict[str, Component] = {}
-        self._used_common: set[FieldDoc] = set()
-
-    def conventions(self) -> str:
-        return (
-            "Each field is listed with its type and its default. A step receives one document at a "
-            "time unless its entry says otherwise. [Common fields](#common-fields) and long "
-            "[value lists](#value-lists) are described once, at the end of this page.\n\n"
-            f"If an entry has no **Failover** note, this one applies: {self._default_failover}"
-        )
-
-    def entry(self, component: Component, heading: str) -> str:
-        spec = component.spec
-        parts = [f"{heading} {_title(component)}"]
-        if isinstance(spec, Spec):
-            parts.append(" ".join([spec.summary, *_facts(component, spec)]))
-            if spec.errors:
-                parts.append(self._note("Errors", spec.errors, component))
-            if spec.across_failover != self._default_failover:
-                parts.append(self._note("Failover", spec.across_failover, component))
+@cache
+def pages() -> Mapping[str, Sequence[Component]]:
+    """Return the built-in components by the path of their page below docs/."""
+    known = registry.discover(extensions=False)
+    by_page: dict[str, list[Component]] = {}
+    for component in sorted(
+        known.components(), key=lambda one: (_KIND_ORDER.get(one.kind, 2), one.type)
+    ):
+        if component.connector in known.connectors:
+            page = f"connectors/{component.connector}.md"
+        elif component.kind == "trigger":
+            page = "reference/triggers.md"
         else:
-            parts.append(spec.summary)
-        parts.append(self._field_list(component))
-        if spec.example is not None:
-            parts.append(f"```yaml\n{inspect.cleandoc(spec.example.config)}\n```")
-        if isinstance(spec, ConnectorSpec) and spec.addresses:
-            parts.append(f"Set only in an environment file: {code_list(spec.addresses)}.")
-        return "\n\n".join(part for part in parts if part)
-
-    def shared_sections(self) -> list[str]:
-        """Return the sections that entries refer to. Call this after the last entry."""
-        lists = (f"- **{name}**: {code_list(values)}" for values, name in self._value_lists.items())
-        return [
-            "## Common fields",
-            "These definitions apply where an entry lists the field under *Common fields*.",
-            "\n".join(map(self._bullet, sorted(self._used_common))),
-            "## Value lists",
-            "\n".join(sorted(lists)),
-        ]
-
-    def _note(self, label: str, text: str, component: Component) -> str:
-        first = self._first_use.setdefault(f"{label} {text}", component)
-        if first is not component and len(text.split()) >= _MIN_WORDS_TO_CROSS_REFERENCE:
-            text = f"As for {_link(first)}."
-        return f"**{label}:** {text}"
-
-    def _field_list(self, component: Component) -> str:
-        fields = _fields(component)
-        lines = []
-        if model := self._similar(component):
-            inherited = _fields(model)
-            fields = [doc for doc in fields if doc not in inherited]
-            ending = ", with these additions or changes:" if fields else "."
-            lines.append(f"Same fields as {_link(model)}{ending}\n")
-        else:
-            self._written_in_full.append(component)
-        # Required fields stay in the entry, because a reader cannot use the component without them.
-        common = [
-            doc for doc in fields if self._common.get(doc.name) == doc and doc.default != "required"
-        ]
-        self._used_common.update(common)
-        lines += [self._bullet(doc) for doc in fields if doc not in common]
-        if common:
-            lines.append(f"- [Common fields](#common-fields): {code_list(d.name for d in common)}")
-        return "\n".join(lines).rstrip()
-
-    def _similar(self, component: Component) -> Component | None:
-        """Find the earlier component that covers the most fields of this one."""
-        fields = set(_fields(component))
-        names = {doc.name for doc in fields}
-        best, most_shared = None, 1
-        for earlier in self._written_in_full:
-            candidate = _fields(earlier)
-            shared = len(fields.intersection(candidate))
-            # Only counterparts, such as `file.watch` and `object.watch`, may redefine a field.
-            is_counterpart = earlier.type.rpartition(".")[2] == component.type.rpartition(".")[2]
-            if (
-                earlier.kind == component.kind
-                and all(doc.name in names for doc in candidate)
-                and (is_counterpart or shared == len(candidate))
-                and shared > most_shared
-            ):
-                best, most_shared = earlier, shared
-        return best
-
-    def _bullet(self, doc: FieldDoc) -> str:
-        if doc.choices in self._value_lists:
-            kind = f"[{self._value_lists[doc.choices]}](#value-lists)"
-        else:
-            kind = code_list(doc.choices) or doc.kind
-        default = doc.default if doc.default in ("", "required") else f"default {doc.default}"
-        return f"- `{doc.name}` ({kind}{'; ' if default else ''}{default}): {doc.description}"
+            package = component.build.__module__.split(".")[2]
+            page = f"reference/steps/{_PAGE_OF_PACKAGE.get(package, package)}.md"
+        by_page.setdefault(page, []).append(component)
+    return dict(sorted(by_page.items()))
 
 
-def _name_value_lists(fields: Iterable[FieldDoc]) -> dict[tuple[str, ...], str]:
-    """Name each long list of choices after the field that uses it most, and number the lists."""
-    uses = Counter(
-        (doc.choices, doc.name) for doc in fields if len(doc.choices) >= _MIN_CHOICES_OF_VALUE_LIST
-    )
-    names: dict[tuple[str, ...], str] = {}
-    count: Counter[str] = Counter()
-    for (choices, name), _ in uses.most_common():
-        if choices not in names:
-            count[name] += 1
-            names[choices] = f"{name} list {count[name]}"
-    return names
+def generators() -> dict[str, Callable[[], str]]:
+    """Return the generator of each page's section, by the name of its marker."""
+    return {f"components of {page}": partial(section, page) for page in pages()}
+
+
+def section(page: str) -> str:
+    """Return the entries of the components on one page."""
+    components = pages()[page]
+    first_use: dict[str, Component] = {}
+    if page.startswith("connectors/"):
+        legend = "[Reading an entry](components.md#reading-an-entry) explains types and effects."
+        parts = ["## Reference", legend, *(_entry(one, "###", first_use) for one in components)]
+    else:
+        parts = [_entry(one, "##", first_use) for one in components]
+    return _with_links_from(page, "\n\n".join(parts))
+
+
+def index() -> str:
+    """Return a table that links to the entry of every built-in component."""
+    rows = []
+    for page, components in pages().items():
+        address = posixpath.relpath(page, "reference")
+        triggers = [one for one in components if one.kind == "trigger"]
+        steps = [one for one in components if one.kind in ("operation", "step")]
+        name = f"[{page.removeprefix('reference/').removesuffix('.md')}]({address})"
+        rows.append((name, _links(triggers, address), _links(steps, address)))
+    return table(("Page", "Triggers", "Steps"), rows)
+
+
+def compatibility_settings() -> str:
+    """Return the fields that exist to keep the behavior of language version 1."""
+    owners: dict[FieldDoc, list[str]] = {}
+    for components in pages().values():
+        for component in components:
+            for doc in _fields(component):
+                if _is_for_compatibility(component, doc.name):
+                    owners.setdefault(doc, []).append(component.type)
+    lines = (f"{_bullet(doc)} A field of {code_list(owners[doc])}." for doc in sorted(owners))
+    return _with_links_from(COMPATIBILITY_PAGE, "\n".join(lines))
+
+
+def former_names() -> str:
+    """Return the table of renamed fields and values."""
+    owners: dict[tuple[str, str], list[str]] = {}
+    for components in pages().values():
+        for component in components:
+            for name, field in component.spec.fields.items():
+                pairs = [(field.former_name, name)] if field.former_name else []
+                pairs += [(f"{name}: {old}", f"{name}: {new}") for old, new in field.former_choices]
+                for pair in pairs:
+                    owners.setdefault(pair, []).append(component.type)
+    rows = ((f"`{old}`", f"`{new}`", code_list(owners[old, new])) for old, new in sorted(owners))
+    return table(("Former name", "Current name", "Of"), rows)
+
+
+def _entry(component: Component, heading: str, first_use: dict[str, Component]) -> str:
+    spec = component.spec
+    facts = _facts(component, spec) if isinstance(spec, Spec) else []
+    parts = [f"{heading} {_title(component)}", " ".join([spec.summary, *facts])]
+    if spec.example is not None:
+        parts.append(f"```yaml\n{inspect.cleandoc(spec.example.config)}\n```")
+    fields = sorted(_fields(component), key=lambda doc: doc.default != "required")
+    folded = [doc.name for doc in fields if _is_for_compatibility(component, doc.name)]
+    parts.append("\n".join(_bullet(doc) for doc in fields if doc.name not in folded))
+    if isinstance(spec, ConnectorSpec) and spec.addresses:
+        parts.append(f"Set only in an environment file: {code_list(spec.addresses)}.")
+    if folded:
+        parts.append(f"[Compatibility settings](../{COMPATIBILITY_PAGE}): {code_list(folded)}.")
+    if isinstance(spec, Spec):
+        for label, text in (("Errors", spec.errors), ("Failover", spec.across_failover)):
+            first = first_use.setdefault(f"{label} {text}", component)
+            if first is not component and len(text.split()) >= _MIN_WORDS_TO_CROSS_REFERENCE:
+                parts.append(f"**{label}:** As for {_links([first])}.")
+            elif text:
+                parts.append(f"**{label}:** {text}")
+    return "\n\n".join(part for part in parts if part)
+
+
+def _bullet(doc: FieldDoc) -> str:
+    default = doc.default if doc.default in ("", "required") else f"default {doc.default}"
+    return f"- `{doc.name}` ({doc.kind}{'; ' if default else ''}{default}): {doc.description}"
+
+
+def _is_for_compatibility(component: Component, name: str) -> bool:
+    return name in language_versions.of_component(component) and name not in _EVERYDAY_FIELDS
 
 
 def _fields(component: Component) -> list[FieldDoc]:
@@ -230,9 +176,8 @@ def _fields(component: Component) -> list[FieldDoc]:
     docs = {name: describe_field(name, field) for name, field in fields.items()}
     for path, row in language_versions.of_component(component).items():
         if path in docs:
-            old, new = map(language_versions.as_text, (row.version_1, row.version_2))
-            default = f"`{new}`, or `{old}` in [version 1](language.md#language-versions)"
-            docs[path] = docs[path]._replace(default=default)
+            latest = language_versions.as_text(row.value_in(language_versions.LATEST))
+            docs[path] = docs[path]._replace(default=f"`{latest}`")
     return list(docs.values())
 
 
@@ -252,13 +197,20 @@ def _facts(component: Component, spec: Spec) -> list[str]:
     return [fact for fact in facts if fact]
 
 
+def _with_links_from(page: str, markdown: str) -> str:
+    """Make the links that are relative to the index page relative to `page`."""
+
+    def address(match: re.Match[str]) -> str:
+        target = posixpath.normpath(posixpath.join(posixpath.dirname(INDEX_PAGE), match[0]))
+        return posixpath.relpath(target, posixpath.dirname(page))
+
+    return re.sub(r"(?<=\]\()[\w./-]+\.md(?=[#)])", address, markdown)
+
+
 def _title(component: Component) -> str:
-    return f"`{component.type}`{' (trigger)' if component.kind == 'trigger' else ''}"
+    suffix = {"trigger": " (trigger)", "connector": " (connection)"}.get(component.kind, "")
+    return f"`{component.type}`{suffix}"
 
 
-def _link(component: Component) -> str:
-    return f"[`{component.type}`](#{slug(_title(component))})"
-
-
-def _links(members: Iterable[Component]) -> str:
-    return ", ".join(map(_link, members))
+def _links(components: Iterable[Component], page: str = "") -> str:
+    return ", ".join(f"[`{one.type}`]({page}#{slug(_title(one))})" for one in components)

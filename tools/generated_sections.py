@@ -69,7 +69,10 @@ GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
     "limits": limits,
     "internal limits": partial(limits, "Internal"),
     "former limit names": former_limit_names,
-    "components": component_reference.components,
+    **component_reference.generators(),
+    "component index": component_reference.index,
+    "compatibility settings": component_reference.compatibility_settings,
+    "former field names": component_reference.former_names,
     "language defaults": language_reference.defaults,
     **{
         f"rest {name}": partial(operation_reference.routes, name)

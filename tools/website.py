@@ -188,7 +188,7 @@ def external_resources(page: str) -> list[str]:
 # --- ./dev site -----------------------------------------------------------------------------------
 
 
-def main(arguments: list[str]) -> int:
+def main(arguments: list[str], config: Path = ROOT / "mkdocs.yml") -> int:
     """Build or serve the site, and return the exit code of MkDocs."""
     parser = argparse.ArgumentParser(prog="./dev site", description="Build the documentation site.")
     parser.add_argument(
@@ -201,11 +201,8 @@ def main(arguments: list[str]) -> int:
         help="output directory (default: build/site)",
     )
     options = parser.parse_args(arguments)
-    verb = (
-        ["serve"]
-        if options.serve
-        else ["build", "--quiet", "--site-dir", str(options.into.resolve())]
-    )
+    # `--quiet` must not be added: it hides the warnings that `--strict` counts.
+    verb = ["serve"] if options.serve else ["build", "--site-dir", str(options.into.resolve())]
     command = [
         sys.executable,
         "-m",
@@ -213,7 +210,7 @@ def main(arguments: list[str]) -> int:
         *verb,
         "--strict",
         "--config-file",
-        str(ROOT / "mkdocs.yml"),
+        str(config),
     ]
     try:
         code = subprocess.run(

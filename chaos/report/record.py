@@ -1,4 +1,4 @@
-"""`./dev chaos record`: store test results and generate the figures in docs/reliability.md.
+"""`./dev chaos record`: store test results and generate the reliability page's figures.
 
 Each option replaces the stored results of its test method, or extends them with --add. Results of
 other methods are kept. Each run is stored once, with the commit that it tested.
@@ -160,7 +160,7 @@ def _sum(rows: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
 
 
 def reliability() -> str:
-    """Return the generated section of docs/reliability.md."""
+    """Return the generated section of docs/internals/reliability.md."""
     record = _read(RECORD)
     lines = [
         *latest_results.table(record),

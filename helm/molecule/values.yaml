@@ -280,7 +280,7 @@ ingress:
   annotations:
     nginx.ingress.kubernetes.io/backend-protocol: HTTPS
 mllp:
-  # Ports of [MLLP listeners](../../docs/applications/healthcare.md#failover) to publish through the
+  # Ports of [MLLP listeners](../../docs/connectors/mllp.md#failover) to publish through the
   # Service `NAME-mllp`, such as `[2575]`. A change restarts the nodes.
   ports: []
   service:
@@ -291,7 +291,7 @@ mllp:
   # Sources that may reach these ports, as the `from` of a NetworkPolicy. Empty allows all.
   sources: []
 as2:
-  # Ports of [AS2 listeners](../../docs/applications/as2.md) to publish through the
+  # Ports of [AS2 listeners](../../docs/connectors/as2.md) to publish through the
   # Service `NAME-as2`, such as `[4080]`. A change restarts the nodes.
   ports: []
   service:

@@ -1,7 +1,7 @@
 """Classify the external effects of steps and the errors that steps raise.
 
 Together, these decide what may be repeated after a crash or an error. See
-`docs/execution-contract.md`.
+`docs/internals/execution-contract.md`.
 """
 
 from enum import StrEnum

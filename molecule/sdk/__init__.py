@@ -1,7 +1,7 @@
 """The public API for writing steps, connectors and triggers.
 
 Import only from this package and its submodules, because the modules behind these names may move.
-The guide is `docs/connectors.md`.
+The guide is `docs/extending/README.md`.
 """
 
 from molecule.component.capabilities import Capabilities

@@ -1,4 +1,4 @@
-"""The REST connector of `docs/connectors.md` runs on a node, as an installed extension."""
+"""The REST connector of `docs/extending/README.md` runs on a node, as an installed extension."""
 
 import base64
 import os
@@ -51,7 +51,7 @@ class Desk:
 
 
 async def test_the_connector_signs_in_pages_and_obeys_the_allow_list(tmp_path, monkeypatch):
-    shown, desk = shown_files("docs/connectors.md"), Desk()
+    shown, desk = shown_files("docs/extending/README.md"), Desk()
     install(tmp_path / "package", shown)
     monkeypatch.setenv("PYTHONPATH", os.pathsep.join((str(tmp_path / "package"), str(ROOT))))
     monkeypatch.setenv("DESK_SECRET", SECRET)

@@ -10,7 +10,7 @@ from tests.tidy.source import ROOT
 _FILE: Final = re.compile(r"^`([\w./-]+)`\n\n```\w+\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 
 
-def shown_files(page: str = "docs/connector-protocols.md") -> dict[str, str]:
+def shown_files(page: str = "docs/extending/protocols.md") -> dict[str, str]:
     """Return the text of each file by its path."""
     return dict(_FILE.findall((ROOT / page).read_text(encoding="utf-8")))
 

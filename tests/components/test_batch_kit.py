@@ -13,7 +13,7 @@ from molecule.sdk import batches, testing
 from tests.components.builders import REGISTRY
 from tests.components.test_contract_kit import STEP, Copy, check
 
-GUIDE = Path(__file__).parents[2] / "docs" / "connector-batches.md"
+GUIDE = Path(__file__).parents[2] / "docs" / "extending" / "batches.md"
 
 
 def test_the_steps_of_the_guide_work_at_every_batch_size():

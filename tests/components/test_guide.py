@@ -1,4 +1,4 @@
-"""The package in `docs/connector-protocols.md` works exactly as shown, as an extension."""
+"""The package in `docs/extending/protocols.md` works exactly as shown, as an extension."""
 
 import os
 import re

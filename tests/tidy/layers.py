@@ -1,4 +1,4 @@
-"""Checks the import graph against the layer tables in docs/architecture.md.
+"""Checks the import graph against the layer tables in docs/internals/architecture.md.
 
 That page is the only definition of the layers, so it cannot drift from the code.
 """
@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 from tests.tidy.source import Source, imports
 
-PAGE = "docs/architecture.md"
+PAGE = "docs/internals/architecture.md"
 WIRE_FROM_LAYER = 2
 
 

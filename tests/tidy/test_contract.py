@@ -13,7 +13,7 @@ from pathlib import Path
 from tests.tidy.source import ROOT, assert_none
 from tools.markdown_format import slug
 
-CONTRACT = ROOT / "docs" / "execution-contract.md"
+CONTRACT = ROOT / "docs" / "internals" / "execution-contract.md"
 MAPPING = Path(__file__).with_name("guarantees.toml")
 SUMMARY = "Summary"
 GUARANTEE = re.compile(r"\* \*\*([A-Z]+-\d+)\*\* ")

@@ -53,10 +53,10 @@ def processes_in(page: str) -> Iterator[str]:
 
 def files_for(page: str) -> dict[str, str]:
     """Return the files that a page tells its reader to create, and that its steps depend on."""
-    if page == "docs/applications/finance.md":
+    if page == "docs/connectors/pgp.md":
         schemas = (ROOT / "docs/examples/iso20022/schemas").glob("*.xsd")
         return {f"schemas/{path.name}": path.read_text("utf-8") for path in schemas}
-    if page == "docs/applications/soap.md":
+    if page == "docs/connectors/soap.md":
         folder = ROOT / "tests/connectors/soap"
         wsdl = Description(
             (folder / "orders.wsdl").read_bytes(), fetch=lambda name: (folder / name).read_bytes()
@@ -81,13 +81,13 @@ def violations(process: str, page: str = "") -> list[str]:
 
 def test_every_documented_process_is_valid() -> None:
     pages = {path: (ROOT / path).read_text("utf-8") for path in tracked() if path.endswith(".md")}
-    del pages["docs/connectors.md"]  # It needs its extension. tests/cluster runs it.
+    del pages["docs/extending/README.md"]  # It needs its extension. tests/cluster runs it.
     shown = [(path, process) for path, page in pages.items() for process in processes_in(page)]
     assert len(shown) > 30
     errors = [f"{path}: {error}" for path, process in shown for error in violations(process, path)]
     # The Boomi page shows a placeholder, whose purpose is to fail validation.
     (placeholder,) = [error for error in errors if "was not translated" in error]
-    assert placeholder.startswith("docs/applications/boomi.md: ")
+    assert placeholder.startswith("docs/boomi.md: ")
     errors.remove(placeholder)
     assert_none(errors)
 

@@ -5,8 +5,6 @@ import re
 import pytest
 
 from molecule.component import registry
-from molecule.component.registry import Component
-from molecule.component.spec import ConnectorSpec, Example, Spec
 from molecule.config import Limits, NodeConfig
 from molecule.definition.process import language_versions
 from molecule.model.runtime.execution_states import TERMINAL, TRANSITIONS
@@ -25,10 +23,7 @@ def test_the_diagram_draws_every_transition() -> None:
     assert diagram.count(" --> ") == arrows + 1 + len(TERMINAL)
 
 
-def test_the_pages_name_every_component_and_limit() -> None:
-    names = {component.type for component in registry.discover(extensions=False).components()}
-    reference = component_reference.components()
-    assert all(f"### `{name}`" in reference for name in names)
+def test_the_pages_name_every_limit_and_setting() -> None:
     page = (ROOT / "docs/reference/configuration.md").read_text("utf-8")
     assert all(f"\n| `{name}` | " in page for name in Limits.model_fields)
     settings = generated_sections.GENERATORS["settings"]()
@@ -41,34 +36,6 @@ def test_every_metric_appears_in_a_test() -> None:
     written = "\n".join(path.read_text(encoding="utf-8") for path in tests)
     names = [metric.name.removeprefix("molecule_") for metric in metric_reference.all_metrics()]
     assert_none([f"no test checks molecule_{name}" for name in names if name not in written])
-
-
-def test_triggers_and_operations_are_listed_under_their_connector() -> None:
-    class Built:
-        """A component class that declares no effect."""
-
-    known = registry.Registry()
-    asks, spec = Spec(summary="Asks.", effect=None), Spec(summary="Waits.")
-    connects = ConnectorSpec(summary="A system.", fields={}, example=Example("{}"))
-    known.connectors["crm"] = Component("connector", "crm", connects, Built)
-    known.steps["crm.find"] = Component("operation", "crm.find", asks, Built)
-    known.steps["crm.hash"] = Component("step", "crm.hash", spec, Built)
-    known.triggers["crm"] = Component("trigger", "crm", spec, Built)
-    known.triggers["manual"] = Component("trigger", "manual", spec, Built)
-    lines = component_reference.render(known).splitlines()
-    assert "| [`crm`](#crm) | [`crm`](#crm-trigger) | [`crm.find`](#crmfind) |" in lines
-    assert [line for line in lines if line.startswith("#")] == [
-        "## Connectors",
-        "### `crm`",
-        "#### `crm` (trigger)",
-        "#### `crm.find`",
-        "## Triggers without a connector",
-        "### `manual` (trigger)",
-        "## Steps",
-        "### `crm.hash`",
-        "## Common fields",
-        "## Value lists",
-    ]
 
 
 def test_regenerating_replaces_the_text_between_the_markers() -> None:
@@ -106,28 +73,33 @@ def test_leader_only_metrics_are_recognised_by_their_help_text() -> None:
     assert sources["molecule_build_info"] == "node"
 
 
-def test_the_component_reference_leads_to_every_field_description() -> None:
-    """Follow the cross-references as a reader would, and compare the result with the specs."""
-    sections = re.split(r"^#+ ", component_reference.components(), flags=re.MULTILINE)
-    entries = {slug(section.partition("\n")[0]): section for section in sections}
-
-    def fields_of(anchor: str) -> dict[str, str]:
-        entry = entries[anchor]
-        model = re.search(r"^Same fields as \S+\(#([\w-]+)\)", entry, re.MULTILINE)
-        fields = fields_of(model[1]) if model else {}
-        for names in re.findall(r"^- \[Common fields\]\S+ (.*)", entry, re.MULTILINE):
-            common = fields_of("common-fields")
-            fields |= {name: common[name] for name in re.findall(r"`(.+?)`", names)}
-        return fields | dict(re.findall(r"^- `(\S+)` (.*)", entry, re.MULTILINE))
-
+def test_every_component_is_on_a_page_with_all_its_fields() -> None:
+    """Follow the index as a reader would, and compare the entries with the specs."""
+    folder = ROOT / "docs/reference"
+    links = re.findall(r"\[`\S+`\]\(([^#]+)#([\w-]+)\)", (folder / "components.md").read_text())
+    page_of = {anchor: folder / address for address, anchor in links}
+    folded = (ROOT / "docs" / component_reference.COMPATIBILITY_PAGE).read_text("utf-8")
     for component in registry.discover(extensions=False).components():
-        listed = fields_of(slug(component.type) + "-trigger" * (component.kind == "trigger"))
+        anchor = slug(component.type) + "-trigger" * (component.kind == "trigger")
+        if component.kind == "connector":
+            page, anchor = ROOT / f"docs/connectors/{component.type}.md", f"{anchor}-connection"
+        else:
+            page = page_of[anchor]
+        sections = re.split(
+            r"^##+ ", page.read_text("utf-8").split("<!-- gen")[-1], flags=re.MULTILINE
+        )
+        (entry,) = (text for text in sections if slug(text.partition("\n")[0]) == anchor)
+        listed = dict(re.findall(r"^- `(\S+)` (.*)", entry, re.MULTILINE))
+        for name in re.findall(r"`(\w+)`", "".join(re.findall(r"\[Compatibility .*", entry))):
+            (listed[name],) = re.findall(
+                rf"^- `{name}` (.*`{component.type}`.*)", folded, re.MULTILINE
+            )
         assert {name for name in listed if ".NAME." not in name} == set(component.spec.fields)
         for name, field in component.spec.fields.items():
-            expected = component_reference.describe_field(name, field)
+            assert without_addresses(field.doc) in without_addresses(listed[name]), name
             if row := language_versions.of_component(component).get(name):
-                old, new = map(language_versions.as_text, (row.version_1, row.version_2))
-                assert f"default `{new}`, or `{old}` in [version 1]" in listed[name]
-                expected = expected._replace(default="")
-            assert listed[name].endswith(f"{expected.default}): {expected.description}"), name
-            assert expected.description.startswith(field.doc)
+                assert f"default `{language_versions.as_text(row.version_2)}`)" in listed[name]
+
+
+def without_addresses(markdown: str) -> str:
+    return re.sub(r"\]\(\S+?\)", "]", markdown)

@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
+import yaml
 
 from tests.tidy.source import ROOT, assert_none
 from tools import sizing, website
@@ -20,6 +21,16 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
     built = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert built.returncode == 0, built.stdout + built.stderr
     return into
+
+
+@pytest.mark.parametrize(("link", "code"), [("#home", 0), ("gone.md", 1), ("#gone", 1)])
+def test_a_broken_link_fails_the_build(tmp_path: Path, link: str, code: int) -> None:
+    (tmp_path / "docs").mkdir()
+    (tmp_path / "docs/README.md").write_text(f"# Home\n\n[a link]({link})\n")
+    validation = yaml.safe_load((ROOT / "mkdocs.yml").read_text("utf-8"))["validation"]
+    config = tmp_path / "mkdocs.yml"
+    config.write_text(yaml.safe_dump({"site_name": "Test", "validation": validation}))
+    assert website.main(["--into", str(tmp_path / "site")], config) == code
 
 
 def test_nothing_is_fetched_from_other_sites(site: Path) -> None:

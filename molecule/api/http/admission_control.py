@@ -3,7 +3,7 @@
 Under overload, accepting more only moves CPU time from finishing work to queueing it. A limit on
 concurrent submissions alone would also reject harmless bursts, and callers that wait for slow
 processes. The limit therefore applies only once it has been reached for a while, and only if the
-node process confirms that work is queueing. See CAP-1 in docs/execution-contract.md.
+node process confirms that work is queueing. See CAP-1 in docs/internals/execution-contract.md.
 
 During a confirmed overload the limit adapts, so that the queue stays short: it shrinks while the
 node process reports queueing and grows otherwise. An execution that has to queue costs about a

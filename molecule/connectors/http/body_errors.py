@@ -39,8 +39,9 @@ FIELDS: Final = {
         of_answer=True,
     ),
     "detect_errors": Field.boolean(
-        "Fail on [GraphQL and JSON-RPC errors](http.md#errors-with-a-success-status). If false, "
-        "the process must check the body itself.",
+        "Fail on [GraphQL and JSON-RPC errors]"
+        "(../connectors/http.md#errors-with-a-success-status). "
+        "If false, the process must check the body itself.",
         default=True,
     ),
     "if_error_detected": Field.choice(

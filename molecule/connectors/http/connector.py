@@ -129,9 +129,10 @@ SPEC: Final = ConnectorSpec(
             "Authentication method, selected by `type`, with each type's fields in "
             "parentheses: `bearer`, `basic` (`user`), `api_key` (`header`), `hmac` "
             "(`signature`, `timestamp` and more, as in `http.listen`), "
-            "[`ntlm`, `kerberos` and `digest`](http.md#ntlm-kerberos-and-digest) (`user`), "
-            "[`session`](http.md#cookie-sessions) (`path`, `user` and more), or an "
-            "[OAuth2](http.md#oauth2) grant: `oauth2.client_credentials`, "
+            "[`ntlm`, `kerberos` and `digest`](../connectors/http.md#ntlm-kerberos-and-digest) "
+            "(`user`), [`session`](../connectors/http.md#cookie-sessions) (`path`, `user` and "
+            "more), or an [OAuth2](../connectors/http.md#oauth2) grant: "
+            "`oauth2.client_credentials`, "
             "`oauth2.refresh_token` or `oauth2.jwt_bearer`."
         ),
         "credential": Field.credential("Token, password, key or client secret used by `auth`."),

@@ -21,9 +21,9 @@ from molecule.model.errors import InvalidConfig
 
 FIELDS: Final = {
     "item_results": Field.expression(
-        "For a [bulk API](http.md#bulk-apis): expression on the response that returns one result "
-        "for each item. Refused items become dead letters, and the step outputs a list with the "
-        "`{item, result}` of each other one.",
+        "For a [bulk API](../connectors/http.md#bulk-apis): expression on the response that "
+        "returns one result for each item. Refused items become dead letters, and the step outputs "
+        "a list with the `{item, result}` of each other one.",
         required=False,
         of_answer=True,
     ),

@@ -55,7 +55,7 @@ def _cautions(settings: Config) -> tuple[str, ...]:
                 "base_url": Field.text("URL of HubSpot's API.", default="https://api.hubapi.com"),
                 "auth": Field.any(
                     "How to sign in: `bearer` for a service key, or `oauth2.refresh_token` with "
-                    "`as: form` for a public app. See [OAuth2](http.md#oauth2).",
+                    "`as: form` for a public app. See [OAuth2](../connectors/http.md#oauth2).",
                     default={"type": "bearer"},
                 ),
                 "credential": Field.credential(

@@ -22,15 +22,16 @@ from molecule.model.runtime.failure_causes import FailureCause
 
 FIELDS: Final = {
     "ambiguous_dates": Field.choice(
-        "How to treat a [date with two readings](databases.md#ambiguous-dates), such as "
+        "How to treat a [date with two readings](../connectors/sql.md#ambiguous-dates), such as "
         "`03/04/2026`: `fail` the document, or `allow` the database to choose. `warn` allows it "
         "with a warning.",
         ("fail", "warn", "allow"),
         default="fail",
     ),
     "time_offsets": Field.choice(
-        "How PostgreSQL's `timestamp` receives a [time with an offset](databases.md#time-zones): "
-        "convert it to `utc`, or `drop` the offset. `warn` drops it with a warning.",
+        "How PostgreSQL's `timestamp` receives a "
+        "[time with an offset](../connectors/sql.md#time-zones): convert it to `utc`, or `drop` "
+        "the offset. `warn` drops it with a warning.",
         ("utc", "warn", "drop"),
         default="utc",
     ),

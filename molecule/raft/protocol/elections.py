@@ -1,8 +1,8 @@
 """Leader election: the election timer, pre-vote, and the filtering of votes.
 
 The core counts and persists votes. This module decides when the core campaigns (only after winning
-a pre-vote), which vote requests reach it, and which responses count. See docs/consensus.md,
-findings 1, 5 and 6.
+a pre-vote), which vote requests reach it, and which responses count. See
+docs/internals/consensus.md, findings 1, 5 and 6.
 """
 
 from dataclasses import dataclass, field

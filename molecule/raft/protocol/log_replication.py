@@ -1,7 +1,7 @@
 """Log replication (AppendEntries), with at most one append in flight per follower.
 
 The core matches logs and advances indexes. This module decides which appends and responses reach
-it. See docs/consensus.md, findings 3 and 4.
+it. See docs/internals/consensus.md, findings 3 and 4.
 
 Invariant: a follower never truncates entries that match the leader's, and commits only entries that
 it knows to match.
@@ -273,8 +273,9 @@ class LogReplication:
         """Return the highest committed index that was sent to `peer`, unless it was announced.
 
         The result is also None if `peer` is not a member. New commit indexes are sent immediately
-        (docs/consensus.md, finding 13), without waiting for the response to an append in flight.
-        That is safe because the follower caps the index at the last entry it knows to match.
+        (docs/internals/consensus.md, finding 13), without waiting for the response to an append in
+        flight. That is safe because the follower caps the index at the last entry it knows to
+        match.
         """
         core, sent_index = self.context.core, self._sent_commit.get(peer, 0)
         if core.commit_index <= sent_index:

@@ -1,6 +1,7 @@
 """Decide which followers need a snapshot, and which received snapshots to install.
 
-The snapshot data itself is transferred outside the replica. See docs/consensus.md, finding 10.
+The snapshot data itself is transferred outside the replica. See
+docs/internals/consensus.md, finding 10.
 """
 
 from collections.abc import Callable, Iterable

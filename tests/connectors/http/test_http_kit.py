@@ -22,7 +22,7 @@ from molecule.sdk import http, testing
 from tests.components.guide import shown_files
 from tests.tidy.source import ROOT
 
-PAGE = "docs/connectors.md"
+PAGE = "docs/extending/README.md"
 BLOCKS = re.findall(r"```python\n(.*?)```", (ROOT / PAGE).read_text("utf-8"), re.DOTALL)
 EXAMPLE = sdk.Example("{}")
 json = web.json_response

@@ -323,7 +323,7 @@ async def test_a_server_crash_stops_the_trigger_and_a_restart_loses_nothing(
 
 
 async def test_a_database_trigger_can_skip_the_writes_of_a_synchronisation(server: Server) -> None:
-    """As docs/reference/databases.md tells it: the database's trigger knows the writer."""
+    """As docs/connectors/sql.md tells it: the database's trigger knows the writer."""
     await server.run(
         "DROP TABLE IF EXISTS planes, changes",
         "CREATE TABLE planes (tail text PRIMARY KEY, seats integer)",

@@ -8,7 +8,7 @@ from chaos.report.record import ROOT
 
 
 def test_the_page_names_the_kinds_whose_outage_is_judged() -> None:
-    page = " ".join((ROOT / "docs" / "reliability.md").read_text(encoding="utf-8").split())
+    page = " ".join((ROOT / "docs/internals/reliability.md").read_text(encoding="utf-8").split())
     named = re.search(r"only when one of these faults hits the leader alone: ([^.]+)\.", page)
     judged = {
         (name.replace("_", " "), str(aim))

@@ -86,7 +86,7 @@ def row_errors(row: Row, processes: set[str]) -> list[str]:
     name, here, see = row
     if see == "not yet":
         return [] if planned_features(here) else [f"{name}: says not which word comes later"]
-    if see == "no" or re.fullmatch(r"\[[\w ]+\]\((\.\./)?[\w-]+\.md\)", see):
+    if see == "no" or re.fullmatch(r"\[[\w ]+\]\([\w./-]+\.md\)", see):
         return []
     return [] if shown(row) in processes else [f"{name}: {see} is no example"]
 

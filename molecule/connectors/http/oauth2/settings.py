@@ -43,7 +43,7 @@ ENDPOINT_FIELDS: Final = {
 SASL_FIELDS: Final = {
     "auth": Field.any(
         "OAuth2 settings, to log in with an access token instead of `password`. See "
-        "[OAuth2](http.md#oauth2)."
+        "[OAuth2](../connectors/http.md#oauth2)."
     ),
     "credential": Field.credential("Client secret or private key used by `auth`."),
     **ENDPOINT_FIELDS,

@@ -1,6 +1,6 @@
 """Convert the values that database drivers return to their JSON forms.
 
-`docs/reference/databases.md` lists the forms. Each dialect converts its driver's own classes and
+`docs/connectors/sql.md` lists the forms. Each dialect converts its driver's own classes and
 passes the rest to `to_document_value`.
 
 Invariant: a value without a documented form is an error. It is never converted with `str`.
