@@ -140,7 +140,13 @@ if TYPE_CHECKING:
     from molecule.model.responses.records import RecordTrace
     from molecule.model.responses.replays import ReplayPage
     from molecule.model.responses.replications import ComparisonShape, ReplicationShape
-    from molecule.model.responses.syncs import SyncListPage, SyncRecordPage, SyncRunShape, SyncShape
+    from molecule.model.responses.syncs import (
+        SyncListPage,
+        SyncPruned,
+        SyncRecordPage,
+        SyncRunShape,
+        SyncShape,
+    )
     from molecule.model.responses.timelines import TimelinePage, Why
     from molecule.model.responses.upgrades import (
         BundleUploadShape,
@@ -468,6 +474,7 @@ APPROVE_SYNC: Route[SyncRunShape] = Route(
 RESOLVE_SYNC: Route[SyncRunShape] = Route(
     "POST", "syncs/{environment}/{process}/resolve", is_repeatable=False
 )
+PRUNE_SYNC: Route[SyncPruned] = Route("POST", "syncs/{environment}/{process}/prune")
 LIST_TABLES = Route("GET", "tables")
 LIST_ROWS: Route[RowPage] = Route("GET", "tables/{environment}/{table}")
 GET_ROW: Route[RowShape] = Route("GET", "tables/{environment}/{table}/{key}")

@@ -308,6 +308,9 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
     "write_links": define(
         sync_links_pb2.WriteLinks, sync_pages.write_links, Sender.ANY_NODE, since=11
     ),
+    "prune_links": define(
+        sync_links_pb2.PruneLinks, sync_pages.prune_links, Sender.MEMBER, since=11
+    ),
     "record_intents": define(wire.RecordIntents, effect_commands.record_intents, Sender.ANY_NODE),
     "confirm_effects": define(
         wire.ConfirmEffects, effect_commands.confirm_effects, Sender.ANY_NODE

@@ -60,11 +60,12 @@ class Desk:
         query = "select name from people order by id"
         return [" ".join(name for (name,) in self.sql(side, query)) for side in ("erp", "shop")]
 
-    async def run(self, command, code=0):
+    async def run(self, command, code=0, environment="synced"):
         self.capsys.readouterr()
         context = self.cluster.local.files.folder / "context.json"
         words = [*command.split(), "--context", str(context)]
-        exit_code = await asyncio.to_thread(main, [*words, "--environment", "synced"])
+        words += ["--environment", environment] if environment else []
+        exit_code = await asyncio.to_thread(main, words)
         out, error = self.capsys.readouterr()
         assert exit_code == code, out + error
         return json.loads(out) if "-o json" in command else out + error
@@ -78,7 +79,7 @@ async def test_a_sync_from_its_first_plan_to_a_mass_deletion(cluster, tmp_path, 
     desk = Desk(cluster, tmp_path, capsys)
     desk.sql("erp", "insert into people values (1,'a','Ann'), (2,'b','Bob'), (3,'c','Cy')")
     desk.sql("shop", "insert into people values (11,'a','ann'), (12,'b','bob')")
-    for stage in (design, start, resolve, hide_values, approve):
+    for stage in (design, start, resolve, hide_values, approve, promote, prune):
         await stage(desk)
 
 
@@ -185,3 +186,28 @@ async def approve(desk):
     assert desk.names() == ["Anne", "Anne Bob Cy Diana"]
     assert "paused" not in await desk.run("sync approve erp-shop --deletes")
     assert desk.names() == ["Anne"] * 2
+
+
+async def promote(desk):
+    desk.sql("other", "create table people (id integer primary key, email text, title text)")
+    url = f'{{url: "sqlite:///{desk.folder}/other.db"}}'
+    settings = f"environment: synced-prod\nconnections: {{erp: {url}, shop: {url}}}\n"
+    desk.write("environments/synced-prod", settings)
+    await desk.run(f"apply --settings-only -f {desk.folder}", environment="synced-prod")
+    command = "process promote erp-shop --from synced --to synced-prod"
+    assert "`name`" in await desk.run(command, code=1, environment="")
+    assert (await desk.run("sync list -o json", environment="synced-prod"))["items"] == []
+
+
+async def prune(desk):
+    assert "no unused links" in await desk.run("sync prune erp-shop --yes")
+    await desk.on_files("apply", "customers:", "clients:")
+    assert "--yes" in await desk.run("sync prune erp-shop", code=2)
+    assert await desk.run("sync prune erp-shop --yes -o json") == {"records": {"customers": 1}}
+    await desk.on_files("apply")
+    assert (await desk.run("sync records erp-shop -o json"))["items"] == []
+    await desk.run("sync start erp-shop --yes")
+    assert desk.names() == ["Anne"] * 2
+    await desk.run("process delete erp-shop --yes")
+    assert "1 of customers" in await desk.run("sync prune erp-shop --yes")
+    assert "no unused links" in await desk.run("sync prune erp-shop --yes")

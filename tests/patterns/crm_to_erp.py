@@ -166,6 +166,13 @@ async def run_scenario(cluster: Cluster, company: Company, log: Callable[[str], 
     await company.wait_for(names, {*blocked, ids[-1]})
     log("the ERP refused a name that was too long, and received the corrected one")
 
+    await company.edit("POST", "", OrganizationBPName1="Customer without a number")
+    unnumbered = company.add_account("Customer without a number")
+    reason = await sync_runs.refusal(cluster, _PROCESS, "accounts", state="ambiguous")
+    assert "OrganizationBPName1" in reason, reason
+    assert not accounts[unnumbered]["AccountNumber"], "the account has got a second partner"
+    log("an account without a number has a namesake in the ERP, and waits for a person")
+
     partners = await company.partners()
     await asyncio.sleep(_ECHO_WAIT_S)
     assert await company.partners() == partners, "a partner's ETag changed without an edit"

@@ -21,12 +21,14 @@ async def kill_running_node(cluster: Cluster, process: str, is_writing: asyncio.
     return node
 
 
-async def refusal(cluster: Cluster, process: str, record: str, environment: str = "dev") -> str:
-    """Wait for exactly one refused record, and return its message."""
+async def refusal(
+    cluster: Cluster, process: str, record: str, environment: str = "dev", *, state: str = "refused"
+) -> str:
+    """Wait for exactly one record in this state, and return its message."""
 
     async def refused() -> list[dict[str, Any]] | None:
         path = f"syncs/{environment}/{process}/records"
-        return list((await cluster.read(path, record=record, state="refused"))["items"]) or None
+        return list((await cluster.read(path, record=record, state=state))["items"]) or None
 
-    (only,) = await poll_until(refused, what="a refused record", within_s=120)
+    (only,) = await poll_until(refused, what=f"a record that is {state}", within_s=120)
     return str(only["message"])

@@ -55,6 +55,10 @@ class SideDeclaration:
     """None if the process was parsed without its connections."""
     required: frozenset[str] = frozenset()
     """The fields that the mapping reads without giving a default."""
+    unread: frozenset[str] = frozenset()
+    """The fields of `on_create` and `deletes.set`, which the sync writes but never reads back."""
+    confirmed: set[str] = field(default_factory=set)
+    """The required fields that this worker has seen in a record."""
     is_checked: bool = False
     """Whether this worker has found all required fields in the application."""
     has_names: bool = False

@@ -10,6 +10,7 @@ from typing import Any, Final, Literal, NamedTuple
 from molecule.model.sync.links import Values
 
 _LIMIT: Final = re.compile(r"([0-9]+)|(100|[0-9]{1,2}(?:\.[0-9]+)?)%")
+_DAILY_FACTOR: Final = 3
 
 Reader = Callable[[Values], Any]
 """Computes a value from a record, with None for nothing. Raises `StepError`."""
@@ -73,6 +74,8 @@ class RecordRules:
     fields: tuple[FieldRule, ...]
     match: tuple[str, ...]
     """The names of the fields that identify a record."""
+    similar: tuple[str, ...] = ()
+    """The fields whose equal values make an unlinked record a probable duplicate."""
     is_two_way: bool = False
     """Whether records that exist only in the target are created in the source."""
     winner: int | None = None
@@ -83,6 +86,7 @@ class RecordRules:
     on_create: tuple[Reader | None, Reader | None] = (None, None)
     """Computes further values for a side's new record, from the other side's record."""
     max_deletes: Limit = DEFAULT_LIMITS["max_deletes"]
+    max_deletes_per_day: Limit | None = None
     max_overwrites: Limit = DEFAULT_LIMITS["max_overwrites"]
     scan_every_ms: int = 3_600_000
     """The time between reads of the whole list of a side that can list its changes."""
@@ -90,6 +94,12 @@ class RecordRules:
     """A digest of both connections' names and sides' identities."""
     mapping: str = ""
     """A digest of the declaration. If it changes, every record is checked again."""
+
+    @property
+    def daily_deletes(self) -> Limit:
+        """The limit on the deletions of 24 hours, which by default follows `max_deletes`."""
+        records, percent = self.max_deletes
+        return self.max_deletes_per_day or Limit(records * _DAILY_FACTOR, percent * _DAILY_FACTOR)
 
     @cached_property
     def references(self) -> tuple[FieldRule, ...]:

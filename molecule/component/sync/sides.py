@@ -41,6 +41,8 @@ class SyncPage(NamedTuple):
     """
     removed: Sequence[RecordId] = ()
     """The IDs that the application reports as deleted. Each is still confirmed with `get`."""
+    warning: str = ""
+    """On the first page, a doubt about the list that a deployment shows. It quotes no value."""
 
 
 class SyncWrite(NamedTuple):

@@ -36,10 +36,9 @@ async def check(task: TaskInput, connections: DraftConnections) -> dict[str, Any
     async def check_side(side: SyncSide, place: Finding) -> None:
         try:
             async with asyncio.timeout(within_s):
-                is_verified = await binding.verify_side(side)
-            doubt = "" if is_verified else "the fields were not checked: the list is empty"
+                doubts = await binding.verify_side(side)
         except TimeoutError:
-            doubt = f"the fields were not checked: no response within {within_s} s"
+            doubts = [f"the fields were not checked: no response within {within_s} s"]
         except Exception as error:  # noqa: BLE001 - a connector's library may raise anything
             failure = connections.failure(error)
             facts = error.facts if isinstance(error, StepError) else {}
@@ -50,9 +49,8 @@ async def check(task: TaskInput, connections: DraftConnections) -> dict[str, Any
                 mistakes.append(replace(place, what=problem or failure.message))
                 return
             reason = problem or f"reading failed with {cause or failure.code}"
-            doubt = f"the fields were not checked: {reason}"
-        if doubt:
-            warnings.append(replace(place, what=doubt, hint=_HINT))
+            doubts = [f"the fields were not checked: {reason}"]
+        warnings.extend(replace(place, what=one, hint=_HINT) for one in doubts)
 
     pairings = binding.bind(declaration, host)
     async with asyncio.TaskGroup() as group:

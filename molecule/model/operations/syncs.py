@@ -2,6 +2,8 @@
 
 from typing import Annotated, Final, TypedDict
 
+from pydantic import Field
+
 from molecule.model.operations.base import ActionOperation, ReadOperation
 from molecule.model.operations.parameters import (
     ENVIRONMENT,
@@ -14,7 +16,7 @@ from molecule.model.operations.placement import (
     OPERATE,
     Relayed,
 )
-from molecule.model.operations.routes import BaseRoute, CustomRoute, Route
+from molecule.model.operations.routes import BaseRoute, CustomRoute, JsonBody, Route
 from molecule.model.operations.scopes import Scope
 from molecule.model.responses.sensitivity import (
     BUSINESS_KEY,
@@ -22,7 +24,13 @@ from molecule.model.responses.sensitivity import (
     BusinessKey,
     Metadata,
 )
-from molecule.model.responses.syncs import SyncListPage, SyncRecordPage, SyncRunShape, SyncShape
+from molecule.model.responses.syncs import (
+    SyncListPage,
+    SyncPruned,
+    SyncRecordPage,
+    SyncRunShape,
+    SyncShape,
+)
 
 _OPERATE_OR_DESIGN: Final = Relayed(
     follows_environment=True, opt_in="operate", alternative="design"
@@ -44,6 +52,13 @@ class SyncArguments(TypedDict, total=False):
     id: BusinessKey[str]
     answer: Metadata[str]
     candidate: BusinessKey[str]
+
+
+class PruneArguments(TypedDict, total=False):
+    """A request to remove the links that no deployed version uses."""
+
+    plan: Annotated[Metadata[bool], Field(description="Only count the links.")]
+    reason: Metadata[str]
 
 
 def _action(
@@ -157,4 +172,19 @@ APPROVE_SYNC = _action(
 )
 RESOLVE_SYNC = _action(
     "resolve", route=CustomRoute("POST /syncs/{environment}/{process}/resolve", repeatable=False)
+)
+PRUNE_SYNC = ActionOperation(
+    "prune_sync",
+    PruneArguments,
+    idempotent=True,
+    permission="sync.approve",
+    audit_as="sync.prune",
+    scope=Scope.DEPLOYMENT,
+    response=SyncPruned,
+    runs=OPERATE,
+    route=Route(
+        "POST /syncs/{environment}/{process}/prune",
+        "Remove the links of a deleted process, or of record types that it no longer declares.",
+        body=JsonBody("SyncPruneBody"),
+    ),
 )

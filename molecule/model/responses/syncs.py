@@ -122,3 +122,9 @@ class SyncRunShape(TypedDict):
     finished: Metadata[bool]
     error: ErrorText[str]
     reports: list[SyncReport]
+
+
+class SyncPruned(TypedDict):
+    """The number of unused links, by record type."""
+
+    records: Metadata[dict[str, int]]

@@ -12,6 +12,8 @@ SOURCE: Final = 0
 TARGET: Final = 1
 SIDES: Final = (SOURCE, TARGET)
 SIDE_NAMES: Final = ("source", "target")
+_HOUR_MS: Final = 3_600_000
+_DAY_MS: Final = 24 * _HOUR_MS
 
 CHOSEN: Final = "\0chosen"
 """Replaces the agreed value of the side that a user has chosen, so that it counts as changed."""
@@ -165,6 +167,18 @@ class Status:
     error: str = ""
     compared_at_ms: int = 0
     differences: int = 0
+    deleted: dict[str, int] = field(default_factory=dict)
+    """By the hour since the epoch, the recent deletions that no user has approved."""
+
+    def count_deletion(self, now_ms: int) -> None:
+        """Count a deletion against the daily limit."""
+        hour = str(now_ms // _HOUR_MS)
+        self.deleted[hour] = self.deleted.get(hour, 0) + 1
+
+    def expire_deletions(self, now_ms: int) -> None:
+        """Stop counting the deletions that are a day old."""
+        oldest = (now_ms - _DAY_MS) // _HOUR_MS
+        self.deleted = {hour: n for hour, n in self.deleted.items() if int(hour) > oldest}
 
 
 LinkChange = tuple[Link | None, Link | None]

@@ -6,8 +6,6 @@ from typing import Final
 
 from molecule.cluster.rules.data import sync_pages
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model.naming.ids import ProcessName
-from molecule.model.runtime import version_traits
 from molecule.model.sync.link_layout import Summary
 from molecule.model.sync.links import State
 from molecule.telemetry.metrics.label_cardinality import Labels
@@ -24,7 +22,7 @@ async def collect(state: ClusterState) -> dict[str, Counter[Labels]]:
     """Return the sync fields of `ClusterGauges`."""
     gauges = {field: Counter[Labels]() for field in (*_STATES, "sync_differences")}
     for name, head in list(sync_pages.heads(state)):
-        if not _is_deployed(state, name):
+        if not sync_pages.is_declared(state, name):
             continue
         labels, summary = (name.environment, name.process), Summary.decode(head.summary)
         for field, states in _STATES.items():
@@ -32,11 +30,3 @@ async def collect(state: ClusterState) -> dict[str, Counter[Labels]]:
         gauges["sync_differences"][labels] += summary.status.differences
         await asyncio.sleep(0)
     return gauges
-
-
-def _is_deployed(state: ClusterState, name: sync_pages.RecordType) -> bool:
-    deployment = state.deployments.get((name.environment, ProcessName(name.process)))
-    if deployment is None or deployment.is_deleted:
-        return False
-    traits = state.versions[deployment.process, deployment.version].traits
-    return version_traits.SYNCS_RECORD + name.record in traits

@@ -42,6 +42,7 @@ from molecule.node.actions.resources.operator_controls import OperatorControls
 from molecule.node.actions.resources.outbound_lists import OutboundLists
 from molecule.node.actions.resources.processes import ProcessActions
 from molecule.node.actions.resources.replications import ReplicationActions
+from molecule.node.actions.resources.sync_links import SyncLinkActions
 from molecule.node.actions.resources.syncs import SyncActions
 from molecule.node.actions.resources.tables import TableActions
 from molecule.node.actions.router import ActionRouter
@@ -191,6 +192,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
     sources = _build_sources(deps)
     deployed = DeployedFiles(deps.state, sources)
     tenants = build_tenants(
+        ask_worker=deps.ask_worker,
         replays=build_replays(
             deps.state,
             deps.ask_worker,
@@ -241,6 +243,7 @@ def build_gateway_service(deps: GatewayDependencies) -> GatewayService:
         ReplicationActions(
             forwarder=deps.forwarder, state=deps.state, test=deps.test, limits=deps.config.limits
         ),
+        SyncLinkActions(deps.state, deps.forwarder),
         SyncActions(deps.replica, deps.submit, deps.store, deps.payloads),
         audit.queries,
         audit.streamer,

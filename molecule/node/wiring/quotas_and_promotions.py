@@ -7,6 +7,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
 from molecule.node.access.record_store import RecordStore
 from molecule.node.actions.deployments.promotions import PromotionActions
+from molecule.node.actions.deployments.sync_checks import SyncChecks
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.design.environment_switches import EnvironmentSwitches
 from molecule.node.design.replay.pages import Replays
@@ -14,6 +15,7 @@ from molecule.node.design.replay.requirement import RequiredReplays
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication.forwarder import Forwarder
+from molecule.node.submission.submitter import AskWorker
 from molecule.node.tenants.change_set_queries import ChangeSetQueries
 from molecule.node.tenants.change_set_store import ChangeSetStore
 from molecule.node.tenants.promotion_gate import PromotionGate
@@ -36,6 +38,7 @@ def build_tenants(
     payloads: PayloadStore,
     sources: SourceQueries,
     replays: Replays,
+    ask_worker: AskWorker,
     limits: Limits,
 ) -> TenantComponents:
     """Construct this node's components for environments as tenants."""
@@ -57,6 +60,7 @@ def build_tenants(
                 sources=sources,
                 state=state,
                 replay=replay,
+                sync_checks=SyncChecks(state, sources, ask_worker),
                 limits=limits,
             ),
         ),

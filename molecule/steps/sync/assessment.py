@@ -52,6 +52,7 @@ class Assessor:
                 await self.matcher.match(side, _only_on(side, single), parents)
                 _postpone_takeovers(side, single, attempts)
                 await self._confirm_matches(side, single)
+                await self.matcher.ask_about_similar(side, _only_on(side, single))
                 matched = [one.shown for one in single if one.link.is_paired]
                 parents |= await pairing.parents(matched, self._planned)
         for attempt in attempts:

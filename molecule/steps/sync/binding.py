@@ -40,7 +40,7 @@ def bind(declaration: SyncDeclaration, host: SyncHost) -> list[Pairing]:
     return pairings
 
 
-async def verify_side(side: SyncSide) -> bool:
+async def verify_side(side: SyncSide) -> list[str]:
     """Apply `FieldGuard.verify` to a side that `bind` has returned."""
     return await cast("_BoundSide", side).guard.verify()
 
@@ -66,6 +66,7 @@ class _BoundSide:
             raise InvalidConfig(f"the sync was parsed without its connection {connection}")
         self._declared, self._host = declared, host
         self._fields, self._index = record.fields, side
+        self._record, self._has_read = record.rules.name, False
         self._unbound, self._send_once = declared.application, host.send_for(connection)
         self._side = self._unbound.for_run(self._send, host.names)
         self._outage: StepError | None = None
@@ -89,19 +90,19 @@ class _BoundSide:
         return self._side.settle_ms + longest_ms
 
     async def list_page(self, cursor: Any, position: Any) -> SyncPage:
-        await self.guard.check()
+        await self._check_fields()
         page = await self._side.list_page(cursor, position)
         await self.guard.inspect(page.records)
         return page
 
     async def get(self, ids: Sequence[RecordId]) -> Sequence[SyncRecord | StepError | None]:
-        await self.guard.check()
+        await self._check_fields()
         results = await self._side.get(ids)
         await self.guard.inspect(results)
         return self._redacted(results)
 
     async def find(self, matches: Sequence[Any]) -> Sequence[SyncRecord]:
-        await self.guard.check()
+        await self._check_fields()
         records = await self._side.find(matches)
         await self.guard.inspect(records)
         return records
@@ -112,6 +113,17 @@ class _BoundSide:
         allowed = [one for at, one in enumerate(writes) if at not in refusals]
         results = iter(await self._write(allowed) if allowed else ())
         return [refusals.get(at) or next(results) for at in range(len(writes))]
+
+    async def _check_fields(self) -> None:
+        """Repeat the deployment's check before the first link, because it may have seen nothing."""
+        await self.guard.check()
+        is_first, self._has_read = not self._has_read, True
+        if (
+            is_first
+            and self.guard.is_unconfirmed
+            and not await self._host.store.counts(self._record)
+        ):
+            await self.guard.verify()
 
     async def _write(self, writes: Sequence[SyncWrite]) -> Sequence[WriteResult]:
         if writes[0].kind in self._declared.steps:

@@ -1,15 +1,16 @@
-"""Keep a mistyped or renamed field, which reads as null, from clearing the other side's values."""
+"""Keep a mistyped or renamed field, which reads as null, from being synchronized as empty."""
 
 import asyncio
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from difflib import get_close_matches
 from typing import Final
 
 from molecule.component.sync.declaration import RecordDeclaration
+from molecule.component.sync.field_evidence import FieldEvidence, paths_of
 from molecule.component.sync.sides import SyncRecord, SyncSide, SyncWrite
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.model.sync.links import WriteKind
+from molecule.model.sync.links import Values, WriteKind
 from molecule.steps.sync.values import is_empty
 
 _SAMPLE_SIZE: Final = 200
@@ -28,10 +29,21 @@ class FieldGuard:
     ) -> None:
         self._record, self._connection = record.rules.name, connection
         self._declared, self._open_side = record.sides[side], open_side
-        self._needs = {one.written_as[1 - side]: one.required[side] for one in record.fields}
-        self._unseen = set(self._declared.required)
+        copied = [one for one in record.fields if one.owner != 1 - side]
+        self._needs = {one.written_as[1 - side]: one.required[side] for one in copied}
+        # The sync's own new records may lack these. It reads back each value that it writes.
+        self._written = {
+            name for one in record.fields if one.owner != side for name in one.required[side]
+        }
+        self._evidence = FieldEvidence(self._declared.required)
+        self._sample: list[Values] = []
         self._has_listed = False
         self._setting = ("from", "read")[side]
+
+    @property
+    def is_unconfirmed(self) -> bool:
+        """Whether this worker has yet to find one of the required fields."""
+        return not self._declared.confirmed.issuperset(self._unseen())
 
     async def check(self) -> None:
         """Raise `StepError` if the application's list of fields lacks a mapped one."""
@@ -39,85 +51,118 @@ class FieldGuard:
         if declared.is_checked:
             return
         known = await self._open_side().field_names()
-        if known is not None and (missing := _missing(declared.required, known)):
-            similar = get_close_matches(min(missing), list(known), 1)
-            hint = f"did you mean `{similar[0]}`?" if similar else "correct the mapping"
-            raise self._error(min(missing), hint)
+        if known is not None and (missing := _unlisted(declared.required, known)):
+            raise self._error(min(missing), _correction(min(missing), known))
         declared.is_checked, declared.has_names = True, known is not None
 
-    async def verify(self) -> bool:
+    async def verify(self) -> list[str]:
         """Raise `StepError` if the list of fields, or else a sample of records, lacks a field.
 
-        Returns False if there is neither.
+        Returns the doubts that remain.
         """
         await self.check()
-        side, required = self._open_side(), self._declared.required
-        page = await side.list_page(None, None)
-        if self._declared.has_names:
-            return True
-        sample = list(page.records)
-        while page.next is not None and len(sample) < _SAMPLE_SIZE:
-            if not _missing(required, _names(sample)):
-                return True
-            page = await side.list_page(None, page.next)
-            sample += page.records
-        if not sample:
-            return False
-        known = _names(sample)
-        if _missing(required, known):
-            # A list may show only summaries.
-            details = await side.get([one.id for one in sample[:_DETAILS_MAX]])
-            if not _names(details) and isinstance(details[0], StepError):
-                raise details[0]
-            known |= _names(details)
-        if not (missing := _missing(required, known)):
-            return True
-        name = min(missing)
-        similar = get_close_matches(name, sorted(known), 1)
-        hint = f"did you mean `{similar[0]}`?" if similar else "correct the mapping."
-        hint += f" If the application omits empty fields, write `{self._setting}: {name} ?? null`"
-        raise self._error(name, hint + (" and set `to`" if self._setting == "from" else ""))
+        declared = self._declared
+        warning = await self._search(declared.required, _SAMPLE_SIZE)
+        self._require(declared.required)
+        doubts = [warning] if warning else []
+        if not self._sample and not declared.has_names:
+            return [*doubts, "the fields were not checked: the list is empty"]
+        doubts += (
+            f"`{name}` was not checked: its parent is empty in the first records"
+            for name in sorted(self._unseen())
+        )
+        unread = FieldEvidence(() if declared.has_names else declared.unread)
+        unread.note(self._sample)
+        return doubts + [
+            f"no record shows `{name}`, so the application may ignore it; check its spelling"
+            for name in sorted(unread.missing)
+        ]
 
     async def inspect(self, results: Sequence[object]) -> None:
-        """Note the fields of records that were read, and check again if one has vanished."""
+        """Note the fields of records that were read. Raises `StepError` for one that none has."""
         await asyncio.sleep(0)  # A side may answer from memory.
-        declared, missing = self._declared, None
-        for record in results:
-            if isinstance(record, SyncRecord) and not (
-                missing := _missing(missing or declared.required, record.values)
-            ):
-                break
-        if missing is not None:
-            self._unseen &= missing
-            if declared.has_names and missing - declared.omitted:
-                declared.is_checked = False
-                await self.check()
-                declared.omitted |= missing
+        declared = self._declared
+        self._note(results)
+        if declared.has_names:
+            await self._check_vanished(results)
+        # The side may have been empty until now.
+        if doubtful := self._missing() - declared.confirmed - self._written:
+            await self._search(doubtful)
+            self._require(doubtful)
 
     async def refusals(self, writes: Sequence[SyncWrite]) -> dict[int, StepError]:
         """Return, by index, the errors of writes that would copy a field that no record has."""
-        if self._declared.has_names or not self._unseen or writes[0].kind is not WriteKind.UPDATE:
+        if not self._missing():
             return {}
-        needs = [
-            {
-                x
-                for k, value in one.values.items()
-                if is_empty(value)
-                for x in self._needs.get(k, ())
-            }
-            for one in writes
-        ]
-        await self._search(set().union(*needs))
-        hint = "correct the mapping, or add `?? null` if the application omits empty fields"
-        unknown = (one & self._unseen for one in needs)
-        return {at: self._error(min(names), hint) for at, names in enumerate(unknown) if names}
+        needs = [set(self._empty_origins(one)) for one in writes]
+        await self._search(set().union(*needs) & self._missing())
+        unknown = (one & self._missing() for one in needs)
+        return {at: self._absence(min(names)) for at, names in enumerate(unknown) if names}
 
-    async def _search(self, names: set[str]) -> None:
-        side, position = self._open_side(), None
-        while names & self._unseen and not self._has_listed:
+    def _empty_origins(self, write: SyncWrite) -> Iterator[str]:
+        # A create leaves out the empty fields.
+        for written in self._needs if write.kind is WriteKind.CREATE else write.values:
+            if is_empty(write.values.get(written)):
+                yield from self._needs.get(written, ())
+
+    async def _check_vanished(self, results: Sequence[object]) -> None:
+        declared, missing = self._declared, None
+        for values in _values(results):
+            if not (missing := _unlisted(missing or declared.required, values)):
+                break
+        if missing and missing - declared.omitted:
+            declared.is_checked = False
+            await self.check()
+            declared.omitted |= missing
+
+    async def _search(self, names: Collection[str], limit: int | None = None) -> str:
+        """Read the list until it has shown these names, and return its warning, if any."""
+        if self._has_listed or not names:
+            return ""
+        side, position, count = self._open_side(), None, 0
+        page = first = await side.list_page(None, None)
+        while True:
+            self._note(page.records)
+            position, count = page.next, count + len(page.records)
+            if (
+                position is None
+                or self._unseen().isdisjoint(names)
+                or count >= (limit or count + 1)
+            ):
+                break
             page = await side.list_page(None, position)
-            await self.inspect(page.records)
-            position, self._has_listed = page.next, page.next is None
+        self._has_listed = position is None
+        if first.records and not self._unseen().isdisjoint(names):
+            # A list may show only summaries.
+            details = await side.get([one.id for one in first.records[:_DETAILS_MAX]])
+            if not list(_values(details)) and isinstance(details[0], StepError):
+                raise details[0]
+            self._sample += _values(details)
+            self._note(details)
+        return first.warning
+
+    def _note(self, results: Sequence[object]) -> None:
+        if room := max(0, _DETAILS_MAX - len(self._sample)):
+            self._sample += _values(results[:room])
+        self._evidence.note(_values(results))
+        self._declared.confirmed |= self._declared.required - self._evidence.unseen
+
+    def _unseen(self) -> set[str]:
+        """Return the names that neither a record nor the application's list of fields has shown."""
+        return {one for one in self._evidence.unseen if "." in one or not self._declared.has_names}
+
+    def _missing(self) -> set[str]:
+        evidence, has_names = self._evidence, self._declared.has_names
+        return {one for one in evidence.missing if not has_names or evidence.is_nested_gap(one)}
+
+    def _require(self, names: Collection[str]) -> None:
+        if missing := self._missing().intersection(names):
+            raise self._absence(min(missing))
+
+    def _absence(self, name: str) -> StepError:
+        hint = _correction(name, {one for values in self._sample for one in paths_of(values)})
+        hint += f" If the application omits empty fields, write `{self._setting}: {name} ?? null`"
+        return self._error(name, hint + (" and set `to`" if self._setting == "from" else ""))
 
     def _error(self, name: str, hint: str) -> StepError:
         return StepError(
@@ -128,9 +173,14 @@ class FieldGuard:
         )
 
 
-def _names(results: Sequence[object]) -> set[str]:
-    return {name for one in results if isinstance(one, SyncRecord) for name in one.values}
+def _values(results: Sequence[object]) -> Iterator[Values]:
+    return (one.values for one in results if isinstance(one, SyncRecord))
 
 
-def _missing(names: Collection[str], known: Collection[str]) -> set[str]:
+def _correction(name: str, known: Collection[str]) -> str:
+    similar = get_close_matches(name, sorted(set(known) - {name.rpartition(".")[0]}), 1)
+    return f"did you mean `{similar[0]}`?" if similar else "correct the mapping."
+
+
+def _unlisted(names: Collection[str], known: Collection[str]) -> set[str]:
     return {one for one in names if one not in known and one.partition(".")[0] not in known}

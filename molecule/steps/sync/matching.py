@@ -23,6 +23,7 @@ class Matcher:
     def __init__(self, pairing: Pairing) -> None:
         self._pairing, self._rules = pairing, pairing.rules
         self.searches = [Search(pairing, side) for side in SIDES]
+        self._similar = [Search(pairing, side, self._rules.similar) for side in SIDES]
 
     async def match(self, side: int, attempts: Sequence[Attempt], parents: Parents) -> None:
         """Search the other side for records that exist only on `side`."""
@@ -40,6 +41,19 @@ class Matcher:
             if attempt.is_open:
                 await self._choose(attempt, values, some, links, has_twin=has_twin)
 
+    async def ask_about_similar(self, side: int, attempts: Sequence[Attempt]) -> None:
+        """Stop each unmatched record of `side` that an unlinked one on the other side resembles."""
+        names = self._rules.similar
+        new = [one for one in attempts if names and one.link.approved is not WriteKind.CREATE]
+        values = [[(one.shown[side] or {})[name] for name in names] for one in new]
+        found = await self._similar[1 - side].candidates(values)
+        for attempt, some in zip(new, found, strict=True):
+            links = await self._pairing.links(1 - side, [one[0] for one in some])
+            free = [one for one, x in zip(some, links, strict=True) if not (x and x.is_paired)]
+            if free:
+                doubt = f"An unlinked record at the {SIDE_NAMES[1 - side]} has the same "
+                await self._ask(attempt, free, doubt + ", ".join(f"`{one}`" for one in names))
+
     def postpone_twins(self, attempts: Sequence[Attempt]) -> None:
         """Let only the first of several creates with the same match values proceed."""
         keys = set()
@@ -56,7 +70,8 @@ class Matcher:
         try:
             return await self.searches[side].candidates([values for _, values in searching])
         except StepError as error:
-            if is_outage(error) or not self._pairing.sides[side].can_find:
+            concerns_all = is_outage(error) or error.error_code == "unknown_field"
+            if concerns_all or not self._pairing.sides[side].can_find:
                 raise
             if len(searching) == 1:
                 message = f"The search at the {SIDE_NAMES[side]} failed: {error.message}"

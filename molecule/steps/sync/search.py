@@ -20,11 +20,15 @@ Candidates = list[tuple[RecordId, list[Any], SyncRecord | None]]
 
 
 class Search:
-    """Searches one side, through its `find` or else an index of its whole list."""
+    """Searches one side, through its `find` or else an index of its whole list.
 
-    def __init__(self, pairing: Pairing, side: int) -> None:
-        self._pairing, self._side = pairing, side
-        self._readers = [pairing.rules.by_name[name].read[side] for name in pairing.rules.match]
+    With `names`, it compares those fields instead of the match fields, and never uses `find`.
+    """
+
+    def __init__(self, pairing: Pairing, side: int, names: Sequence[str] = ()) -> None:
+        self._pairing, self._side, self._may_find = pairing, side, not names
+        rules = pairing.rules
+        self._readers = [rules.by_name[name].read[side] for name in names or rules.match]
         self._index: dict[tuple[str, ...], Candidates] = {}
         self._valid_until_ms = -1
 
@@ -33,7 +37,7 @@ class Search:
         side = self._pairing.sides[self._side]
         if not matches:
             return []
-        if side.can_find:
+        if side.can_find and self._may_find:
             index: dict[tuple[str, ...], Candidates] = {}
             queries = [dict(zip(side.fields.matched, one, strict=True)) for one in matches]
             for record in await side.find(queries):
@@ -62,7 +66,7 @@ class Search:
                     raise StepError(
                         f"{pairing.rules.name}: the {SIDE_NAMES[self._side]} has more than "
                         f"{INDEX_RECORDS_MAX:,} records and cannot be searched; match on a stored "
-                        "field instead of an expression, or declare `find`",
+                        "field instead of an expression, or declare `find`, and remove `similar`",
                         error_class=ErrorClass.LIMIT,
                     )
             age_ms = max(_INDEX_AGE_MS_MIN, (pairing.now_ms() - start_ms) * _INDEX_AGE_FACTOR)

@@ -110,6 +110,39 @@ class WriteLinks(_message.Message):
 Global___WriteLinks: _TypeAlias = WriteLinks  # noqa: Y015
 
 @_typing.final
+class PruneLinks(_message.Message):
+    """Removes some rows of a record type that no deployed version declares, and finally its head.
+    The outcome's answer is "more" if any remain.
+    """
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ENVIRONMENT_FIELD_NUMBER: _builtins.int
+    PROCESS_FIELD_NUMBER: _builtins.int
+    RECORD_FIELD_NUMBER: _builtins.int
+    SUMMARY_FIELD_NUMBER: _builtins.int
+    environment: _builtins.str
+    process: _builtins.str
+    record: _builtins.str
+    summary: _builtins.bytes
+    """Hides the remaining rows."""
+    def __init__(
+        self,
+        *,
+        environment: _builtins.str = ...,
+        process: _builtins.str = ...,
+        record: _builtins.str = ...,
+        summary: _builtins.bytes = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment", b"environment", "process", b"process", "record", b"record", "summary", b"summary"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___PruneLinks: _TypeAlias = PruneLinks  # noqa: Y015
+
+@_typing.final
 class ReadLinks(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 

@@ -65,6 +65,7 @@ class Site:
         self.records = RecordStore(lambda: node.state, node.forwarder, wall_ms)
         self.deployed = DeployedFiles(lambda: node.state, self.sources)
         self.tenants = build_tenants(
+            ask_worker=self.ask_worker,
             replays=build_replays(
                 lambda: node.state,
                 node.ask_worker,

@@ -107,6 +107,7 @@ class Round:
                 await self._until_finished(f"GET {sync}/run?execution={run['execution']}")
                 await send(f"GET executions/{run['execution']}/timeline")
         await send(f"POST {sync}/approve", kinds=["delete"])
+        await send(f"POST {sync}/prune")
         # This answer does not fit the record, which therefore stays undecided for the next round.
         record = {"record": "people", "side": "source", "id": "2"}
         await send(f"POST {sync}/resolve", **record, answer="delete", fails=True)

@@ -15,6 +15,11 @@ const LIMIT: FieldSchema = {
 };
 const LIMITS: Record<string, FieldSchema> = {
   max_deletes: { ...LIMIT, label: "Ask before deleting more than", default: "10%" },
+  max_deletes_per_day: {
+    ...LIMIT,
+    label: "Ask before deleting more in a day than",
+    description: "A number of records, or a percentage. By default, three times the limit above.",
+  },
   max_overwrites: { ...LIMIT, label: "Ask before overwriting more than", default: "50%" },
   scan_every: { ...DURATION, label: "Read both whole lists every", default: "1h" },
 };

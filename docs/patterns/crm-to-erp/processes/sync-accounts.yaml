@@ -24,4 +24,5 @@ steps:
         fields:
           OrganizationBPName1: {from: Name, owner: both}
           BusinessPartnerIsBlocked: {from: Blocked__c, owner: target}
+        similar: [OrganizationBPName1]
         deletes: {set: {BusinessPartnerIsBlocked: true}}

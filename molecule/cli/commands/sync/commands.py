@@ -1,6 +1,7 @@
 """The `molecule sync` commands: plan, start, inspect and compare syncs."""
 
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 from typing import Annotated, Any, Literal
 
@@ -197,6 +198,31 @@ def resolve(
         display.print_records(page["items"])
     else:
         output.print_status(f"{record} {record_id} is no longer part of the sync")
+
+
+@app.command
+def prune(
+    process: _Process,
+    *,
+    yes: Annotated[bool, Parameter(negative=(), help="Remove them without asking.")] = False,
+    environment: _Environment = "dev",
+    reason: _Reason = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Remove the links of a deleted process, or of record types that it no longer declares."""
+    request = partial(routes.PRUNE_SYNC.request, f"prune {process}", environment, process)
+    with shared.cluster() as cluster:
+        view = cluster.request(request(body={"plan": True})).value
+        links = ", ".join(f"{n:,} of {name}" for name, n in view["records"].items())
+        if links:
+            confirm(f"Remove the links ({links})? This cannot be undone.", assume_yes=yes)
+            view = cluster.request(request(body={"reason": reason})).value
+    if shared.output != "table":
+        output.show(view, form=shared.output)
+    elif links:
+        output.print_status(f"removed the links ({links})")
+    else:
+        output.print_status(f"{process} has no unused links in {environment}")
 
 
 def _show_status(sync: SyncClient, shared: CommonOptions) -> None:

@@ -16,7 +16,9 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.hashing import fingerprint
-from molecule.model.naming.ids import ExecutionId
+from molecule.model.naming.ids import ExecutionId, ProcessName, VersionId
+from molecule.model.runtime.execution_states import ACTIVE
+from molecule.model.runtime.version_traits import SYNCS_RECORD
 from molecule.model.sync import link_layout as layout
 from molecule.wire.v1 import sync_links_pb2 as wire
 
@@ -94,6 +96,40 @@ def write_links(state: ClusterState, command: wire.WriteLinks, changes: Changes)
     if command.clears and state.keyed.count(name.space):
         answer = "more"
     return Applied(0, {"answer": answer, "value": f"{head.revision} {state.index}"})
+
+
+def prune_links(state: ClusterState, command: wire.PruneLinks, _changes: Changes) -> Outcome:
+    """Remove some rows of a record type that is no longer used."""
+    name = RecordType(command.environment, command.process, command.record)
+    if is_declared(state, name) or _has_open_execution(state, name):
+        return Rejected("sync_busy")
+    revision = head_of(state, name).revision
+    _store(state, name, wire.WriteLinks(revision=revision, summary=command.summary, clears=True))
+    if state.keyed.count(name.space):
+        return Applied(0, {"answer": "more"})
+    state.keyed.delete(HEADS, name.key)
+    return Applied()
+
+
+def is_declared(state: ClusterState, name: RecordType) -> bool:
+    """Return whether the active version of the process has this record type."""
+    deployment = state.deployments.get((name.environment, ProcessName(name.process)))
+    if deployment is None or deployment.is_deleted:
+        return False
+    return _declares(state, name, deployment.version)
+
+
+def _has_open_execution(state: ClusterState, name: RecordType) -> bool:
+    return any(
+        (one.environment, one.process) == name[:2]
+        and one.state in ACTIVE
+        and _declares(state, name, one.version)
+        for one in state.executions.values()
+    )
+
+
+def _declares(state: ClusterState, name: RecordType, version: VersionId) -> bool:
+    return SYNCS_RECORD + name.record in state.versions[ProcessName(name.process), version].traits
 
 
 def _has_other_writer(state: ClusterState, head: wire.LinksHead, execution: str) -> bool:

@@ -18,6 +18,7 @@ from molecule.model.sync.links import RecordId
 
 _PASSES_MAX: Final = 5
 _FRUITLESS_PAGES_MAX: Final = 100
+_USUAL_CAPS: Final = (10, 15, 20, 25, 30, 50, 100, 200, 250, 500, 1_000, 2_000, 5_000, 10_000)
 _TOTAL_HEADERS: Final = ("x-total-count", "x-wp-total", "x-total", "content-range")
 _ENVELOPES: Final = ("meta", "links", "_links", "paging", "pagination", "meta.pagination")
 _TOTALS: Final = ("totalcount", "totalelements", "totalitems", "totalresults")
@@ -79,7 +80,17 @@ class Listing:
         self._first = self._paging.with_first_position(endpoint.message(inputs, side.names))
         self._pass = _Pass(self._first)
         self._known: set[RecordId] = set()
-        self.is_done = False
+        self.is_done = self._has_total = False
+
+    @property
+    def cap_warning(self) -> str:
+        """A warning if a finished list without pages looks like the server's default page."""
+        if self._paging.by != "none" or self._has_total or len(self._known) not in _USUAL_CAPS:
+            return ""
+        return (
+            "the list has as many records as a usual page; if the server caps it, hidden records "
+            "are created again, so set `by`, `total` or `find`"
+        )
 
     async def read(self) -> tuple[list[SyncRecord], Response]:
         """Return the new records of the next page. Raises `StepError`."""
@@ -120,6 +131,7 @@ class Listing:
         further = self._observe(ids)
         if (total := self.endpoint.total(response, len(ids))) is not None:
             state.totals.add(total)
+            self._has_total = True
         # A short page is not the last, because a server may cap or filter its pages.
         if is_counted and (not further or is_repeated or state.offset == total):
             return False

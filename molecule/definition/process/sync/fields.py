@@ -126,7 +126,7 @@ def _tables(name: str, values: dict[str, Any]) -> tuple[ValueTable, ValueTable]:
 
 
 def fields_read(sources: Iterable[ValueSource]) -> tuple[frozenset[str] | None, frozenset[str]]:
-    """Return the top-level fields that may be read (None for any), and those that must exist."""
+    """Return the top-level fields that may be read (None for any), and all that must exist."""
     read, required, is_known = set(), set(), True
     for source in sources:
         if source.expression is None:
@@ -134,9 +134,14 @@ def fields_read(sources: Iterable[ValueSource]) -> tuple[frozenset[str] | None, 
             required.add(source.name)
             continue
         paths = list(paths_read(source.expression.source))
-        names = {path[0] for path, _ in paths}
-        read |= names
-        required |= names - {path[0] for path, need in paths if need is Need.OPTIONAL}
+        read |= {path[0] for path, _ in paths}
+        optional = {path for path, need in paths if need is Need.OPTIONAL}
+        required |= {
+            ".".join(path)
+            for path, _ in paths
+            if not any(path[: len(one)] == one for one in optional)
+            and not any("." in parent for parent in path[:-1])
+        }
         is_known &= not any(map(_may_read_any, _terms(source_tree.parse(source.expression.source))))
     return frozenset(read) if is_known else None, frozenset(required)
 

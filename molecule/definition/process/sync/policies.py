@@ -14,7 +14,14 @@ _SETTINGS: Final = {
     "conflicts": Field.choice("The side that wins.", ("ask", *SIDE_NAMES), default="ask"),
     "scan_every": Field.duration("The time between reads of the whole lists.", default="1h"),
 }
-NAMES: Final = (*_SETTINGS, "deletes", "max_deletes", "max_overwrites")
+NAMES: Final = (
+    *_SETTINGS,
+    "deletes",
+    "similar",
+    "max_deletes",
+    "max_deletes_per_day",
+    "max_overwrites",
+)
 
 
 def read(reader: ValueReader, name: str, node: YamlNode, where: str) -> RecordRules:
@@ -30,14 +37,27 @@ def read(reader: ValueReader, name: str, node: YamlNode, where: str) -> RecordRu
     if deletes := node.items.get("deletes"):
         on_delete = _deletes(reader, deletes, f"{where}.deletes", is_two_way=is_two_way)
         rules = replace(rules, on_delete=on_delete)
+    if "max_deletes_per_day" in node.items:
+        daily = _limit(reader, node, where, "max_deletes_per_day", rules.daily_deletes)
+        rules = replace(rules, max_deletes_per_day=daily)
     return replace(
         rules,
+        similar=_similar(reader, node.items.get("similar"), f"{where}.similar"),
         is_two_way=is_two_way,
         winner={"source": SOURCE, "target": TARGET}.get(config.text("conflicts")),
         scan_every_ms=config.duration_ms("scan_every"),
         max_deletes=_limit(reader, node, where, "max_deletes", rules.max_deletes),
         max_overwrites=_limit(reader, node, where, "max_overwrites", rules.max_overwrites),
     )
+
+
+def _similar(reader: ValueReader, node: YamlNode | None, where: str) -> tuple[str, ...]:
+    if node is None:
+        return ()
+    names = tuple(one.text for one in node.elements or (node,))
+    if not all(names):
+        reader.report(node, where, "must name fields of the target", "for example [name, city]")
+    return names
 
 
 def _limit(reader: ValueReader, record: YamlNode, where: str, name: str, default: Limit) -> Limit:

@@ -101,6 +101,10 @@ class SyncParser:
         source, target = (self._side(node, side, where) for side in SIDE_NAMES)
         if source is None or target is None or len(reader.findings.errors) > errors:
             return None
+        if unknown := set(rules.similar) - {one.name for one in fields if not one.ref}:
+            what = f"{min(unknown)} is not among `fields`, or is a reference"
+            hint = did_you_mean(min(unknown), [one.name for one in fields if not one.ref])
+            reader.report(node.items["similar"], f"{where}.similar", what, hint)
         record = RecordDeclaration(
             rules, fields, (source, target), "environment" in reader.engine.read
         )
@@ -139,6 +143,8 @@ class SyncParser:
         searched = {one.name: searched_as(one, side) for one in record.fields}
         matched = tuple(searched.get(name, "") for name in record.rules.match)
         writes = {k: v for k, v in _writes(record, side).items() if k not in declared.steps}
+        mapped = {one.written_as[side] for one in record.fields}
+        declared.unread = frozenset().union(*writes.values()) - mapped
         fields = SideFields(
             None if declared.steps else read,  # The steps may read any field of `current`.
             frozenset(name for names in writes.values() for name in names),

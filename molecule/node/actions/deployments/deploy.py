@@ -111,6 +111,7 @@ class Deployer:
         self._ask_worker = ask_worker
         self._limits = limits
         self._builds = IncrementalBuilds(self._build_folder, limits)
+        self.sync_checks = sync_checks.SyncChecks(state, sources, ask_worker)
         self._committing = asyncio.Lock()
 
     @handles_action(APPLY)
@@ -223,9 +224,6 @@ class Deployer:
             )
         if replaced and refuse_drift:
             raise drift.refusal(environment, replaced)
-        unchecked = await sync_checks.check(
-            self._state(), self._ask_worker, actor, environment, reply
-        )
         commands = await self._commands(actor, environment, reply, settings_only=settings_only)
         if single is not None and reply.versions:
             activation = commands[-1].activate_version
@@ -243,8 +241,10 @@ class Deployer:
         commands[1:1] = [undeploy.delete_command(actor, deployment) for deployment in pruned]
         entries = deploy_batches.split(self._state(), commands, self._limits)
         packages = {built.process: built.package for built in reply.versions}
+        unchecked: list[str] = []
 
         async def commit() -> GroupResult:
+            unchecked.extend(await self.sync_checks.for_build(actor, environment, reply))
             async with self._committing if merge.has_base else contextlib.nullcontext():
                 # The gate's checks may have taken seconds.
                 self._require_current(merge, reply, single)

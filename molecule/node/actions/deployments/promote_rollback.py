@@ -56,6 +56,7 @@ from molecule.node.queries.source_files import (
 )
 from molecule.node.replication import protobuf_conversion, rejections
 from molecule.node.replication.forwarder import Forwarder
+from molecule.node.replication.proposer import GroupResult
 from molecule.node.submission.submitter import find_deployment
 from molecule.node.tenants import destination_checks
 from molecule.node.tenants.destination_checks import Uses
@@ -281,6 +282,15 @@ class VersionActions:
         )
         commands = [c.Command(version=1, activate_version=command)]
         cluster_capacity.check_commands(self._state(), self._limits, commands)
+        unchecked: list[str] = []
+
+        async def commit() -> GroupResult:
+            checks = self._deployer.sync_checks
+            unchecked.extend(await checks.for_versions(activation.environment, [version]))
+            return await self._forwarder.propose_with_retry(
+                commands, within_s=within_s, repeat_unknown=False
+            )
+
         result = await self._gate.deploy(
             Proposal(
                 actor,
@@ -291,9 +301,7 @@ class VersionActions:
                 activation.files,
                 accept_replay=activation.accept_replay,
             ),
-            lambda: self._forwarder.propose_with_retry(
-                commands, within_s=within_s, repeat_unknown=False
-            ),
+            commit,
             within_s=within_s,
         )
         rejections.require_applied(
@@ -312,7 +320,7 @@ class VersionActions:
             "trigger_on": command.trigger_on,
             "index": result.index,
             "rolls_out": site_attachment_records.has_sites(self._state(), activation.environment),
-            "warnings": self._warnings(activation, fit),
+            "warnings": self._warnings(activation, fit) + unchecked,
         }
 
     def _warnings(self, activation: _Activation, fit: JsonObject) -> list[str]:

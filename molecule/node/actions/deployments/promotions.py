@@ -9,6 +9,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import Limits
 from molecule.model.errors import Conflict, Forbidden, MoleculeError, OutcomeUnknown
+from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.operations import promotions
 from molecule.node.access import promotion_records, promotion_rules
 from molecule.node.access.promotion_records import OPEN, ChangeSet, Status
@@ -19,6 +20,7 @@ from molecule.node.actions.deployments import (
     deploy_batches,
     needed_connections,
 )
+from molecule.node.actions.deployments.sync_checks import SyncChecks
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.source_files import SourceQueries
@@ -42,8 +44,10 @@ class PromotionActions:
         sources: SourceQueries,
         state: Callable[[], ClusterState],
         replay: ReplayCheck,
+        sync_checks: SyncChecks,
         limits: Limits,
     ) -> None:
+        self._sync_checks = sync_checks
         self._replay = replay
         self._store = store
         self._forwarder = forwarder
@@ -59,6 +63,7 @@ class PromotionActions:
         change = await self._require_replay(call, change)
         commands = await self._commands(change)
         cluster_capacity.check_commands(self._state(), self._limits, commands)
+        await self._check_syncs(change)
         # The approval commits first, so that a concurrent rejection and approval cannot both win.
         await self._store.decide(call.actor, change, expected=version, within_s=call.within_s)
         try:
@@ -130,6 +135,15 @@ class PromotionActions:
             return change
         findings = replace(findings, lifts_requirement=False)  # The author has asked for that.
         return findings.settle(change, call.actor, call.arguments.get("accept_replay", ""))
+
+    async def _check_syncs(self, change: ChangeSet) -> None:
+        if self._store.get(change.id)[0].status == "approved":
+            return  # An interrupted deployment must be able to finish.
+        content, stored = change.content, self._state().versions
+        names = ((ProcessName(one.process), VersionId(one.version)) for one in content.new_versions)
+        settings = self._store.settings(change) if content.changes_settings else b""
+        versions = [stored[name] for name in names if name in stored]
+        await self._sync_checks.for_versions(content.environment, versions, settings)
 
     def _check_approval(self, actor: policy.Actor, change: ChangeSet) -> None:
         if actor.person == change.person:

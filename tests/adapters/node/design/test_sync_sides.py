@@ -31,7 +31,8 @@ steps:
         match: {email: email}
         fields: {name: name}
 """
-PEOPLE = [{"id": n, "email": f"{n}@example.com", "name": "Ann"} for n in range(2)]
+NESTED = {"address": {"city": "Ulm"}, "tags": [{"label": "new"}], "boss": None}
+PEOPLE = [{"id": n, "email": f"{n}@example.com", "name": "Ann", **NESTED} for n in range(2)]
 
 
 @pytest.fixture
@@ -94,9 +95,47 @@ async def test_a_mistyped_field_fails_the_deployment_and_the_plan(app, field, li
     assert ("`nmae`" in str(view["error"]), view["reports"]) == (True, [])
 
 
-@pytest.mark.parametrize("field", ["notes: notes", "fax: {from: name, read: 'fax ?? null'}"])
+@pytest.mark.parametrize(
+    "field",
+    [
+        "notes: notes",
+        "address.city: 'address.zip ?? null'",
+        "fax: {from: name, read: 'fax ?? null'}",
+    ],
+)
 async def test_a_field_may_be_optional_or_absent_from_the_list(app, field):
     assert await check(app, "name: name", field) == ([], "")
+
+
+@pytest.mark.parametrize(
+    ("field", "line", "names"),
+    [
+        ("name: address.cty", 11, "`address.cty`; did you mean `address.city`?"),
+        ("address.cty: name", 12, "`address.cty`; did you mean `address.city`?"),
+        ("name: 'tags[0].lable'", 11, "`tags.lable`; did you mean `tags.label`?"),
+        ("name: email.domain", 11, "`email.domain`"),
+    ],
+)
+async def test_a_mistyped_nested_field_is_a_mistake(app, field, line, names):
+    (mistake,), _ = await check(app, "name: name", field)
+    assert (mistake["line"], names in mistake["what"]) == (line, True)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "warning"),
+    [
+        ("name: name", "name: boss.name", "`boss.name` was not checked"),
+        ("{list: /b", "{on_create: {knid: '1'}, list: /b", "no record shows `knid`"),
+    ],
+)
+async def test_a_field_that_cannot_be_judged_warns(app, old, new, warning):
+    mistakes, warnings = await check(app, old, new)
+    assert (mistakes, warning in warnings) == ([], True)
+
+
+async def test_an_unpaged_list_of_a_usual_page_size_warns(app, monkeypatch):
+    monkeypatch.setitem(globals(), "PEOPLE", [PEOPLE[0] | {"id": n} for n in range(25)])
+    assert "if the server caps it" in (await check(app))[1]
 
 
 async def test_a_side_that_is_down_or_silent_only_warns(app):

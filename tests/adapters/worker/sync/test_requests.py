@@ -2,8 +2,6 @@
 
 import pytest
 
-from molecule.node.queries.sync_links import link_reader
-
 pytestmark = pytest.mark.slow
 
 POST = {"id": "add", "type": "http.request", "connection": "api", "method": "POST"}
@@ -85,10 +83,7 @@ async def test_a_field_that_an_application_renames_is_not_written_as_null(sync):
 async def test_a_mistyped_field_is_named_and_clears_nothing(sync):
     await sync.deploy("api", fields={"nmae": {"from": "name", "owner": "target"}})
     sync.app.fill(1)  # A deployment that sees a record refuses the field.
-    await sync.run()
-    store = link_reader(lambda: sync.node.node.state, "dev", "job")
-    (link,) = await store.links("things", 0, [1])
-    assert "has the field `nmae`" in link.attention.message
+    assert "has the field `nmae`" in (await sync.run())["error"]
     assert sync.names("a") == ["Ada", "Bob"]
 
 

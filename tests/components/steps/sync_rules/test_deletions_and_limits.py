@@ -116,7 +116,7 @@ async def test_restoring_a_backup_ends_the_pause(change, has_cursor):
 
 @MASS_CHANGES
 async def test_everyday_traffic_never_pauses(change):
-    sync, source, target = await in_agreement(12, **LIMITS)
+    sync, source, target = await in_agreement(12, max_deletes_per_day=Limit(11), **LIMITS)
     for key in range(1, 12):
         for number in range(5):
             source.edit(12, phone=f"desk {number}")
@@ -125,3 +125,27 @@ async def test_everyday_traffic_never_pauses(change):
         await sync.event(*range(1, 13))
         assert list(target.rows.values()) == list(source.rows.values())
         await sync.poll()
+
+
+@pytest.mark.parametrize("has_events", [False, True])
+async def test_a_slow_mass_deletion_pauses_until_it_is_approved(has_events):
+    sync, source, target = await in_agreement(29, on_delete=DELETE)
+    for key in range(1, 21):
+        source.remove(key)
+        if has_events:
+            await sync.event(key)
+        await sync.poll()
+    await sync.poll(3, after_ms=25 * 60 * MINUTE_MS)
+    assert len(target.rows) == 29 - 9
+    await (await sync.run()).approve()
+    source.remove(21)
+    await sync.poll()
+    assert len(target.rows) == len(source.rows) == 8
+
+
+async def test_the_deletions_of_earlier_days_do_not_count():
+    sync, source, target = await in_agreement(29, on_delete=DELETE)
+    for key in range(1, 29):
+        source.remove(key)
+        await sync.poll(after_ms=4 * 60 * MINUTE_MS)
+    assert len(target.rows) == 1
