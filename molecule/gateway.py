@@ -104,12 +104,14 @@ async def run(settings: GatewaySettings) -> None:
         application.app, context, limits=config.limits, trusted_proxies=config.trusted_proxies
     )
 
-    def stop() -> None:
+    def end_waits() -> None:
         application.expire_deadlines()
-        server.stop()
+        calls.close()
 
+    server.end_waits = end_waits
+    loop.add_signal_handler(signal.SIGUSR1, server.drain)
     for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, stop)
+        loop.add_signal_handler(number, server.stop)
     try:
         log.info("gateway_started", http=config.http)
         async with asyncio.TaskGroup() as group:

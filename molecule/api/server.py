@@ -10,7 +10,7 @@ import contextlib
 import os
 import socket
 import ssl
-from collections.abc import Awaitable, Generator, Sequence
+from collections.abc import Awaitable, Callable, Generator, Sequence
 from typing import Any, Final
 
 import uvicorn
@@ -27,6 +27,12 @@ from molecule.model.errors import InvalidConfig
 
 _BACKLOG: Final = 1024
 _PORT_MAX: Final = 65_535
+_STOP_POLL_S: Final = 0.05
+_HANDSHAKE_S: Final = 0.25
+"""How long a stopping server waits for TLS handshakes, which it cannot see until they finish."""
+_FIRST_REQUEST_S: Final = 1.0
+"""How long a stopping server waits for the first request on a new connection."""
+_CLOSE_NOTIFY_S: Final = 0.25
 
 
 def bind(address: str, *, setting: str) -> socket.socket:
@@ -107,16 +113,22 @@ def create_server(
             timeout_keep_alive=max(1, limits.http_idle_ms_max // 1000),
             timeout_graceful_shutdown=max(1, limits.http_stop_ms_max // 1000),
             ssl_context_factory=lambda _config, _default: context,
-        )
+        ),
+        limits,
     )
 
 
 class GatewayServer(uvicorn.Server):
-    """A uvicorn server that leaves signal handling and the exit code to the gateway's main."""
+    """A uvicorn server that answers its callers before it stops, and handles no signals."""
 
-    def __init__(self, config: uvicorn.Config) -> None:
+    def __init__(self, config: uvicorn.Config, limits: Limits) -> None:
         super().__init__(config)
+        self._limits = limits
+        self._protocol: Any = config.http
         self._stopping = asyncio.Event()
+        self._linger_until_s = 0.0
+        self.end_waits: Callable[[], None] = lambda: None
+        """Makes the requests that are still waiting at the end of a stop respond at once."""
 
     @contextlib.contextmanager
     def capture_signals(self) -> Generator[None, None, None]:
@@ -131,9 +143,50 @@ class GatewayServer(uvicorn.Server):
                     await self._stopping.wait()
 
     def stop(self) -> None:
-        """Stop accepting connections, and give open requests `http_stop_ms_max` to finish."""
+        """Start a graceful shutdown, after which `serve` returns."""
         self.should_exit = True
         self._stopping.set()
+
+    def drain(self) -> None:
+        """Keep serving, but end each connection with its next response."""
+        if not self._protocol.is_draining:
+            self._protocol.is_draining = True
+            linger_s = self._limits.http_linger_ms / 1000
+            self._linger_until_s = asyncio.get_running_loop().time() + linger_s
+        for connection in self._connections():
+            connection.drain()
+
+    async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
+        """Let callers move to other nodes, answer the open requests, and close the connections.
+
+        Closing an idle connection fails a request that is already on its way. Idle connections are
+        therefore closed last, after those in use have had time to receive `Connection: close`.
+        """
+        self.drain()
+        deadline_s = asyncio.get_running_loop().time() + self._limits.stop_drain_ms_max / 1000
+        await self._wait_while(self._has_callers, until_s=self._linger_until_s)
+        for server in self.servers:
+            server.close()
+        if self._has_callers():
+            await asyncio.sleep(_HANDSHAKE_S)
+        await self._wait_while(
+            lambda: any(connection.is_busy() for connection in self._connections()),
+            until_s=deadline_s,
+        )
+        self.end_waits()
+        await super().shutdown(sockets)
+
+    def _connections(self) -> list[Any]:
+        return list(self.server_state.connections)
+
+    def _has_callers(self) -> bool:
+        quiet_s: float = asyncio.get_running_loop().time() - self._protocol.last_closed_s
+        return bool(self.server_state.connections) or quiet_s < self._limits.http_linger_ms / 1000
+
+    async def _wait_while(self, condition: Callable[[], bool], *, until_s: float) -> None:
+        while condition() and asyncio.get_running_loop().time() < until_s:
+            await asyncio.sleep(_STOP_POLL_S)
+            self.drain()  # Ends the event streams that have started since.
 
 
 class _LimitedHttpProtocol(HttpToolsProtocol):
@@ -149,7 +202,11 @@ class _LimitedHttpProtocol(HttpToolsProtocol):
     idle_s: float
     fast_path: FastPath | None
     proxies: TrustedProxies
+    # Each server has its own subclass, which holds the state that its connections share.
+    is_draining = False
+    last_closed_s = float("-inf")
 
+    _opened_s = 0.0
     _proxy: tuple[str, int] | None = None
     """The peer of this connection, if it is a trusted proxy."""
     _direct_request: DirectRequest | None = None
@@ -169,6 +226,7 @@ class _LimitedHttpProtocol(HttpToolsProtocol):
 
     def connection_made(self, transport: Any) -> None:
         super().connection_made(transport)
+        self._opened_s = self.loop.time()
         self._client_certificate = transport.get_extra_info("peercert")
         if self.client is not None and "." in self.client[0]:
             # A dual-stack socket reports an IPv4 client as `::ffff:192.0.2.1`.
@@ -190,6 +248,8 @@ class _LimitedHttpProtocol(HttpToolsProtocol):
         return app(scope, receive, send)
 
     def data_received(self, data: bytes) -> None:
+        if self.transport.is_closing():
+            return  # A request that can get no response must not run.
         self._made_progress, self._idle_since_s = False, None
         super().data_received(data)
         if self._is_in_head:
@@ -206,6 +266,7 @@ class _LimitedHttpProtocol(HttpToolsProtocol):
             self.transport.close()  # A response may already have been sent.
 
     def connection_lost(self, exc: Exception | None) -> None:
+        type(self).last_closed_s = self.loop.time()
         self._cancel_read_timer()
         self._cancel_write_timer()
         if self._idle_timer is not None:
@@ -216,11 +277,32 @@ class _LimitedHttpProtocol(HttpToolsProtocol):
         self.app, self._direct_request = self.config.loaded_app, None
         super().connection_lost(exc)
 
-    def shutdown(self) -> None:
-        super().shutdown()
+    def drain(self) -> None:
+        """Close the connection after the open request, if its response can still announce that."""
+        if self.cycle is None or self.cycle.response_complete:
+            return
+        if not self.cycle.response_started:
+            self.cycle.keep_alive = False
         # An event stream never finishes by itself, and would use up the whole grace period.
-        if self.cycle and (stop := self.cycle.scope["state"].get(event_streams.STOP_KEY)):
+        if stop := self.cycle.scope["state"].get(event_streams.STOP_KEY):
             stop()
+
+    def is_busy(self) -> bool:
+        """Return whether a request is open, is arriving, or is expected on a new connection."""
+        if self.transport.is_closing():
+            return False
+        if self.cycle is None:
+            return self._is_in_head or self.loop.time() - self._opened_s < _FIRST_REQUEST_S
+        return self._is_in_head or not self.cycle.response_complete
+
+    def shutdown(self) -> None:
+        if self.transport.is_closing():
+            return
+        self.drain()
+        super().shutdown()
+        if self._idle_since_s is not None and not self.flow.write_paused:
+            # TLS waits for the client to confirm the close, but an idle client is not reading.
+            self.loop.call_later(_CLOSE_NOTIFY_S, self.transport.abort)
 
     def on_message_begin(self) -> None:
         super().on_message_begin()
@@ -242,6 +324,8 @@ class _LimitedHttpProtocol(HttpToolsProtocol):
         if self._proxy is not None:
             self.scope["client"] = self.proxies.client(self._proxy, self.headers)
         super().on_headers_complete()
+        if self.is_draining:
+            self.drain()
 
     def send_400_response(self, msg: str) -> None:
         super().send_400_response(self._error_message or msg)

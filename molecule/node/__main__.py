@@ -155,7 +155,7 @@ async def _drain_on_signal(
     """Drain the node on SIGUSR1, which announces a shutdown while the gateway still serves."""
     await drain_requested.wait()
     _log.info("node_empties_itself")
-    await runtime.hand_over.run()
+    await runtime.hand_over.run_early()
 
 
 def main() -> int:

@@ -176,6 +176,8 @@ class Runtime:
             wait_until_drained=self._volatile.wait_until_drained,
             leadership=self._driver,
             limits=limits,
+            lease_s=lease_s,
+            nodes=lambda: list(self._replica.state.nodes.values()),
             flush_audit_log=self._gateway_service.flush_audit_log,
             flush_state=self._replica.until_flushed,
         )
@@ -664,11 +666,12 @@ class Runtime:
             is_formed=self._driver.is_formed,
             is_current=self._freshness.is_current(),
             is_registered=self._agent.core.incarnation > 0,
-            is_draining=self._agent.core.draining.is_requested,
+            is_draining=self._agent.core.draining.is_requested or self.hand_over.is_draining,
             unhealthy=self._agent.core.draining.unhealthy,
             role=self._members.role(),
             waits_because=self._members.joining.reason or self._driver.join_wait_reason or "",
             is_empty=self._agent.core.is_empty,
+            is_handed_over=self.hand_over.is_handed_over,
             closed=maintenance_mode.rejection_message(self._replica.state),
             certificates=self._certificates.expiry_message(),
         )

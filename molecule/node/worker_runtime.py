@@ -148,6 +148,7 @@ class WorkerRuntime:
             forwarder=self._forwarder,
             wait_until_drained=self._agent.wait_until_drained,
             leadership=NoLeadership(self._leader_id),
+            lease_s=config.effective_timing.lease_ms / 1000,
             limits=limits,
         )
         services = {WORKER_SERVICE: partial(serve_worker, self._workers)}

@@ -46,6 +46,9 @@ class Child(Protocol):
     def kill(self) -> None:
         """Send SIGKILL. Raises `ProcessLookupError` if the child has exited."""
 
+    def send_signal(self, number: int, /) -> None:
+        """Send a signal. Raises `ProcessLookupError` if the child has exited."""
+
 
 class ForkedChild:
     """A child created by the fork server. Its exit is detected through a pidfd."""
@@ -63,13 +66,14 @@ class ForkedChild:
 
     def terminate(self) -> None:
         """Send SIGTERM. Raises `ProcessLookupError` if the child has exited."""
-        self._send(signal.SIGTERM)
+        self.send_signal(signal.SIGTERM)
 
     def kill(self) -> None:
         """Send SIGKILL. Raises `ProcessLookupError` if the child has exited."""
-        self._send(signal.SIGKILL)
+        self.send_signal(signal.SIGKILL)
 
-    def _send(self, number: signal.Signals) -> None:
+    def send_signal(self, number: int, /) -> None:
+        """Send a signal. Raises `ProcessLookupError` if the child has exited."""
         if self._ended.done():
             raise ProcessLookupError
         kernel_calls.pidfd_send_signal(self._process, number)

@@ -6,6 +6,8 @@ the standard library, so that a broken dependency cannot take it down along with
 
 Invariant: when the node process exits, its workers are killed and reaped *before* the exit is
 reported to the cluster, because that report lets the leader reassign their work immediately.
+
+Invariant: in a planned stop, the node process outlives the gateway, whose open requests need it.
 """
 
 import asyncio
@@ -51,7 +53,7 @@ _MALLOC_SETTINGS: Final = {"MALLOC_MMAP_THRESHOLD_": "1048576", "MALLOC_TRIM_THR
 """glibc settings that return the memory of large documents to the system once they are freed."""
 _GRACE_S: Final = 20.0
 _GRACE_AFTER_DRAIN_S: Final = 12.0
-"""Shutdown time allowed to the node process in addition to `stop_drain_ms_max`."""
+"""Shutdown time allowed to a child in addition to `stop_drain_ms_max`."""
 _REPORT_S: Final = 10.0
 _REPORT_STOPPING_S: Final = 2.0
 """Timeout for reporting a node process's exit during shutdown. It is short, because when the whole
@@ -79,7 +81,8 @@ def run(settings: str) -> NoReturn:
 
 def grace_s(settings: Mapping[str, Any]) -> float:
     """Return the seconds that a child gets to exit after SIGTERM, allowing for the drain."""
-    drain_ms = settings.get("limits", {}).get("stop_drain_ms_max", 0)
+    limits = settings.get("limits", {})
+    drain_ms = max(limits.get("stop_drain_ms_max", 0), limits.get("http_linger_ms", 0))
     return max(_GRACE_S, float(drain_ms) / 1000 + _GRACE_AFTER_DRAIN_S)
 
 
@@ -105,6 +108,8 @@ class Supervisor:
         }
         self._starter = ChildStarter(self._programs.server, self._environ)
         self._stopping = asyncio.Event()
+        self._draining = asyncio.Event()
+        self._gateway_stopped = asyncio.Event()
         self._exit_code = 0
         self._node_exits: Counter[str] = Counter()
         """Counts of node process exits by cause, passed to the next node process for its
@@ -118,6 +123,11 @@ class Supervisor:
     def stop(self) -> None:
         """Start a graceful shutdown. Safe to call repeatedly and from a signal handler."""
         self._stopping.set()
+        self.drain()
+
+    def drain(self) -> None:
+        """Announce a shutdown: move work and callers to other nodes, but keep serving."""
+        self._draining.set()
 
     async def run(self) -> int:
         """Keep the node running until `stop` is called, and return the process exit code."""
@@ -125,7 +135,9 @@ class Supervisor:
             async with self._group:
                 self._group.create_task(self._supervise_node())
                 if self._has_gateway:
-                    self._group.create_task(self._supervise_gateway())
+                    await self._group.create_task(self._supervise_gateway())
+                await self._stopping.wait()
+                self._gateway_stopped.set()
         finally:
             await self._starter.close()
         return self._exit_code
@@ -176,7 +188,7 @@ class Supervisor:
                 # This task ends when the socket closes and is never cancelled. Cancelling it
                 # halfway through a worker's start would leave that worker untracked.
                 group.create_task(self._serve_requests(ours))
-                code = await self._wait_or_stop(process)
+                code = await self._wait_or_stop(process, self._gateway_stopped)
         finally:
             self._control = None
             ours.close()
@@ -275,7 +287,7 @@ class Supervisor:
             )
             if process is None:
                 return
-            code = await self._wait_or_stop(process)
+            code = await self._wait_or_stop(process, self._stopping)
             if self._stopping.is_set():
                 return
             # Stop only if the gateway never worked. A certificate file that broke later must not
@@ -310,19 +322,26 @@ class Supervisor:
                 return None
             await self._pause(backoff.next_delay(0))
 
-    async def _wait_or_stop(self, process: Child) -> int:
+    async def _wait_or_stop(self, process: Child, stop: asyncio.Event) -> int:
         """Return the child's exit code.
 
-        On shutdown, send SIGTERM, and SIGKILL after a grace period.
+        Send SIGUSR1 when a drain starts, SIGTERM once `stop` is set, and SIGKILL after a grace
+        period.
         """
         async with asyncio.TaskGroup() as group:
-            ending = group.create_task(self._terminate_on_stop(process))
+            ending = group.create_task(self._terminate_on_stop(process, stop))
             code = await process.wait()
             ending.cancel()
         return code
 
-    async def _terminate_on_stop(self, process: Child) -> None:
-        await self._stopping.wait()
+    async def _terminate_on_stop(self, process: Child, stop: asyncio.Event) -> None:
+        # A child that starts during a drain is not signalled, because it has no handler yet.
+        if not self._draining.is_set():
+            await self._draining.wait()
+            if not stop.is_set():
+                with contextlib.suppress(ProcessLookupError):
+                    process.send_signal(signal.SIGUSR1)
+        await stop.wait()
         with contextlib.suppress(ProcessLookupError):
             process.terminate()
         try:
@@ -339,7 +358,7 @@ class Supervisor:
 
     def _stop_with_code(self, code: int) -> None:
         self._exit_code = code
-        self._stopping.set()
+        self.stop()
 
 
 def _describe_exit(code: int) -> str:
@@ -389,4 +408,5 @@ async def _supervise(settings: Mapping[str, Any], folder: Path) -> int:
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, supervisor.stop)
+    loop.add_signal_handler(signal.SIGUSR1, supervisor.drain)
     return await supervisor.run()

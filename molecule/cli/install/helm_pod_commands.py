@@ -36,7 +36,8 @@ _ZONE_LABEL: Final = "topology.kubernetes.io/zone"
 _LOCK: Final = "lock"
 """The lock file in a data directory, which contains the PID of the node process."""
 _NODE_MODULE: Final = b"molecule.node"
-_LEADERSHIP_S: Final = 3.0
+_SUPERVISOR_MODULE: Final = b"molecule.serve"
+_SILENCE_S: Final = 5.0
 _WILDCARD_TO_LOOPBACK: Final = {"0.0.0.0": "127.0.0.1", "[::]": "[::1]", "": "127.0.0.1"}  # noqa: S104
 
 
@@ -136,9 +137,9 @@ def drain(
         str, Parameter(help="How long to wait for the drain to finish. Default: 60s.")
     ] = "60s",
 ) -> None:
-    """Move all work off this node before its pod stops, while it still serves requests."""
+    """Move work and callers off this node before its pod stops, while it still serves."""
     node = serve.load_config(config, dict(os.environ))
-    process = _node_process(Path(node.data) / _LOCK)
+    process = _supervisor_process(Path(node.data) / _LOCK)
     if process is None:
         output.print_status(f"{node.id} is not running, so there is nothing to drain")
         return
@@ -181,14 +182,17 @@ def check(
         )
 
 
-def _node_process(lock: Path) -> int | None:
-    """Return the PID in the lock file if it belongs to a running node process."""
+def _supervisor_process(lock: Path) -> int | None:
+    """Return the PID of the supervisor, if the lock file names a running node process."""
     try:
         process = int(lock.read_text(encoding="ascii"))
-        arguments = Path(f"/proc/{process}/cmdline").read_bytes().split(b"\0")
+        parent = int(Path(f"/proc/{process}/stat").read_bytes().rpartition(b")")[2].split()[1])
+        node, supervisor = (
+            Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0") for pid in (process, parent)
+        )
     except (OSError, ValueError):
         return None
-    return process if _NODE_MODULE in arguments else None
+    return parent if _NODE_MODULE in node and _SUPERVISOR_MODULE in supervisor else None
 
 
 def _unverified_ssl_context() -> ssl.SSLContext:
@@ -216,15 +220,20 @@ async def _wait_until_drained(node: NodeConfig, *, within_s: float) -> None:
                 return {}
             return answer
 
-        async def is_empty() -> bool | None:
-            answer = await readiness()
-            return (answer.get("draining") and answer.get("empty")) or None
+        clock = asyncio.get_running_loop().time
+        responded_s = clock()
 
-        async def has_other_leader() -> bool | None:
-            return (await readiness()).get("leader") not in (node.id, None) or None
+        async def handed_over() -> dict[str, Any] | None:
+            nonlocal responded_s
+            answer = await readiness()
+            if "handed_over" in answer:
+                responded_s = clock()
+            # A node that is still loading, or that runs outside its cluster, has nothing to drain.
+            is_over = answer.get("handed_over") or clock() - responded_s > _SILENCE_S
+            return answer if is_over else None
 
         try:
-            await poll_until(is_empty, what=f"{node.id} to drain", within_s=within_s)
+            answer = await poll_until(handed_over, what=f"{node.id} to drain", within_s=within_s)
         except PollTimeout as error:
             raise Failure(
                 "the drain did not finish in time",
@@ -234,12 +243,10 @@ async def _wait_until_drained(node: NodeConfig, *, within_s: float) -> None:
                     "one stops"
                 ),
             ) from None
+    if answer.get("draining") and answer.get("empty"):
         output.print_status(f"{node.id} is drained")
-        try:
-            await poll_until(
-                has_other_leader, what="another node to become leader", within_s=_LEADERSHIP_S
-            )
-        except PollTimeout:
-            output.print_status(
-                f"{node.id} is still the leader; the other voters elect a new one when it stops"
-            )
+    else:
+        reasons = answer.get("reasons", ["it does not respond"]) or ["no other node takes work"]
+        output.print_status(f"{node.id} stops without a full drain: {'; '.join(reasons)}")
+    if answer.get("leader") == node.id:
+        output.print_status(f"{node.id} is still the leader, and remains so until it stops")

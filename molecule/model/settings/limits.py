@@ -114,7 +114,11 @@ class Limits(Settings):
     http_idle_ms_max: int = 75_000
     """How long an idle connection stays open. Keep it above the load balancer's idle timeout."""
     http_stop_ms_max: int = 5_000
-    """Time that open requests get to finish when the gateway stops."""
+    """Time that a stopping gateway gets to send its last responses, after `stop_drain_ms_max`."""
+    http_linger_ms: int = 2_000
+    """How long a stopping node that has callers still accepts connections and keeps idle ones open.
+    Keep it above the time that the load balancer needs to notice a failing `/readyz`.
+    """
     http_small_body_bytes_max: int = 256 * 1024
     """Size of the body of an operator's request, such as a pause or a retry."""
     signal_body_bytes_max: int = 1024 * 1024
@@ -317,7 +321,9 @@ class Limits(Settings):
 
     # ---- Cluster operations
     stop_drain_ms_max: int = 8_000
-    """Time that a stopping or stuck node has to hand its work to other nodes."""
+    """Time that a stopping or stuck node has to hand its work to other nodes, and to answer the
+    callers that wait for a result.
+    """
     drain_ms_default: int = 60_000
     """Timeout of a drain that sets none."""
     drain_ms_max: int = 86_400_000

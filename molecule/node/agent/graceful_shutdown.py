@@ -6,9 +6,10 @@ crashed.
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from typing import Protocol
 
+from molecule.cluster.state.cluster_state import Node
 from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits
 from molecule.model.errors import MoleculeError, NoLeader, OutcomeUnknown
@@ -66,6 +67,8 @@ class GracefulShutdown:
         wait_until_drained: WaitUntilDrained,
         leadership: Leadership,
         limits: Limits,
+        lease_s: float = 5.0,
+        nodes: Callable[[], Iterable[Node]] | None = None,
         flush_audit_log: Callable[[], Awaitable[None]] | None = None,
         flush_state: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
@@ -76,9 +79,22 @@ class GracefulShutdown:
         self._wait_until_drained = wait_until_drained
         self._leadership = leadership
         self._limits = limits
+        self._lease_s = lease_s
+        self._nodes = nodes
+        self._drain_until_s: float | None = None
+        """The deadline of the drain, once it is committed. A second run does not extend it."""
+        self._is_free = False
+        self._leader_seen_s = 0.0
+        self.is_handed_over = False
+        """Whether `run_early` has done all that it can."""
         self.not_leading = asyncio.Event()
         """An event that is set while this node is not the leader."""
         self.not_leading.set()
+
+    @property
+    def is_draining(self) -> bool:
+        """Whether the drain is committed, which the agent learns only from a later heartbeat."""
+        return self._drain_until_s is not None
 
     def role_changed(self, *, is_leader: bool) -> None:
         """Record whether this node is now the leader."""
@@ -86,6 +102,12 @@ class GracefulShutdown:
             self.not_leading.clear()
         else:
             self.not_leading.set()
+
+    async def run_early(self) -> None:
+        """Hand over while the gateway still serves, if another node can run its callers' work."""
+        if self._nodes is None or any(node.is_schedulable for node in self._other_nodes()):
+            await self.run()
+        self.is_handed_over = True
 
     async def run(self) -> None:
         """Drain the node and transfer leadership. Returns when the node may stop."""
@@ -110,7 +132,36 @@ class GracefulShutdown:
         if self._flush_audit_log is not None:
             await self._flush_audit_log()
 
+    def _other_nodes(self) -> list[Node]:
+        return [node for node in self._nodes() if node.id != self._node] if self._nodes else []
+
     async def _drain(self) -> None:
+        with contextlib.suppress(MoleculeError, TimeoutError):
+            if self._drain_until_s is None:
+                await self._request_drain()
+            async with asyncio.timeout_at(self._drain_until_s), asyncio.TaskGroup() as group:
+                draining = group.create_task(self._wait_until_all_drained())
+                await self._wait_while_progress_is_possible(draining)
+                draining.cancel()
+
+    async def _wait_until_all_drained(self) -> None:
+        await self._wait_until_drained(is_free=self._is_free)
+        # Nodes that stop at the same time need this voter to commit the results of their effects.
+        while any(  # noqa: ASYNC110
+            node.is_up and node.drain_life and node.held for node in self._other_nodes()
+        ):
+            await asyncio.sleep(_PAUSE_S)
+
+    async def _wait_while_progress_is_possible(self, draining: asyncio.Task[None]) -> None:
+        """Wait for the task, unless there is no leader for so long that all work has stopped."""
+        clock = asyncio.get_running_loop().time
+        while not (await asyncio.wait([draining], timeout=_PAUSE_S))[0]:
+            if self._leadership.has_live_leader():
+                self._leader_seen_s = clock()
+            elif clock() - self._leader_seen_s > self._lease_s:
+                return
+
+    async def _request_drain(self) -> None:
         limits = self._limits
         drain = c.DrainNode(
             node=self._node,
@@ -118,12 +169,11 @@ class GracefulShutdown:
             timeout_ms=limits.stop_drain_ms_max,
             actor=c.Actor(kind="node", name=self._node),
         )
-        with contextlib.suppress(MoleculeError, TimeoutError):
-            result = await self._propose(c.Command(version=1, drain_node=drain))
-            drained = result.outcomes[0]
-            is_free = isinstance(drained, Applied) and drained.value == 0
-            async with asyncio.timeout(limits.stop_drain_ms_max / 1000 + _FINAL_ACK_S):
-                await self._wait_until_drained(is_free=is_free)
+        result = await self._propose(c.Command(version=1, drain_node=drain))
+        drained = result.outcomes[0]
+        self._is_free = isinstance(drained, Applied) and drained.value == 0
+        self._leader_seen_s = asyncio.get_running_loop().time()
+        self._drain_until_s = self._leader_seen_s + limits.stop_drain_ms_max / 1000 + _FINAL_ACK_S
 
     async def _propose(self, command: c.Command) -> GroupResult:
         """Propose `command`, retrying for longer while a leader is reachable.

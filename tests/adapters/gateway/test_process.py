@@ -74,7 +74,7 @@ class Node:
             http=f"127.0.0.1:{self.port}",
             tls=self.authority.files,
             admin_token_file="unused",
-            limits=Limits(http_bind_ms_max=200),
+            limits=Limits(http_bind_ms_max=200, stop_drain_ms_max=500, http_linger_ms=200),
         )
         return {
             **os.environ,
@@ -205,6 +205,21 @@ async def test_gateway_that_stops_during_a_call_reports_an_unknown_outcome(
     await server.stop()
 
     assert (answer.status_code, answer.json()["definite"]) == (504, False)
+
+
+async def test_a_draining_gateway_serves_a_kept_connection_and_then_closes_it(node: Node) -> None:
+    server = await node.serve_door()
+    gateway = await node.start_gateway()
+    async with node.http() as http:
+        assert "connection" not in (await http.get("/livez")).headers
+        gateway.send_signal(signal.SIGUSR1)
+        async with asyncio.timeout(60):
+            while "connection" not in (await http.get("/livez")).headers:
+                pass
+        answer = await http.post("/api/v1/executions?wait=60s", json={"process": "echo"})
+    await server.stop()
+
+    assert (answer.json()["state"], answer.headers["connection"]) == ("COMPLETED", "close")
 
 
 async def test_gateway_without_a_node_process_lives_but_is_not_ready(node: Node) -> None:

@@ -81,7 +81,7 @@ def node(folder: Path) -> int:
             return int(code)
         case ["wait"]:
             # Block the signal, so that it stays pending if it arrives early.
-            signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
+            signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM, signal.SIGUSR1})
             # If the test made this file a pipe, the write blocks until the test reads it.
             (folder / "waits").write_text("now", encoding="utf-8")
             signal.sigwait({signal.SIGTERM})

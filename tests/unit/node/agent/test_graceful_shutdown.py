@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Sequence
+from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
@@ -159,3 +160,46 @@ async def test_the_audit_log_is_flushed_during_and_after_the_drain() -> None:
         flush_audit_log=flush,
     ).run()
     assert steps == ["flush", "drained", "flush"]
+
+
+def a_shutdown(wait_until_drained, *, log=None, **more):
+    return GracefulShutdown(
+        node="n1",
+        life="a life",
+        forwarder=log or Log(2),
+        wait_until_drained=wait_until_drained,
+        limits=Limits(stop_drain_ms_max=3_600_000),
+        **{"leadership": Follower(), **more},
+    )
+
+
+async def test_a_drain_that_loses_its_leader_ends_after_one_lease() -> None:
+    async def never(*, is_free):
+        await asyncio.Event().wait()
+
+    async with asyncio.timeout(60):
+        await a_shutdown(never, leadership=Follower(hears=False), lease_s=0.01).run()
+
+
+@pytest.mark.parametrize("has_other_node", [True, False])
+async def test_only_a_node_that_has_a_successor_drains_before_its_gateway_stops(has_other_node):
+    drains = []
+
+    async def drained(*, is_free):
+        drains.append(is_free)
+
+    other = SimpleNamespace(id="n2", is_schedulable=has_other_node, is_up=False)
+    shutdown = a_shutdown(drained, nodes=lambda: [other])
+    await shutdown.run_early()
+    assert (shutdown.is_handed_over, shutdown.is_draining) == (True, has_other_node)
+    assert len(drains) == has_other_node
+
+
+async def test_a_voter_stays_until_the_nodes_that_stop_with_it_have_drained() -> None:
+    other = SimpleNamespace(id="n2", is_up=True, drain_life="its life", held={"e1"})
+
+    async def drained(*, is_free):
+        asyncio.get_running_loop().call_later(0.01, other.held.clear)
+
+    await a_shutdown(drained, nodes=lambda: [other]).run()
+    assert not other.held

@@ -23,6 +23,7 @@ def test_node_is_ready_once_somebody_leads_and_knows_it() -> None:
         "started": True,
         "draining": False,
         "empty": False,
+        "handed_over": False,
         "formed": True,
         "current": True,
         "reasons": [],
