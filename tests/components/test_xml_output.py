@@ -78,7 +78,7 @@ def test_xslt_output_is_not_quoted_by_default():
     assert request(POST, result)["headers"]["Content-Type"] == "application/xml"
 
 
-def test_lint_reports_quoting_exponents_and_uneven_lines():
+def test_lint_reports_quoting_and_uneven_lines():
     def lint(first, format_="text"):
         return warnings(f"{{id: t, {first}}}, {{id: w, {WRITE}.out, format: {format_}}}")
 
@@ -87,10 +87,6 @@ def test_lint_reports_quoting_exponents_and_uneven_lines():
     post = "{id: t, %s}, {id: p, %s}"
     assert "quoted" in warnings(post % (transform("a", method="text"), POST))
     assert "quoted" not in warnings(post % (transform("a"), POST))
-    assert "exponent" in lint(transform("sum(//a)"))
-    assert "exponent" in lint(transform("a * b"))
-    assert "exponent" not in lint(transform("format-number(sum(//a), ''0.00'')"))
-    assert "exponent" not in lint(transform("order-number/*")) + lint(transform("sum(a)", "2.0"))
     fixed = "fixed_width, layout: {columns: [{name: a, width: 1}]%s}"
     assert "in bytes" in lint(transform("a"), fixed % "")
     assert "in bytes" not in lint(transform("a"), fixed % ", widths: bytes")

@@ -9,13 +9,7 @@ from molecule.definition.process.model import OutputMode, ProcessDefinition, Ste
 from molecule.definition.syntax.findings import Findings
 from molecule.formats.records import VARIABLE_WIDTH_CHARSETS
 
-_VERSION_1: Final = re.compile(r"""\A[^>]*\bversion\s*=\s*["']1\.0["']""")
 _PROLOG_OR_COMMENT: Final = re.compile(r"<!--.*?-->|<[?!][^>]*>", re.DOTALL)
-_EXPRESSION: Final = re.compile(r"""\bselect\s*=\s*(?:"([^"]*)"|'([^']*)')|\{([^{}<]*)\}""")
-_STRING: Final = re.compile(r"""'[^']*'|"[^"]*["]""")
-_ARITHMETIC: Final = re.compile(
-    r"(?<![\w-])(?:sum|number|round|floor|ceiling)\s*\(|[\w)\]](?:\s*[*+]|\s+(?:div|-)\s)"
-)
 _NOT_XML: Final = re.compile(r"""output\s[^>]*method\s*=\s*["'](?:text|html|json)""")
 
 
@@ -28,13 +22,6 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
 
     steps = list(definition.all_steps())
     for step in steps:
-        if expression := _unformatted_number(_stylesheet(step)):
-            advise(
-                step,
-                f"this XSLT 1.0 stylesheet computes `{expression}`, and a result of a million or "
-                "more is written with an exponent, such as 1.2500015E6",
-                "write computed numbers with format-number(..., '0.00')",
-            )
         if _has_uneven_lines(step):
             advise(
                 step,
@@ -51,15 +38,6 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
 def _stylesheet(step: StepNode) -> str:
     stylesheet = step.config.anything("xslt") if "xslt" in step.config else None
     return _PROLOG_OR_COMMENT.sub("", getattr(stylesheet, "text", ""))
-
-
-def _unformatted_number(xslt: str) -> str:
-    if _VERSION_1.match(xslt):
-        for expression in map("".join, _EXPRESSION.findall(xslt)):
-            code = _STRING.sub("", expression)
-            if "format-number" not in code and _ARITHMETIC.search(code):
-                return " ".join(expression.split())[:60]
-    return ""
 
 
 def _written_format(step: StepNode) -> str | None:

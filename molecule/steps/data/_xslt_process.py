@@ -7,6 +7,7 @@ import json
 import resource
 import signal
 import sys
+from contextlib import suppress
 from functools import lru_cache
 from typing import Any, Final
 
@@ -28,7 +29,7 @@ class _Saxon:
     def respond(self, request: dict[str, Any]) -> dict[str, str]:
         stage, executable = "xslt", None
         try:
-            compiled = self._compiled(request["xslt"])
+            compiled = self._compiled(request["xslt"], request["adapted"])
             if request["xml"] is None:
                 return {"result": ""}
             stage = "from"
@@ -50,7 +51,11 @@ class _Saxon:
             return {"field": stage, "error": f"the result exceeds {_RESULT_LENGTH_MAX} characters"}
         return {"result": result or ""}
 
-    def _compile(self, text: str) -> Any:
+    def _compile(self, text: str, adapted: str | None) -> Any:
+        if adapted is not None:
+            # An error must quote the user's own text, which may also be valid by itself.
+            with suppress(saxonche.PySaxonApiError):
+                return self._compiler.compile_stylesheet(stylesheet_text=adapted, encoding="utf-8")
         return self._compiler.compile_stylesheet(stylesheet_text=text, encoding="utf-8")
 
     def _atomic(self, type_: str, text: str) -> Any:

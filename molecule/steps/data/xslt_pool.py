@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import IO, Final, cast
 
 from molecule.expression.expression import data_error
+from molecule.formats.xml.plain_numbers import with_plain_numbers
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.support import child_processes
@@ -29,6 +30,7 @@ def transform(
     A parameter is the name of an XSD type and a value's text.
     """
     request = {"xslt": xslt, "xml": xml, "parameters": parameters, "time_ms": time_ms}
+    request["adapted"] = with_plain_numbers(xslt)
     with _SLOTS:
         process = _take()
         requests, responses = cast("tuple[IO[bytes], ...]", (process.stdin, process.stdout))

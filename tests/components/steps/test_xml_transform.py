@@ -99,3 +99,40 @@ def test_a_version_contains_its_stylesheet():
 def test_lint_reports_an_unusable_stylesheet(body, error):
     (finding,) = build({"schemas/t.xslt": sheet(body).encode()} if body else {}).findings
     assert error in str(finding)
+
+
+AMOUNTS = "<a><b>1250000</b><b>1.5</b><c>1E7</c></a>"
+
+
+@pytest.mark.parametrize(
+    ("body", "expected"),
+    [
+        (value_of("sum(//b)"), "1250001.5"),
+        (value_of("-//b * 1000000000000000000"), "-1250000000000000000000000"),
+        (value_of("//b[2] div 100000000"), "0.000000015"),
+        (value_of("concat('EUR, (', sum(//b), ')')"), "EUR, (1250001.5)"),
+        (value_of("translate(sum(//b), '.', ',')"), "1250001,5"),
+        (value_of("substring(sum(//b), 1, 3)") + value_of("string-length(//b * 1)"), "1257"),
+        (value_of("//c") + value_of("//b[string() = concat(1, '.5')]"), "1E71.5"),
+        (value_of("format-number(sum(//b), '#,##0.00')"), "1,250,001.50"),
+        (value_of("1 div 0 > 1") + value_of("number('x')") + value_of("//none"), "trueNaN"),
+        (f'<xsl:variable name="v" select="sum(//b)"/>{value_of("$v + 1")}', "1250002.5"),
+        (value_of("concat(for $x in 1, $y in 2 return $x + $y, '!')"), "3!"),
+    ],
+)
+def test_version_1_writes_numbers_without_an_exponent(body, expected):
+    assert transform(sheet(body, version="1.0"), AMOUNTS) == expected
+
+
+def test_version_1_writes_plain_numbers_in_attributes_and_in_its_short_form():
+    copy = '<xsl:copy-of select="sum(//b)"/><xsl:copy-of select="//c"/>'
+    expected = '<t n="{x} 1250001.5 }">1250001.5<c>1E7</c></t>'
+    attribute = """n="{{x}} {sum(//b)} {'}'}" """
+    namespace = 'xmlns:xsl="http://www.w3.org/1999/XSL/Transform"'
+    for xslt in (
+        '<?xml version="1.0" encoding="ISO-8859-1"?>'
+        + sheet(f"<t {attribute}>{copy}</t>", "", "1.0"),
+        f'<t {attribute} xsl:version="1.0" {namespace}>{copy}</t>',
+    ):
+        assert transform(xslt, AMOUNTS).endswith(expected)
+    assert transform(sheet(value_of("sum(//b)"), version="2.0"), AMOUNTS) == "1.2500015E6"
