@@ -78,6 +78,7 @@ async def run(server, link, count, fields):
         (UPSERT, 20_000, 24),
         (UPSERT | {"exactly_once": True}, 20_000, 29),
         (UPDATE | {"exactly_once": True}, 200, 14),
+        (UPDATE, 200, 425),
     ],
 )
 async def test_a_load_takes_few_round_trips_with_its_login(

@@ -8,6 +8,7 @@ import pytest
 import pytest_asyncio
 
 from molecule.component.contract import RowKeys
+from molecule.connectors.sql.dialects.postgresql import pipeline
 from molecule.connectors.sql.prepared.session import Session
 from molecule.connectors.support.pools import callers
 from molecule.data.batches.contract import refused_rows
@@ -96,8 +97,8 @@ async def test_repeated_calls_need_few_round_trips(client, server):
     assert await round_trips(client, lambda n: write(client, {"id": n, "price": 2})) == 1
     assert await round_trips(client, lambda n: write(client, {"id": n})) == 1
     assert await round_trips(client, lambda n: query(client, BY_ID, id=n)) == 1
-    assert await round_trips(client, lambda n: execute(client, update, id=n)) == 3
-    assert await round_trips(client, lambda n: write(client, {"id": -n}, insert)) == 3
+    assert await round_trips(client, lambda n: execute(client, update, id=n)) == 2
+    assert await round_trips(client, lambda n: write(client, {"id": -n}, insert)) == 2
     assert (await stored(server))[2:] == [(-10, None), (1, 1), (10, 3), (11, 3), (12, 3)]
     assert await execute(client, update, id=99) == 0
     assert (await write(client, ROW)).detail.endswith(": 1")
@@ -241,6 +242,40 @@ async def test_a_delayed_write_is_undone_and_fenced_again(client, server, monkey
     assert await stored(server) == [(1, 1)]
 
 
+async def test_a_write_is_skipped_if_the_begin_that_travels_with_it_fails(
+    client, server, monkeypatch
+):
+    insert, parse = operation("insert"), pipeline._parse
+    for key in (2, 3):
+        await write(client, {**ROW, "id": key}, insert)
+    with monkeypatch.context() as patch:
+        cancelled = "DO $$ BEGIN RAISE query_canceled; END $$"
+        patch.setattr(
+            pipeline, "_parse", lambda name, sql: parse(name, cancelled if sql == "BEGIN" else sql)
+        )
+        with pytest.raises(StepError) as raised:
+            await write(client, {**ROW, "id": 4}, insert)
+    assert raised.value.error_class is ErrorClass.TRANSIENT_DEFINITE
+    await write(client, {**ROW, "id": 5}, insert)
+    assert [key for key, _ in await stored(server)] == [1, 2, 3, 5]
+
+
+async def test_a_write_that_loses_its_lease_before_the_commit_is_undone(client, server):
+    insert, checks = operation("insert"), []
+
+    def fence():
+        checks.append(None)
+        if len(checks) > 1:
+            raise StaleToken("the lease has ended")
+
+    for key in (2, 3):
+        await write(client, {**ROW, "id": key}, insert)
+    with pytest.raises(StaleToken):
+        await write(client, {**ROW, "id": 4}, insert, fence=fence)
+    await write(client, {**ROW, "id": 5}, insert)
+    assert [key for key, _ in await stored(server)] == [1, 2, 3, 5]
+
+
 async def test_a_lock_timeout_is_definite(client, server):
     async with server.client() as other, other.transaction():
         await other.execute("UPDATE t SET price = 3")
@@ -290,6 +325,6 @@ async def test_exactly_once_respects_single_keys_and_group_keys(client, server):
     keys = RowKeys("e1/it", tuple(f"e1/it/{number}" for number in range(20)))
     batch_call = replace(a_call(timeout_s=60), row_keys=keys)
     await step.perform_rows(client, Rows.of_values([ROW] * 20), batch_call)
-    assert await round_trips(client, lambda n: write_once(n, n)) == 4
+    assert await round_trips(client, lambda n: write_once(n, n)) == 3
     assert [await write_once(execution, 99) for execution in (1, 11)] == [1, 1]
     assert await stored(server) == [(1, 12)]

@@ -133,9 +133,11 @@ class Session:
         self, write: Callable[[], Awaitable[_Result | None]]
     ) -> _Result | None:
         """Run the fencing check and a write, and then commit, unless the write returns None."""
-        await self.driver.execute("BEGIN")
         self.call.before_send()
+        pipeline_of(self.connection).defer_begin()
         result = await write()
+        # The server ends an idle transaction, which bounds the delay between this check and COMMIT.
+        self.call.before_send()
         self.is_committing = result is not None
         await self.driver.execute("COMMIT" if self.is_committing else "ROLLBACK")
         return result
@@ -202,6 +204,7 @@ class Session:
 
     async def _roll_back(self) -> None:
         await self.connection.rollback()
+        await pipeline_of(self.connection).flush()  # BEGIN may still be queued.
         if self.driver.is_in_transaction():
             await self.driver.execute("ROLLBACK")
 

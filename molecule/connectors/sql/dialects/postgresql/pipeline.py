@@ -68,7 +68,7 @@ class Pipeline:
         self._packets: list[bytes] = []
         self._names: dict[str, bytes] = {}
         self._parsed: set[str] = set()
-        self._is_beginning = self._is_begin_queued = False
+        self._is_beginning = self._is_begin_queued = self._joins_request = False
         self._expected: list[Query] = []
         self._read_ahead: dict[Query, Result] = {}
         self._recorded: list[Result] | None = None
@@ -87,6 +87,15 @@ class Pipeline:
         if commits:
             self._packets.append(_SYNC)
         return self._enqueue(query)
+
+    def defer_begin(self) -> None:
+        """Queue BEGIN for a caller that ends the transaction on the driver itself.
+
+        If a prepared statement follows, no Sync message separates the two. The server then skips
+        that statement if BEGIN fails, so it cannot commit by itself.
+        """
+        self.defer(Query("BEGIN"))
+        self._is_begin_queued = self._joins_request = True
 
     def defer_parse(self, prepared: Any) -> tuple[Result, Result]:
         """Queue a new parse of a driver's statement, and return its old and new descriptions."""
@@ -169,30 +178,36 @@ class Pipeline:
 
     async def _request(self, name: str, *arguments: Any, **options: Any) -> Any:
         # If BEGIN failed, a statement that follows it would commit by itself.
-        if self._is_begin_queued and name != "prepare":
+        is_joined = self._joins_request and name == "bind_execute" and _SYNC not in self._packets
+        if self._is_begin_queued and name != "prepare" and not is_joined:
             await self.flush()
         request = partial(getattr(self._protocol, name), *arguments, **options)
-        return await (self._carry(request) if self._queue else request())
+        return await (self._carry(request, is_joined=is_joined) if self._queue else request())
 
     def _intercept(self, protocol: Any) -> None:
         self._driver._protocol = protocol  # noqa: SLF001
 
     def _take(self) -> tuple[list[Result], list[bytes]]:
         taken = self._queue, [*self._packets, _SYNC]
-        self._queue, self._packets, self._is_begin_queued = [], [], False
+        self._queue, self._packets = [], []
+        self._is_begin_queued = self._joins_request = False
         self._intercept(self._protocol)
         return taken
 
-    async def _carry(self, request: Callable[[], Awaitable[Any]]) -> Any:
+    async def _carry(
+        self, request: Callable[[], Awaitable[Any]], *, is_joined: bool = False
+    ) -> Any:
         results, packets = self._take()
         if self._driver.is_closed() or self._protocol._is_cancelling():  # noqa: SLF001
             self._driver.terminate()
             raise ConnectionResetError("the connection is closed")
         transport = self._driver._transport  # noqa: SLF001
-        replies = _Replies(transport.get_protocol(), results, packets.count(_SYNC))
+        replies = _Replies(
+            transport.get_protocol(), results, packets.count(_SYNC), is_joined=is_joined
+        )
         transport.set_protocol(replies)
         try:
-            transport.write(b"".join(packets))
+            transport.write(b"".join(packets[:-1] if is_joined else packets))
             outcome = await request()
         except Exception:
             if replies.error is None:
@@ -236,11 +251,16 @@ class Relay(asyncio.Protocol):
 
 
 class _Replies(Relay):
-    """Fills in the results, and passes on the bytes that follow them."""
+    """Fills in the results, and passes on the bytes that follow them.
 
-    def __init__(self, driver_protocol: Any, results: list[Result], syncs: int) -> None:
+    With `is_joined`, the only Sync is the driver's, so the last result or an error ends them.
+    """
+
+    def __init__(
+        self, driver_protocol: Any, results: list[Result], syncs: int, *, is_joined: bool
+    ) -> None:
         super().__init__(driver_protocol)
-        self.syncs = syncs
+        self.syncs, self._is_joined = syncs, is_joined
         self.error: Exception | None = None
         self._waiting = results[::-1]
         self._received = bytearray()
@@ -261,6 +281,9 @@ class _Replies(Relay):
 
     def _on_message(self, kind: bytes, body: bytes) -> None:
         match kind:
+            case b"E" if self._is_joined:
+                self.syncs, self.error = 0, _error(body, self._waiting[-1].query.sql)
+                self.driver_protocol.data_received(_message(kind, body))
             case b"D":
                 self._waiting[-1].rows.append(tuple(self._cells(body)))
             case b"t":
@@ -272,6 +295,8 @@ class _Replies(Relay):
                 self._decoders = [_DECODERS.get(oid, bytes.decode) for oid in _type_oids(body)]
             case b"C":
                 self._waiting.pop().tag = body[:-1].decode()
+                if self._is_joined and not self._waiting:
+                    self.syncs = 0
             case b"Z":
                 self.syncs -= 1
             case b"E" if self.error is None:
