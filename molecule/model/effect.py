@@ -97,3 +97,13 @@ class WriteKind(StrEnum):
     """It makes its target equal to its whole list."""
     UNKNOWN = "unknown"
     """It may do any of these."""
+
+
+PARTIAL_CODES: Final = frozenset({"partly_applied", "partly_refused"})
+"""The error codes of requests that the target has carried out in part."""
+
+
+def names_of_error(error_class: ErrorClass, code: str) -> set[str]:
+    """Return the names by which a `catch` or a `retry` can select an error."""
+    broader = ["error_in_body"] if code == "partly_refused" else []
+    return {error_class.value, code, *broader}

@@ -13,6 +13,7 @@ from molecule.model.effect import (
     CHANGES_RECORDED,
     COMPENSATION_PREFIX,
     KEYS_RESERVED,
+    PARTIAL_CODES,
     VARIABLES_SAVED,
     Effect,
 )
@@ -95,6 +96,7 @@ def summarise(events: Iterable[Mapping[str, Any]], *, refused_step: str = "") ->
     intents: dict[str, list[str]] = {}
     done: set[str] = set()
     unkeyed: set[str] = set()
+    partial: set[str] = set()
     for event in events:
         kind, facts = event["kind"], event["facts"]
         if kind == "intent" and facts["class"] == Effect.ONCE:
@@ -109,6 +111,7 @@ def summarise(events: Iterable[Mapping[str, Any]], *, refused_step: str = "") ->
                 del intents.get(facts["effect"], [])[-1:]
         elif kind == "step":
             _add_run(past, facts, refused_step)
+            partial.update([facts["step"]] if facts.get("error_code") in PARTIAL_CODES else ())
         elif kind == "imported":
             past.merge(_from_facts(facts["performed"]))
         elif kind == "taken_back":
@@ -118,7 +121,8 @@ def summarise(events: Iterable[Mapping[str, Any]], *, refused_step: str = "") ->
     past.keyed = frozenset(step for steps in intents.values() for step in steps) - unkeyed
     for key, steps in intents.items():
         for step in steps:
-            past.once.setdefault(step, {})[key] = key in done
+            # A request that was partly refused can be neither repeated nor left out.
+            past.once.setdefault(step, {})[key] = key in done and step not in partial
             past.affected[step] = None
     return past
 

@@ -4,12 +4,13 @@ import asyncio
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass
-from http import HTTPStatus
+from functools import partial
 from typing import Any, Final, Self
 
 from molecule.component.config import Config
 from molecule.component.contract import Request
 from molecule.component.spec import Field
+from molecule.connectors.http import bulk_responses
 from molecule.connectors.http.error_responses import BODY_ERROR, client_status_error, summarize
 from molecule.connectors.http.messages import HttpSender
 from molecule.connectors.http.protocol_errors import Refusal, find_refusal, may_report_error
@@ -54,6 +55,7 @@ FIELDS: Final = {
 DEFAULTS: Final = {name: field.default for name, field in FIELDS.items()}
 RawResponse = tuple[int, Mapping[str, str], bytes]
 """The status, the headers and the content."""
+_PARTLY_REFUSED: Final = "partly_refused"
 _ON_LOOP_BYTES_MAX: Final = 16 * 1024
 _REASON_LENGTH_MAX: Final = 800
 
@@ -121,7 +123,11 @@ class BodyCheck:
             if not is_partial and evaluate(self.retry_if, body):
                 refusal = Refusal(BODY_ERROR, self._reason(body), is_transient=True)
             elif refusal is None and evaluate(self.error_if, body):
-                refusal = Refusal(BODY_ERROR, self._reason(body), is_partial=is_partial)
+                is_mixed = not is_partial and bulk_responses.accepts_some(
+                    request.body, status, body, partial(evaluate, self.error_if)
+                )
+                code = _PARTLY_REFUSED if is_mixed else BODY_ERROR
+                refusal = Refusal(code, self._reason(body), is_partial=is_partial)
         except StepError as error:
             if refusal is None:
                 raise unchecked_error(request, status, error.message) from None
@@ -158,10 +164,10 @@ def refusal_error(
     reason = client.redact_token(refusal.reason.encode()).decode()[:_REASON_LENGTH_MAX]
     if refusal.is_partial:
         reason += "; the rest of the request succeeded, so send only the failed part again"
-    elif status == HTTPStatus.MULTI_STATUS:
+    elif refusal.code == _PARTLY_REFUSED:
         reason += (
-            "; other items may have been accepted, and a repair would send them again; use "
-            "`item_results` to set only the refused items aside"
+            "; other items may have been accepted, so send only the refused ones again; "
+            "`item_results` sets only those aside"
         )
     return StepError(
         f"{request.target} -> {status} {reason}",

@@ -8,12 +8,11 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Final
 
-import orjson
-
 from molecule.component.config import Config
 from molecule.component.contract import FailedRecord, Receipt, Reply, Request, StepContext
 from molecule.component.spec import Field
 from molecule.connectors.http.body_errors import body_expression, evaluate
+from molecule.connectors.http.bulk_responses import count_items
 from molecule.connectors.http.error_responses import summarize
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
@@ -158,15 +157,5 @@ class ItemResults:
 def unconfirmed(reply: Reply, request: Request, advice: str) -> Reply:
     """Return the reply to a write whose status 207 the step does not examine."""
     warning = f"; warning: status 207 means that some items may have been refused; {advice}"
-    receipt = Receipt(_count_items(request.body.get("content")), 0)
+    receipt = Receipt(count_items(request.body.get("content")), 0)
     return replace(reply, detail=reply.detail + warning, receipt=receipt)
-
-
-def _count_items(content: Any) -> int:
-    """Return the length of the list that a JSON body is or wraps, and otherwise 1."""
-    try:
-        body = orjson.loads(content)
-    except orjson.JSONDecodeError:
-        return 1
-    values = body.values() if isinstance(body, dict) else [body]
-    return max((len(value) for value in values if isinstance(value, list) and value), default=1)

@@ -3,6 +3,7 @@
 import hashlib
 
 from molecule.data.codec import payload
+from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import StepNote
 from molecule.engine.state.frames import Effects, Paused, Running, Streamed
 from molecule.engine.state.run_state import Run
@@ -47,6 +48,13 @@ def record(run: Run, frame: Running | Streamed | Effects | Paused) -> None:
         frame.detail,
         _read_digest(run, frame) if node.path in run.process.definition.rereads.reads else "",
     )
+    run.record_in_timeline(frame.sequence, node, note)
+
+
+def record_failure(run: Run, frame: Effects, failure: Failure) -> None:
+    """Add an entry for a failure that a repair must find. The step's entry has only the last."""
+    node = frame.node
+    note = StepNote(node.path, node.type, run.now_ms, 0, 0, 0, 0, failure.message, failure.code)
     run.record_in_timeline(frame.sequence, node, note)
 
 

@@ -91,7 +91,7 @@ from molecule.engine.state.run_state import Run
 from molecule.engine.windowing import progress, windows
 from molecule.formats.reported_rows import LocatedReply
 from molecule.model.document import Document, count_documents, is_batch
-from molecule.model.effect import Effect, ErrorClass
+from molecule.model.effect import PARTIAL_CODES, Effect, ErrorClass
 from molecule.model.records.journal import Kind
 from molecule.model.records.record_keys import Ending, Refusal, Verdict
 from molecule.model.runtime.execution_states import WaitReason
@@ -602,6 +602,9 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
     if is_once and not retries.is_certainly_not_done(failure, sent=event.sent):
         _mark_in_doubt(run, frame, is_fresh=True)
         return
+    if is_once and failure.code in PARTIAL_CODES:
+        _on_partly_done(run, frame, failure)
+        return
     if is_once:
         run.confirm(frame.key, "failed_definitely")
     frame.may_be_done |= failure.error_class is ErrorClass.TRANSIENT_UNKNOWN
@@ -865,6 +868,17 @@ def _start_request(run: Run, frame: Effects, document: Document, request: Reques
         _resolve(run, frame, intent)
     else:
         send(run, frame)
+
+
+def _on_partly_done(run: Run, frame: Effects, failure: Failure) -> None:
+    """Fail a `once` request that has had a part of its effect, so that nothing sends it again."""
+    run.confirm(frame.key, "sent")
+    record_keys.report(run, frame, Ending.PARTIAL)
+    timeline.record_failure(run, frame, failure)
+    operation_progress.count_result(run, frame)
+    joint_writes.share(run, frame, failure)
+    if not frame.sequence.dropped and _fail_document(run, frame, _current(frame), failure):
+        proceed(run, frame)
 
 
 def _fail_document(run: Run, frame: Effects, document: Document, failure: Failure) -> bool:

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from molecule.data.batches.contract import refused_rows
 from molecule.data.codec import payload
-from molecule.model.effect import Blame, ErrorClass
+from molecule.model.effect import PARTIAL_CODES, Blame, ErrorClass, names_of_error
 from molecule.model.errors import StepError
 from molecule.model.runtime import error_details
 from molecule.model.runtime.failure_causes import cause_of
@@ -28,6 +28,8 @@ CERTAINLY_NOT_DONE: Final = frozenset(
 """Error classes which mean that the effect was rejected, by the target system or before sending."""
 OUTPUT_ERROR_CODE: Final = "output"
 """The request succeeded, but its response could not be applied to the document."""
+APPLIED_CODES: Final = PARTIAL_CODES | {OUTPUT_ERROR_CODE}
+"""The codes of requests that have had an effect although their step failed."""
 _REFUSED_LIMITS: Final = frozenset({"too_large"})
 """Codes of the class `limit` for a refused request. Other limits may concern its response."""
 
@@ -72,7 +74,7 @@ class Failure:
 
     def matches(self, wanted: Iterable[str]) -> bool:
         """Return True if this failure's class or code is in `wanted`."""
-        return any(name in (self.error_class.value, self.code) for name in wanted)
+        return not names_of_error(self.error_class, self.code).isdisjoint(wanted)
 
     def to_dict(self) -> dict[str, Any]:
         """Return the failure as checkpoints store it. `as_variable` turns this into `$error`."""

@@ -17,7 +17,7 @@ from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import step_outcomes
 from molecule.engine.flow.step_contexts import EMPTY
-from molecule.engine.protocol.failures import OUTPUT_ERROR_CODE, Failure
+from molecule.engine.protocol.failures import APPLIED_CODES, Failure
 from molecule.engine.recovery import version_checks
 from molecule.engine.state.execution_variables import Phase
 from molecule.engine.state.frames import (
@@ -36,7 +36,7 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.run_state import Run
 from molecule.formats.reported_rows import LocatedReply
 from molecule.model.document import Document
-from molecule.model.effect import Effect
+from molecule.model.effect import PARTIAL_CODES, Effect
 from molecule.model.runtime.repair_profile import RAN_TO_END
 
 _IN_PROGRESS: Final = "was in the middle of a request that cannot be continued"
@@ -51,7 +51,9 @@ def on_failure(run: Run, sequence: Sequence, failure: Failure) -> None:
     if failure.step != node.path or (isinstance(inner, Scope) and not isinstance(inner, Streamed)):
         refuse(run, f"step {node.path} had already started to handle the error")
     elif isinstance(inner, Effects) and node.effect is Effect.ONCE and _was_answered(inner):
-        refuse(run, f"the request of step {node.path} succeeded, but its response was not stored")
+        is_partial = failure.code in PARTIAL_CODES
+        outcome = " in part" if is_partial else ", but its response was not stored"
+        refuse(run, f"the request of step {node.path} succeeded{outcome}")
     elif node.spec.returns:
         refuse(run, f"step {node.path} had already returned some documents")
     elif run.raised or any(part.dropped for part in walk(run.roots[0])):
@@ -154,9 +156,9 @@ def _may_have_had_effect(run: Run, frame: Effects) -> bool:
 
 
 def _was_answered(frame: Effects) -> bool:
-    """Return whether the step failed over the response to a request that succeeded."""
+    """Return whether the step failed over the response to a request that has had an effect."""
     code = frame.failed.code if frame.failed is not None and frame.request is not None else ""
-    return code in (OUTPUT_ERROR_CODE, EMPTY)
+    return code in APPLIED_CODES or code == EMPTY
 
 
 def rewind(run: Run) -> int:

@@ -410,7 +410,11 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "partly_applied": (
         "the server refused part of a JSON-RPC batch or GraphQL mutation, and ran the rest",
-        "send only the failed part again, because a retry or redrive repeats the whole request",
+        "send only the failed part as a new input, because a repair would repeat the whole request",
+    ),
+    "partly_refused": (
+        "`error_if` failed a bulk request, although the response accepts some of its items",
+        "send only the refused items as a new input, and replace `error_if` with `item_results`",
     ),
     # Salesforce
     "api_reserve": (

@@ -7,7 +7,7 @@ from molecule.component.config import Config
 from molecule.component.data_flow import PASSES
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.model.effect import ErrorClass
+from molecule.model.effect import ErrorClass, names_of_error
 from molecule.model.errors import InvalidConfig
 
 _RETRIES_MAX: Final = 10
@@ -78,6 +78,6 @@ class Try(CoreCapabilities):
     def catch_for(self, error_class: ErrorClass, error_code: str) -> str | None:
         """Return the path that catches this error, such as `catch.0`, or None if none does."""
         for index, errors in enumerate(self._catches):
-            if not errors or error_class in errors or error_code in errors:
+            if not errors or not names_of_error(error_class, error_code).isdisjoint(errors):
                 return f"catch.{index}"
         return None

@@ -10,8 +10,8 @@ from pydantic import TypeAdapter
 
 from molecule.cluster.rules.executions import repairs
 from molecule.cluster.state.cluster_state import ClusterState, Version
-from molecule.engine.protocol.failures import OUTPUT_ERROR_CODE, is_refusal
-from molecule.model.effect import ErrorClass
+from molecule.engine.protocol.failures import APPLIED_CODES, is_refusal
+from molecule.model.effect import PARTIAL_CODES, ErrorClass
 from molecule.model.encoding.dead_letter_origin import decode_origin
 from molecule.model.errors import (
     Conflict,
@@ -77,9 +77,9 @@ def letter_of(row: DeadLetterRow) -> DeadLetter:
     return DeadLetter(
         stood_at=stood_at,
         failed_at=failed_at,
-        may_be_done=not is_refused or row.error_code == OUTPUT_ERROR_CODE,
+        may_be_done=not is_refused or row.error_code in APPLIED_CODES,
         is_bad_data=row.error_class == ErrorClass.DATA,
-        needs_review=row.error_code in ("change_may_repeat", "change_reverted"),
+        needs_review=row.error_code in ("change_may_repeat", "change_reverted", *PARTIAL_CODES),
         is_unreadable=is_unreadable,
         is_unsubmitted=is_unreadable and row.step == "trigger",
     )

@@ -4,6 +4,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
+from molecule.model.errors import MoleculeError
 from tests.fakes.billing import ALL, READ
 
 COMBINE = "{id: batch, type: combine, size: 3}"
@@ -140,3 +141,52 @@ async def test_an_item_that_the_next_run_has_delivered_is_not_sent_again(bank, k
     await bank.run()
     await bank.repair()
     assert sorted(bank.sent()) == ALL
+
+
+@pytest.mark.parametrize(
+    ("on_error", "state", "action"),
+    [
+        ("fail", "FAILED", "repair"),
+        ("fail", "FAILED", "retry"),
+        ("dead_letter", "COMPLETED", "repair"),
+    ],
+)
+async def test_error_if_never_makes_a_repair_repeat_accepted_items(bank, on_error, state, action):
+    await bank.apply(send(f"body: '${{rows}}', error_if: results.error, on_error: {on_error}"))
+    await bank.run(BATCH, state=state)
+    bank.refused = set()
+    outcome = await bank.node.bulk(action, {"process": "job"})
+    assert "must not happen twice" in str(outcome)
+    assert sorted(bank.sent()) == [3, 4]
+
+
+async def test_a_handler_for_errors_in_the_body_catches_a_partial_refusal(bank):
+    step = send("body: '${rows}', error_if: results.error")
+    handler = "{errors: [error_in_body], steps: [{id: end, type: stop}]}"
+    await bank.apply(f"{{id: all, type: try, body: [{step}], catch: [{handler}]}}")
+    await bank.run(BATCH)
+    assert sorted(bank.sent()) == [3, 4]
+
+
+@pytest.mark.parametrize(
+    "more", ["retry: {max: 2, errors: [error_in_body]}", "once_per: {batch: name}"]
+)
+async def test_a_partial_refusal_is_not_sent_again_by_a_retry_or_a_later_run(bank, more):
+    await bank.apply(send(f"body: '${{rows}}', error_if: results.error, {more}"))
+    await bank.run(BATCH, state="FAILED")
+    if "once_per" in more:
+        bank.refused = set()
+        await bank.run(BATCH, state="IN_DOUBT")
+    assert sorted(bank.sent()) == [3, 4]
+
+
+async def test_a_partial_refusal_stays_open_if_a_later_request_fails_otherwise(bank):
+    bank.refused = {1}
+    step = send("body: '${rows}', error_if: results.error, on_error: dead_letter")
+    await bank.apply("{id: each, type: split, path: batches}", step)
+    name = await bank.run({"batches": [BATCH, {}]})
+    assert "partly_refused" in await bank.dead_letters()
+    bank.refused = set()
+    with pytest.raises(MoleculeError, match="must not happen twice"):
+        await bank.node.retry(name)
+    assert sorted(bank.sent()) == ALL[1:]
