@@ -610,6 +610,9 @@ class _Builder:
                 )
             )
         sources = (self.files[path] for path in (file, *definition.calls))
+        refusals = tuple(transaction_checks.refusals(definition))
+        if refusals and language_versions.any_in_version_1([self.files[file]], self.limits):
+            refusals = ()  # The file is older than this check, even if it is new to the cluster.
         if definition.name in self.pinned and language_versions.any_in_version_1(
             sources, self.limits
         ):
@@ -646,7 +649,7 @@ class _Builder:
             differs_if_pinned=any(
                 each.value != each.default.release_0_5 for each in definition.omitted_settings
             ),
-            refusals=tuple(transaction_checks.refusals(definition)),
+            refusals=refusals,
         )
 
     def _gates(self, definition: ProcessDefinition) -> tuple[GatePolicy, ...]:

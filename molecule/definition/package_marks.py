@@ -6,7 +6,7 @@ that version's successor. The mark is not part of the version's ID. If two envir
 same files with different defaults, one gets a *reissued* package, which has another ID.
 
 Before release 0.7.0, `sql.replace` cascaded. A node marks a package that was stored by then in the
-same way when it reads it. Its successors do not inherit that mark.
+same way when it reads it. Its successors inherit the mark while they have such a step.
 """
 
 import hashlib

@@ -219,16 +219,19 @@ def reload_across_upgrade(folder: Path, settings: str) -> None:
         finalize(api)
         assert "table_rules" not in str(api.call("POST", APPLY, {"files": files}))
         assert reload(3) == "COMPLETED"
-        assert "table_rules" in str(api.call("POST", APPLY, {"files": commented(files, "edited")}))
-        assert reload(4) == "FAILED"
+        api.call("POST", APPLY, {"files": commented(files, "edited")})
+        assert reload(4) == "COMPLETED"
+        checked = RELOAD.replace("table: heads", "table: heads, table_rules: check")
+        api.call("POST", APPLY, {"files": files | {"processes/reload.yaml": checked}})
+        assert reload(5) == "FAILED"
         api.call("POST", "processes/reload/rollback", {"environment": "dev"})
-        assert reload(5) == "COMPLETED"
+        assert reload(6) == "COMPLETED"
 
 
-async def test_a_replacement_of_0_6_0_cascades_until_it_is_edited(tmp_path: Path) -> None:
+async def test_a_replacement_of_0_6_0_cascades_until_it_sets_table_rules(tmp_path: Path) -> None:
     async with postgresql_server.running() as server:
         await server.run("CREATE TABLE heads (id int PRIMARY KEY, run int)")
         await server.run("CREATE TABLE lines (id int REFERENCES heads ON DELETE CASCADE)")
         await asyncio.to_thread(reload_across_upgrade, tmp_path, server.settings())
         (rows,) = await server.run("SELECT run FROM heads JOIN lines USING (id)")
-    assert [run for (run,) in rows] == [5]
+    assert [run for (run,) in rows] == [6]

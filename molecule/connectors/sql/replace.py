@@ -69,12 +69,12 @@ from molecule.model.errors import InvalidConfig, StepError
                 default="fail",
             ),
             "table_rules": Field.choice(
-                "`check` fails if a foreign key would change a table that no later step fills, "
-                "and warns if a trigger keeps or discards rows. With `keep`, the rows that remain "
-                "keep their children in such a table. `strict` keeps those in all tables, and "
-                "fails instead of warning. `trust` only deletes and inserts.",
+                "`check`, the default, fails if a foreign key would change a table that no later "
+                "step fills, and warns if a trigger keeps or discards rows. With `keep`, the rows "
+                "that remain keep their children in such a table. `strict` keeps those in all "
+                "tables, and fails instead of warning. `trust` only deletes and inserts.",
                 ("check", "keep", "strict", "trust"),
-                default="check",
+                required=False,
             ),
             **target_table.FIELDS,
             **time_rules.FIELDS,
@@ -121,7 +121,7 @@ class SqlReplace(time_rules.DateOrderTraits, CoreCapabilities):
                 "if_empty: does not apply to `children`; use `when` to skip a parent without any"
             )
         self._if_empty = config.optional_text("if_empty") or ("clear" if source.where else "fail")
-        self._table_rules = config.text("table_rules")
+        self._table_rules = config.optional_text("table_rules")
         self.later_writes = ()
         self.needs_all_rows = not source.has_children
         self.reapplies_writes = True
@@ -136,6 +136,11 @@ class SqlReplace(time_rules.DateOrderTraits, CoreCapabilities):
         )
         self.clears_when_empty = is_shared and self._if_empty == "clear"
         self.runs_when_empty = self._if_empty == "fail" or self.clears_when_empty
+
+    @property
+    def table_rules(self) -> str:
+        """The step's setting, or its default, which is `cascade` in a process from before 0.7.0."""
+        return self._table_rules or ("cascade" if self.may_cascade else "check")
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Describe the rows of one document."""
@@ -172,9 +177,8 @@ class SqlReplace(time_rules.DateOrderTraits, CoreCapabilities):
             async for portion in _from_thread(read()):
                 async with self._target.transaction(client, call, portion.rows) as write:
                     notes += write.notes
-        rules = "cascade" if self.may_cascade else self._table_rules
         async with replacing(
-            client, self._target, call, rules, self.later_writes or ()
+            client, self._target, call, self.table_rules, self.later_writes or ()
         ) as replacement:
             await self._delete_old_rows(replacement, read)
             async for portion in _from_thread(read()):
@@ -184,7 +188,7 @@ class SqlReplace(time_rules.DateOrderTraits, CoreCapabilities):
             if self.needs_all_rows:
                 async for position, error in replacement.finish():
                     self._refuse(joint, position, error)
-            if self._table_rules != "trust":
+            if self.table_rules != "trust":
                 await replacement.check_stored(is_whole_table=not self._source.where)
             self._check_complete(joint)
             receipt = replacement.receipt

@@ -77,13 +77,15 @@ async def test_the_rows_of_a_parent_keep_their_children_and_lose_omitted_values(
 async def test_a_view_hides_no_foreign_key(db, way):
     await add_notes(db)
     await db.run("CREATE VIEW v AS SELECT * FROM t")
-    assert await replace(db, way, table="v") == ""
+    load = db.load(f"{way}, table: v", NEW)
+    assert (await load.outcome()).error == ""
+    assert ("would add them twice" in load.warnings) is (way == RELOAD)
     await assert_stored(db)
     assert await notes(db) == [1, 2]
 
 
 @only("mariadb")
-@each_way
+@pytest.mark.parametrize("way", [DEFAULT, REPLACE, SCOPED, RELOAD])
 async def test_a_foreign_key_that_the_user_cannot_see(db, way):
     await add_notes(db)
     await replace(db, way)  # Creates the effect ledger.
@@ -94,9 +96,23 @@ async def test_a_foreign_key_that_the_user_cannot_see(db, way):
         await db.run("DELETE FROM molecule_effects")
     db.settings = db.settings.replace("tester@", "narrow@")
     swapped = [NEW[0] | {"s": "x"}, NEW[1] | {"s": "a"}]
-    assert await replace(db, way, swapped) == ""
+    load = db.load(f"{way}, table: t", swapped)
+    assert (await load.outcome()).error == ""
     await assert_stored(db, swapped)
     assert await notes(db) == [1, 2]
+    assert ("would add them twice" in load.warnings) is (way in (DEFAULT, RELOAD))
+
+
+@only("mariadb")
+async def test_a_user_who_sees_the_whole_database_gets_no_warning(db):
+    ((name,),) = await db.run("SELECT database()")
+    await db.run(f"CREATE USER whole IDENTIFIED BY '{mariadb_server.PASSWORD}'")
+    await db.run(f"GRANT ALL ON {name}.* TO whole")
+    db.settings = db.settings.replace("tester@", "whole@")
+    for way in (DEFAULT, RELOAD):
+        load = db.load(f"{way}, table: t", NEW)
+        assert ((await load.outcome()).error, "twice" in load.warnings) == ("", False)
+        await assert_stored(db)
 
 
 @only("postgres", "mariadb")
@@ -326,3 +342,4 @@ async def test_a_version_of_an_earlier_release_cascades_with_a_warning(db, monke
     load = refill(db, STATEMENT, DEFAULT)
     assert await items_after(db, load) == [1, 2, 4]
     assert "the replacement cascades to" in load.warnings
+    assert await items_after(db, refill(db, STATEMENT, STRICT)) == [1, 1, 2, 2, 4, 4]

@@ -60,24 +60,31 @@ def test_a_step_that_cannot_join_is_refused(step, reason):
     assert reason in report(block, "input: [{}]", files=other).findings[0].what
 
 
-def steps_with(statement):
-    step = f"{{id: s, type: sql.execute, connection: store, statement: {statement}}}"
-    return f"steps: [{INSERT}, {step}]"
+def steps_with(statements):
+    steps = (
+        f"{{id: s{number}, type: sql.execute, connection: store, statement: {statement}}}"
+        for number, statement in enumerate(statements.split(";"))
+    )
+    return f"steps: [{INSERT}, {', '.join(steps)}]"
 
 
 @pytest.mark.parametrize(
-    ("statement", "errors", "warnings"),
+    ("language", "statement", "errors", "warnings"),
     [
-        ("rollback to a", 1, 1),
-        ("BEGIN", 0, 1),
-        ("START TRANSACTION", 0, 1),
-        ("COMMIT WORK", 0, 1),
-        ("BEGIN DELETE FROM t END", 0, 0),
+        (2, "SAVEPOINT a; rollback to a", 1, 2),
+        (2, "BEGIN; ROLLBACK", 1, 2),
+        (1, "BEGIN; ROLLBACK", 0, 2),
+        (2, "ROLLBACK", 0, 1),
+        (2, "BEGIN", 0, 1),
+        (2, "START TRANSACTION", 0, 1),
+        (2, "COMMIT WORK", 0, 1),
+        (2, "BEGIN DELETE FROM t END", 0, 0),
     ],
 )
-def test_only_a_false_rollback_stops_a_deployment(statement, errors, warnings):
+def test_only_a_false_transaction_stops_a_deployment(language, statement, errors, warnings):
+    process = f"molecule: {language}\nprocess: p\n{steps_with(statement)}"
     files = CONNECTIONS | {
-        "processes/p.yaml": f"molecule: 1\nprocess: p\n{steps_with(statement)}".encode(),
+        "processes/p.yaml": process.encode(),
         "environments/e.yaml": b"environment: e\nconnections: {store: {url: 'sqlite:////a.db'}}",
     }
     built = package.build(files, "e", REGISTRY)

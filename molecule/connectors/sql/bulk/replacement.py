@@ -299,7 +299,7 @@ async def replacing(
 ) -> AsyncIterator[Replacement]:
     """Start a replacement, and commit it after the block.
 
-    `table_rules` is the step's setting, or `cascade` in a version from before release 0.7.0.
+    `table_rules` is the step's setting, or `cascade` in a process from before release 0.7.0.
     """
     async with table.transaction(client, call, Rows(0)) as write:
         await check_transactional(write.writer)

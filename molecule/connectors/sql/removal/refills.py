@@ -18,6 +18,7 @@ from molecule.connectors.sql.removal.references import (
     if_permitted,
     read_references,
     read_unlisted,
+    sees_whole_database,
 )
 from molecule.model.effect import WriteKind
 
@@ -49,6 +50,8 @@ async def allow(
             protected.append(key._replace(may_act=True))
             continue
         refilled.append(key)
+    if not keeps_others:
+        await warn_of_hidden_children(writer, references, outcome.CHOICE)
     if undecided and references.keys:
         remedy = f"{references.remedy}; {outcome.CHOICE}"
         references = replace(references, remedy=remedy)
@@ -61,13 +64,25 @@ async def allow(
     )
 
 
+async def warn_of_hidden_children(writer: TableWriter, references: References, remedy: str) -> None:
+    """Warn that child rows may stay, although a writer that counts on a cascade adds them again.
+
+    Nearly every MySQL user lacks some database, but foreign keys rarely leave their own.
+    """
+    if references.may_be_hidden and references.keys and not await sees_whole_database(writer):
+        time_rules.warn(
+            f"warning: the user cannot see every table that may refer to {writer.table}, so their "
+            f"rows stay, and a writer that refills them would add them twice; {remedy}"
+        )
+
+
 def allow_all(references: References, later: Sequence[Writes]) -> References:
     """Let every foreign key act, and warn about the tables that no later step refills."""
     for key in references.foreign_keys:
         is_refilled = any(one.targets for one in _writes_to(key, later))
         if key.cascades and key.may_have_rows and not (key.is_own or is_refilled):
             time_rules.warn(
-                f"warning: the replacement cascades to {key.child.table}, because this version "
+                f"warning: the replacement cascades to {key.child.table}, because this process "
                 f"was deployed before release 0.7.0; {outcome.CHOICE}"
             )
     return replace(references, foreign_keys=(), may_be_hidden=False)

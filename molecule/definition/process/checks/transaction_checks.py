@@ -83,7 +83,7 @@ def check_statements(steps: Sequence[StepNode], findings: Findings) -> None:
             what = "this statement has no effect, because each step commits its own transaction"
             if role is TransactionRole.UNDOES and step.connection in written:
                 step.capabilities.refusal = f"{_NO_UNDO}; {_USE_BLOCK}"
-                what = f"{_NO_UNDO}, so the step fails, and a new process with it is refused"
+                what = f"{_NO_UNDO}, so the step fails if it is reached"
             if step.place.file == findings.file:
                 findings.advise((step.place.line, step.place.column), step.path, what, _USE_BLOCK)
         elif step_roles.delivers(step):
@@ -91,8 +91,18 @@ def check_statements(steps: Sequence[StepNode], findings: Findings) -> None:
 
 
 def refusals(definition: ProcessDefinition) -> Iterator[Finding]:
-    """Yield the errors that stop the deployment of a new process."""
-    for step in definition.all_steps():
-        if step.capabilities.refusal:
+    """Yield the errors that stop the deployment of a new process.
+
+    A process that also has BEGIN or COMMIT relies on a transaction that it does not get, and would
+    leave half of it behind. Any other ROLLBACK only fails if it is reached.
+    """
+    steps = list(definition.all_steps())
+    delimited = {
+        step.connection
+        for step in steps
+        if step.capabilities.transaction_role is TransactionRole.DELIMITS
+    }
+    for step in steps:
+        if step.capabilities.refusal and step.connection in delimited:
             place = step.place
             yield Finding(place.file, place.line, place.column, step.path, _NO_UNDO, _USE_BLOCK)

@@ -48,6 +48,25 @@ async def _is_id_taken(state: ClusterState, sources: SourceQueries, built: w.Bui
     return any([await sources.is_pinned(each) for each in others if each])
 
 
+async def inherit_cascades(
+    state: ClusterState,
+    sources: SourceQueries,
+    environment: str,
+    versions: Sequence[w.BuiltVersion],
+) -> None:
+    """Mark each built version whose predecessor has the replacements of releases before 0.7.0."""
+    if state.rules_version < feature_gates.RECORD_GUARANTEES:
+        return  # Such versions are marked when they are read, and older nodes cannot read a mark.
+    async for built in in_slices(versions):
+        if package_marks.may_replace_rows(built.package):
+            process = ProcessName(built.process)
+            # A version is stored only once, so its first mark stays.
+            model = state.versions.get((process, VersionId(built.version)))
+            model = model or _active(state, environment, process)
+            if model is not None and package_marks.allows_cascades(await sources.package(model)):
+                built.package = package_marks.allow_cascades(built.package)
+
+
 async def for_build(
     state: ClusterState, sources: SourceQueries, environment: str, reply: w.WorkerReply
 ) -> list[str]:
@@ -70,8 +89,7 @@ async def for_version(
         return []
     warnings = await _lost_defaults(sources, active, package)
     if (
-        feature_gates.was_stored_before_release_0_7(state, active)
-        and state.rules_version >= feature_gates.RECORD_GUARANTEES
+        state.rules_version >= feature_gates.RECORD_GUARANTEES
         and package_marks.may_replace_rows(package)
         and not package_marks.allows_cascades(package)
         and package_marks.allows_cascades(await sources.package(active))

@@ -399,6 +399,8 @@ class Deployer:
             reply = await hub_source_files.build(
                 self._build_folder, environment, files, folders, may_mark=may_mark
             )
+            versions = list(reply.versions)
+        await changed_defaults.inherit_cascades(self._state(), self._sources, environment, versions)
         reply.environment_settings = stored_connections.carry_over(
             await self._sources.settings(environment),
             reply.environment_settings,

@@ -205,10 +205,34 @@ async def test_a_site_runs_each_version_with_the_defaults_that_it_has_at_the_hub
 async def test_a_false_rollback_stops_only_the_deployment_of_a_new_process(node):
     site = await upgraded(node, since=10)
     step = "{id: back, type: sql.execute, connection: erp, statement: ROLLBACK}"
-    text = PRICES.replace("}]", f"}}, {step}]")
+    commit = "{id: done, type: sql.execute, connection: erp, statement: COMMIT}"
+    text = PRICES.replace("1", "2").replace("}]", f"}}, {commit}, {step}]")
     for comment in ("", "# Edited\n"):
         files = encoded(FILES | {"processes/prices.yaml": comment + text})
         applied = await site.deploy.apply(ADMIN, "dev", files, within_s=WITHIN_S)
         assert "cannot undo" in str(applied["warnings"])
     with pytest.raises(InvalidProcess, match="cannot undo"):
         await site.apply_files(FILES | {"processes/new.yaml": text.replace("prices", "new")})
+
+
+async def test_a_replacement_of_0_6_0_keeps_its_cascade_until_it_chooses(node):
+    text = PRICES.replace("1", "2").replace("sql.insert", "sql.replace")
+
+    async def cascades(text, environment="dev", process="prices"):
+        files = FILES | {f"processes/{process}.yaml": text}
+        applied = await site.deploy.apply(ADMIN, environment, encoded(files), within_s=WITHIN_S)
+        assert "table_rules" not in str(applied["warnings"])
+        assert not (await site.plan_of(files, environment))["changes"]
+        state = node.state
+        version = state.versions[process, state.deployments[environment, process].version]
+        settings = await site.sources.settings(environment)
+        opened = package.open_package(await site.sources.package(version), settings, REGISTRY)
+        assert opened.version == version.id
+        return opened.definition.steps[0].component.table_rules == "cascade"
+
+    site = await upgraded(node, FILES | {"processes/prices.yaml": text}, since=10)
+    for comment in ("", "# Edited\n", "# Edited again\n"):
+        assert await cascades(comment + text)
+    assert await cascades(f"# Edited\n{text}", "prod")
+    assert not await cascades(text.replace("}]", ", table_rules: check}]"))
+    assert not await cascades(text.replace("process: prices", "process: new"), process="new")
