@@ -70,6 +70,9 @@ nav:
       - connectors/*
       - Recipes:
           - connectors/recipes/microsoft-365.md
+          - connectors/recipes/netsuite.md
+          - connectors/recipes/servicenow.md
+          - connectors/recipes/shopify.md
   - Operating:
       - Deployment:
           - operations/servers.md

@@ -30,7 +30,7 @@ _PAGE_OF_PACKAGE: Final = {"data": "xml"}
 _EVERYDAY_FIELDS: Final = frozenset(
     {
         *("ambiguous_dates", "generated_columns", "if_duplicate", "max_snapshots", "per"),
-        *("on_error_scope", "rounding", "shape", "unbounded_decimals", "zero_dates"),
+        *("on_error_scope", "protect", "rounding", "shape", "unbounded_decimals", "zero_dates"),
     }
 )
 """Fields whose default depends on the language version, but which new processes also set."""
@@ -89,11 +89,8 @@ def section(page: str) -> str:
     """Return the entries of the components on one page."""
     components = pages()[page]
     first_use: dict[str, Component] = {}
-    if page.startswith("connectors/"):
-        legend = "[Reading an entry](components.md#reading-an-entry) explains types and effects."
-        parts = ["## Reference", legend, *(_entry(one, "###", first_use) for one in components)]
-    else:
-        parts = [_entry(one, "##", first_use) for one in components]
+    legend = "[Reading an entry](components.md#reading-an-entry) explains types and effects."
+    parts = ["## Reference", legend, *(_entry(one, first_use) for one in components)]
     return _with_links_from(page, "\n\n".join(parts))
 
 
@@ -135,10 +132,10 @@ def former_names() -> str:
     return table(("Former name", "Current name", "Of"), rows)
 
 
-def _entry(component: Component, heading: str, first_use: dict[str, Component]) -> str:
+def _entry(component: Component, first_use: dict[str, Component]) -> str:
     spec = component.spec
     facts = _facts(component, spec) if isinstance(spec, Spec) else []
-    parts = [f"{heading} {_title(component)}", " ".join([spec.summary, *facts])]
+    parts = [f"### {_title(component)}", " ".join([spec.summary, *facts])]
     if spec.example is not None:
         parts.append(f"```yaml\n{inspect.cleandoc(spec.example.config)}\n```")
     fields = sorted(_fields(component), key=lambda doc: doc.default != "required")

@@ -25,6 +25,7 @@ from molecule.model.settings.vault_settings import VaultSettings
 from tools import (
     alert_reference,
     chart_values,
+    cli_reference,
     component_reference,
     language_reference,
     metric_reference,
@@ -73,6 +74,7 @@ GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
     "component index": component_reference.index,
     "compatibility settings": component_reference.compatibility_settings,
     "former field names": component_reference.former_names,
+    "commands": cli_reference.reference,
     "language defaults": language_reference.defaults,
     **{
         f"rest {name}": partial(operation_reference.routes, name)
@@ -88,8 +90,8 @@ GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
     "routes": partial(component_reference.field_table, notification_routes.FIELDS),
     "reliability": reliability,
     "chart values": chart_values.values,
+    "machine sizes": sizing.machine_sizes,
     "sizing": sizing.unit_costs,
-    "sizing example": sizing.example,
     "headline figures": performance_page.headline,
     "performance origin": performance_page.origin,
     **{

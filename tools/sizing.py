@@ -9,10 +9,43 @@ from tools.performance_results import figure, read, restate_row
 _DAY_MS: Final = 86_400_000
 _IDLE: Final = "idle memory (PSS), before"
 
-# Inputs of the guide's worked example.
-_EXECUTIONS_PER_DAY: Final = 200_000
+# Assumptions of the recommended sizes.
 _DOCUMENTS_KB: Final = 5
 _OUTAGE_HOURS: Final = 4
+
+# Each recommended size: its cores, memory in GB and disk in GB, and then its workload, as
+# executions per day, deployed processes and concurrent loads.
+_SIZES: Final = {
+    "Small": (2, 4, 50, 50_000, 200, 1),
+    "Medium": (4, 8, 100, 250_000, 2_000, 3),
+    "Large": (8, 16, 200, 1_000_000, 2_000, 7),
+}
+
+
+def machine_sizes() -> str:
+    """Return the recommended sizes of a voter, each with the estimated needs of its workload."""
+    retention = Retention()
+    busy_node_mb = restate_row("idle memory (PSS), after")["molecule"]["median"] / 3
+    process_kb = figure(read("company"), "memory per idle process")["median"]
+    history_gb_max = (retention.timelines_bytes_max + retention.history_bytes_max) / 2**30
+    documents_gb_max = retention.completed_documents_bytes_max / 2**30
+    rows = []
+    for name, (cores, memory_gb, disk_gb, per_day, processes, loads) in _SIZES.items():
+        pending_mb = _pending_kb() * per_day / 24 * _OUTAGE_HOURS / 1_000
+        memory_mb = busy_node_mb + pending_mb + processes * process_kb / 1_000 + loads * _load_mb()
+        history_gb = per_day * retention.history_ms / _DAY_MS * _execution_kb() / 1e6
+        documents_gb = per_day * retention.completed_documents_ms / _DAY_MS * _DOCUMENTS_KB / 1e6
+        stored_gb = min(history_gb, history_gb_max) + min(documents_gb, documents_gb_max)
+        rows.append(
+            (
+                name,
+                f"{cores} cores, {memory_gb} GB, {disk_gb} GB SSD",
+                *(f"{count:,}" for count in (per_day, processes, loads)),
+                f"{memory_mb / 1_000:.1f} GB of memory, {stored_gb:.0f} GB of disk",
+            )
+        )
+    headings = ("Size", "Each voter", "Executions a day", "Processes", "Loads at once")
+    return table((*headings, "Estimated use"), rows)
 
 
 def unit_costs() -> str:
@@ -25,43 +58,17 @@ def unit_costs() -> str:
     return table(("Cost of one execution", "Estimate"), rows)
 
 
-def example() -> str:
-    """Return the results of the worked example."""
-    retention = Retention()
-    history_days = retention.history_ms / _DAY_MS
-    document_days = retention.completed_documents_ms / _DAY_MS
-    rate = _EXECUTIONS_PER_DAY / 86_400
-    pending = _EXECUTIONS_PER_DAY / 24 * _OUTAGE_HOURS
-    memory_mb = restate_row(_IDLE)["molecule"]["median"] / 3 + _pending_kb() * pending / 1_000
-    history_gb = _EXECUTIONS_PER_DAY * history_days * _execution_kb() / 1e6
-    limit_gb = (retention.timelines_bytes_max + retention.history_bytes_max) / 2**30
-    documents_gb = _EXECUTIONS_PER_DAY * document_days * _DOCUMENTS_KB / 1e6
-    rows = (
-        ("Throughput", f"{rate:.1f} per second on average, {rate * 10:.0f} at a tenfold peak"),
-        (
-            "Memory per voter",
-            (
-                f"{memory_mb:.0f} MB with up to {pending:,.0f} pending executions, "
-                "plus the memory of workers that run loads"
-            ),
-        ),
-        (
-            "Disk per voter",
-            (
-                f"{history_gb:.0f} GB for {history_days:.0f} days of history, of which the "
-                f"retention limits keep {min(history_gb, limit_gb):.0f} GB; "
-                f"{documents_gb:.0f} GB for {document_days:.0f} days of documents"
-            ),
-        ),
-    )
-    return table(("Resource", "Estimate"), rows)
-
-
 def retention_limit_gb() -> float:
     """Return the most disk space that finished work can take with the default retention."""
     retention = Retention()
     names = [name for name in Retention.model_fields if name.endswith("_bytes_max")]
     return float(sum(getattr(retention, name) for name in names)) / 2**30
+
+
+def _load_mb() -> float:
+    """Return the most memory that a worker used in any measured load."""
+    runs = (run for job in read("dlt")["bulk"] for run in job["times"]["1 node"]["notes"])
+    return float(max(run["worker_mb"] for run in runs))
 
 
 def _cpu(prefix: str) -> str:

@@ -53,9 +53,6 @@ def processes_in(page: str) -> Iterator[str]:
 
 def files_for(page: str) -> dict[str, str]:
     """Return the files that a page tells its reader to create, and that its steps depend on."""
-    if page == "docs/connectors/pgp.md":
-        schemas = (ROOT / "docs/examples/iso20022/schemas").glob("*.xsd")
-        return {f"schemas/{path.name}": path.read_text("utf-8") for path in schemas}
     if page == "docs/connectors/soap.md":
         folder = ROOT / "tests/connectors/soap"
         wsdl = Description(

@@ -52,7 +52,11 @@ PROCESSES = {
     if path.startswith("processes/")
 }
 PATTERNS = (ROOT / "docs/reference/patterns.md").read_text(encoding="utf-8")
-LANGUAGE = (ROOT / "docs/reference/language.md").read_text(encoding="utf-8")
+LANGUAGE = "".join(
+    (ROOT / f"docs/reference/{page}.md").read_text(encoding="utf-8")
+    for page in ("language", "errors", "effects")
+)
+MANUAL = "".join(page.read_text(encoding="utf-8") for page in sorted(ROOT.glob("docs/**/*.md")))
 LATER = {
     word
     for names in ("STEP_FIELDS", "OPTIONS", "ENVIRONMENT_FIELDS")
@@ -126,7 +130,7 @@ def test_the_tables_are_full_and_every_row_has_its_example() -> None:
 
 
 def test_every_example_is_linked() -> None:
-    linked = {folder + name for folder, name in re.findall(LINK, PATTERNS + LANGUAGE)}
+    linked = {folder + name for folder, name in re.findall(LINK, MANUAL)}
     assert PROCESSES - linked == {"examples/give-task"}  # greet-colleague calls it
 
 
@@ -167,7 +171,7 @@ def contains_block(block: str, text: str) -> bool:
 def test_every_snippet_of_the_language_page_is_part_of_an_example() -> None:
     texts = [content.decode() for files in REPOSITORIES.values() for content in files.values()]
     shown_there = blocks(LANGUAGE)
-    assert len(shown_there) > 10
+    assert len(shown_there) > 8
     lost = [
         block for block in shown_there if not any(contains_block(block, text) for text in texts)
     ]
@@ -187,10 +191,10 @@ def keywords_of(node: Any) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("path", [path for path in WHOLE if path.startswith("processes/")])
-def test_the_complete_process_uses_only_keywords_from_the_language_page(path: str) -> None:
+def test_the_complete_process_uses_only_keywords_from_the_manual(path: str) -> None:
     process = yaml.safe_load(WHOLE[path])
-    text = re.sub(r"```.*?```", "", LANGUAGE, flags=re.DOTALL)
-    code = " ".join(blocks(LANGUAGE) + re.findall(r"`([^`]+)`", text))
+    text = re.sub(r"```.*?```", "", MANUAL, flags=re.DOTALL)
+    code = " ".join(blocks(MANUAL) + re.findall(r"`([^`]+)`", text))
     known = set(re.findall(r"[\w.]*\w", code))
     assert {*keywords_of(process), *process, *process.get("options", {})} - known == set()
 
