@@ -13,6 +13,7 @@ from cyclopts.exceptions import CoercionError, CycloptsError, MissingArgumentErr
 from molecule.cli.main import app
 from molecule.model.alerting.alert_catalog import ALERTS
 from tests.tidy.source import ROOT, assert_none, tracked
+from tools import cli_reference
 
 END: Final = re.compile(r"  | #| > | [|&]")
 """Ends the arguments: what follows is a comment, a pipe or an explanation."""
@@ -117,3 +118,14 @@ def test_an_inline_command_may_lack_arguments() -> None:
 def test_a_command_for_the_wrong_environment_is_found() -> None:
     assert defaults_to_dev("molecule credential rotate key")
     assert not defaults_to_dev("molecule credential rotate key --environment prod")
+
+
+def test_the_reference_has_every_command_with_a_usage_that_parses() -> None:
+    page = (ROOT / "docs/reference/commands.md").read_text("utf-8")
+    usages = re.findall(r"^Usage: (.*)", page, re.MULTILINE)
+    named = {re.split(r" [^a-z]", usage)[0] for usage in usages}
+    assert named == {name for name, one in cli_reference.commands() if one.default_command}
+    assert {"molecule up", "molecule site outbox purge"} <= named
+    assert "molecule process promote PROCESS --from VALUE --to VALUE [OPTIONS]" in usages
+    required = [re.sub(r" \[\S+\]|\.\.\.", "", usage) for usage in usages]
+    assert_none([error for one in required if (error := rejection(one, allowed=(CoercionError,)))])

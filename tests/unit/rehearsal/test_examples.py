@@ -130,7 +130,10 @@ def test_the_tables_are_full_and_every_row_has_its_example() -> None:
 
 
 def test_every_example_is_linked() -> None:
+    """A complete example in docs/patterns is introduced by the README of its own folder."""
     linked = {folder + name for folder, name in re.findall(LINK, MANUAL)}
+    index = (ROOT / "docs/patterns/README.md").read_text(encoding="utf-8")
+    linked |= {name for name in PROCESSES if f"]({name.split('/')[1]}/README.md)" in index}
     assert PROCESSES - linked == {"examples/give-task"}  # greet-colleague calls it
 
 
