@@ -35,7 +35,7 @@ def with_plain_numbers(xslt: str) -> str | None:
 
     The result may be invalid if the expressions use the syntax of a later version.
     """
-    from lxml import etree
+    from lxml import etree  # type: ignore[import-untyped]  # it ships no type stubs
 
     parser = etree.XMLParser(encoding="utf-8", resolve_entities="internal", no_network=True)
     try:
