@@ -4,6 +4,7 @@ Commands are registered by import path and imported only when they run, so `mole
 none of them.
 """
 
+import contextlib
 import io
 import os
 import sys
@@ -17,6 +18,7 @@ from cyclopts import App, Group, Parameter
 from cyclopts.exceptions import CycloptsError, MissingArgumentError
 
 from molecule import __version__
+from molecule.cli.client import linux_commands
 from molecule.cli.client.failures import ExitCode, Failure, from_context_error, from_error
 from molecule.client.errors import ContextError
 from molecule.model import error_text
@@ -358,6 +360,7 @@ def main(tokens: Sequence[str] | None = None) -> int:
 def _run(tokens: list[str]) -> int:
     try:
         check_ansible_conflict()
+        linux_commands.check(tokens)
         result = app(tokens, exit_on_error=False, print_error=False)
         sys.stdout.flush()
     except KeyboardInterrupt:
@@ -416,8 +419,21 @@ def _ensure_streams() -> None:
     sys.stdin = sys.stdin or devnull.open(encoding="utf-8")
     sys.stdout = sys.stdout or devnull.open("w", encoding="utf-8")
     sys.stderr = sys.stderr or devnull.open("w", encoding="utf-8")
+    if sys.platform == "win32" and not os.environ.get("PYTHONIOENCODING"):
+        _use_utf8()
     if isinstance(sys.stdout, io.TextIOWrapper) and sys.stdout.errors == "strict":
         sys.stdout.reconfigure(errors="backslashreplace")
+
+
+def _use_utf8() -> None:
+    """Use UTF-8 for redirected streams, for which Windows defaults to a legacy code page."""
+    if isinstance(sys.stdin, io.TextIOWrapper) and not sys.stdin.isatty():
+        # PowerShell may start a pipe with a byte order mark. A stream that was read cannot change.
+        with contextlib.suppress(io.UnsupportedOperation):
+            sys.stdin.reconfigure(encoding="utf-8-sig")
+    for stream in (sys.stdout, sys.stderr):
+        if isinstance(stream, io.TextIOWrapper) and not stream.isatty():
+            stream.reconfigure(encoding="utf-8", errors="backslashreplace", newline="\n")
 
 
 def _flush(stream: TextIO) -> None:

@@ -1,5 +1,6 @@
 """Load the context: a JSON file with a cluster's URLs, CA certificate and API token file."""
 
+import contextlib
 import difflib
 import json
 import os
@@ -63,7 +64,7 @@ class Context:
         if path is None:
             return ""
         try:
-            token = path.read_text(encoding="ascii").strip()
+            token = path.read_text(encoding="utf-8-sig").strip()
             if not fits_header(token):
                 raise ValueError
             return token  # noqa: TRY300
@@ -129,6 +130,9 @@ def locate(start: Path) -> Path | None:
         if (folder / DEFAULT_CONTEXT_PATH).is_file():
             return folder / DEFAULT_CONTEXT_PATH
     default = user_context_path()
+    if not os.path.isfile(default):  # noqa: PTH113 - never raises
+        with contextlib.suppress(OSError, ValueError):
+            default = default.parent / user_context_pointer().read_text("utf-8").strip()
     return default.resolve() if os.path.isfile(default) else None  # noqa: PTH113 - never raises
 
 
@@ -136,6 +140,11 @@ def user_context_path() -> Path:
     """Return the link to the context of the user's last `molecule login --url`."""
     folder = os.environ.get("XDG_CONFIG_HOME") or os.path.expanduser("~/.config")  # noqa: PTH111
     return Path(folder) / "molecule" / DEFAULT_CONTEXT_PATH.name
+
+
+def user_context_pointer() -> Path:
+    """Return the file that names the user's context where no link can be made, as on Windows."""
+    return user_context_path().with_name("default-context")
 
 
 def login_path(context_path: Path) -> Path:

@@ -2,6 +2,7 @@
 
 import asyncio
 import base64
+import contextlib
 import sys
 from dataclasses import asdict
 
@@ -17,15 +18,17 @@ def main() -> int:
     """Run the request `{files: {path: base64}, only, crash_everywhere}` and print its report."""
     request = orjson.loads(sys.stdin.buffer.read())
     files = {path: base64.b64decode(content) for path, content in request["files"].items()}
-    report = asyncio.run(
-        suite.run(
-            files,
-            discover(),
-            Limits(),
-            only=request.get("only", ""),
-            crash_everywhere=request.get("crash_everywhere", False),
+    # A log line or a plug-in's `print` would corrupt the report.
+    with contextlib.redirect_stdout(sys.stderr):
+        report = asyncio.run(
+            suite.run(
+                files,
+                discover(),
+                Limits(),
+                only=request.get("only", ""),
+                crash_everywhere=request.get("crash_everywhere", False),
+            )
         )
-    )
     sys.stdout.buffer.write(lossless_json.dumps(asdict(report)))
     return 0
 

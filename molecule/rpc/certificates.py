@@ -10,6 +10,7 @@ import contextlib
 import ipaddress
 import os
 import secrets
+import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -125,14 +126,14 @@ def write_file(path: Path, content: bytes, *, mode: int = 0o644) -> None:
     try:
         descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
         with os.fdopen(descriptor, "wb") as file:
-            if os.geteuid() == 0:
+            if sys.platform != "win32" and os.geteuid() == 0:
                 owner = (path if path.exists() else path.parent).stat()
                 with contextlib.suppress(OSError):  # Not every file system supports owners.
                     os.fchown(descriptor, owner.st_uid, owner.st_gid)
             file.write(content)
             file.flush()
             os.fsync(file.fileno())
-        temporary.rename(path)
+        temporary.replace(path)
     finally:
         temporary.unlink(missing_ok=True)
 

@@ -6,7 +6,6 @@ module uses only the standard library.
 """
 
 import contextlib
-import fcntl
 import hashlib
 import os
 import shutil
@@ -68,6 +67,8 @@ def remove_abandoned(environ: Mapping[str, str] = os.environ) -> None:
 
 def _lock_folder(data: str) -> tuple[Path, int]:
     """Create and lock the folder, again if another process deletes it as abandoned in between."""
+    import fcntl  # Clients import this module, also on Windows.
+
     while True:
         folder = socket_folder(data)
         try:
@@ -82,6 +83,8 @@ def _lock_folder(data: str) -> tuple[Path, int]:
 
 
 def _remove_if_unlocked(folder: Path) -> None:
+    import fcntl  # Clients import this module, also on Windows.
+
     with (folder / _LOCK).open("r+b") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         if not os.fstat(lock.fileno()).st_nlink:

@@ -56,8 +56,8 @@ class BootTimer(KernelTimer):
     `setitimer` is unsuitable because it pauses while the machine is suspended.
     """
 
-    def __init__(self, signal_number: int = signal.SIGALRM) -> None:
-        self._signal = signal_number
+    def __init__(self, signal_number: int | None = None) -> None:
+        self._signal = signal_number or signal.SIGALRM
 
     def prepare(self) -> None:
         """Create the timer. Raises `OSError` if the system does not support it."""

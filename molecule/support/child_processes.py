@@ -12,7 +12,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 Child = subprocess.Popen[bytes]
-_INHERITED: Final = frozenset({"LD_LIBRARY_PATH", "TMPDIR"})
+CLOSED_PIPE: Final = (OSError,) if sys.platform == "win32" else (BrokenPipeError,)
+"""The errors of writing to a child that has ended. Windows reports an invalid argument."""
+_INHERITED: Final = frozenset(
+    {"SYSTEMROOT", "TEMP"} if sys.platform == "win32" else {"LD_LIBRARY_PATH", "TMPDIR"}
+)
 
 
 def start(
@@ -47,7 +51,7 @@ def start(
 
 def stop(child: Child) -> int:
     """Kill a child unless it has ended, close its pipes, and return its exit status."""
-    with contextlib.suppress(BrokenPipeError), child:
+    with contextlib.suppress(*CLOSED_PIPE), child:
         child.kill()
     return child.wait()
 

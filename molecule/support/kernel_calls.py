@@ -10,9 +10,10 @@ import ctypes
 import os
 import signal
 import struct
+import sys
+from functools import cache
 from typing import Final
 
-_LIBC: Final = ctypes.CDLL(None, use_errno=True)
 # System calls added since Linux 5.1 have the same number on every architecture.
 _PIDFD_SEND_SIGNAL: Final = 424
 _PIDFD_OPEN: Final = 434
@@ -26,7 +27,7 @@ def pidfd_open(pid: int) -> int:
     """Return a file descriptor that refers to a process, like `os.pidfd_open`."""
     if hasattr(os, "pidfd_open"):
         return os.pidfd_open(pid)
-    return _checked(_LIBC.syscall(_PIDFD_OPEN, pid, 0))
+    return _checked(_libc().syscall(_PIDFD_OPEN, pid, 0))
 
 
 def pidfd_send_signal(process: int, number: signal.Signals) -> None:
@@ -34,20 +35,20 @@ def pidfd_send_signal(process: int, number: signal.Signals) -> None:
     if hasattr(signal, "pidfd_send_signal"):
         signal.pidfd_send_signal(process, number)
     else:
-        _checked(_LIBC.syscall(_PIDFD_SEND_SIGNAL, process, int(number), None, 0))
+        _checked(_libc().syscall(_PIDFD_SEND_SIGNAL, process, int(number), None, 0))
 
 
 def memfd_create(name: str) -> int:
     """Return the descriptor of an anonymous in-memory file, like `os.memfd_create`."""
     if hasattr(os, "memfd_create"):
         return os.memfd_create(name)
-    return _checked(_LIBC.memfd_create(name.encode(), _CLOSE_ON_EXEC))
+    return _checked(_libc().memfd_create(name.encode(), _CLOSE_ON_EXEC))
 
 
 def release_free_memory() -> None:
     """Return the free pages of every thread's heap to the system, if the C library is glibc."""
-    if hasattr(_LIBC, "malloc_trim"):
-        _LIBC.malloc_trim(ctypes.c_size_t(0))
+    if sys.platform == "linux" and hasattr(_libc(), "malloc_trim"):
+        _libc().malloc_trim(ctypes.c_size_t(0))
 
 
 def use_batch_scheduling(slice_ms: int) -> None:
@@ -66,7 +67,13 @@ def use_batch_scheduling(slice_ms: int) -> None:
         if number is not None and ctypes.sizeof(ctypes.c_void_p) == ctypes.sizeof(ctypes.c_int64):
             nice, slice_ns = os.nice(0), slice_ms * 1_000_000
             fields = _SCHED_ATTR.pack(_SCHED_ATTR.size, os.SCHED_BATCH, 0, nice, 0, slice_ns, 0, 0)
-            _checked(_LIBC.syscall(number, 0, fields, 0))
+            _checked(_libc().syscall(number, 0, fields, 0))
+
+
+@cache
+def _libc() -> ctypes.CDLL:
+    # Clients import this module, also on Windows, where this call fails.
+    return ctypes.CDLL(None, use_errno=True)
 
 
 def _checked(result: int) -> int:

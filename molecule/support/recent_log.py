@@ -7,7 +7,6 @@ quote documents or secrets, and erasure does not reach this file.
 """
 
 import contextlib
-import fcntl
 import json
 import os
 from collections.abc import Mapping
@@ -44,6 +43,8 @@ def append(folder: Path, line: Mapping[str, Any]) -> None:
         with current.open("ab", buffering=0) as file:
             file.write(f"{json.dumps(entry)}\n".encode())
             if file.tell() > FILE_BYTES_MAX:
+                import fcntl  # Clients import this module, also on Windows.
+
                 # Two processes that both rotated would replace the full file with an empty one.
                 fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 if os.path.samestat(current.stat(), os.fstat(file.fileno())):

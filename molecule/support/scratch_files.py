@@ -13,6 +13,7 @@ from typing import IO, Any, Final, cast
 
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.support import positional_io
 
 _MEMORY_BYTES_MAX: Final = 64 * 1024 * 1024
 _PAGE_BYTES: Final = 32 * 1024
@@ -52,8 +53,7 @@ class EncryptedFile:
             self._writes += 1
             nonce = self._nonces[number] = self._writes.to_bytes(_NONCE_BYTES)
             stored = self._cipher.encrypt(nonce, page, None)
-            if os.pwrite(self._file.fileno(), stored, number * _STORED_PAGE_BYTES) < len(stored):
-                raise OSError("no space left for temporary files")
+            positional_io.write(self._file.fileno(), stored, number * _STORED_PAGE_BYTES)
         self.size = max(self.size, offset + len(content))
 
     def close(self) -> None:
@@ -63,7 +63,9 @@ class EncryptedFile:
     def _page(self, number: int) -> bytes:
         if number not in self._nonces:
             return bytes(_PAGE_BYTES)
-        stored = os.pread(self._file.fileno(), _STORED_PAGE_BYTES, number * _STORED_PAGE_BYTES)
+        stored = positional_io.read(
+            self._file.fileno(), _STORED_PAGE_BYTES, number * _STORED_PAGE_BYTES
+        )
         return self._cipher.decrypt(self._nonces[number], stored, None)
 
 

@@ -176,7 +176,13 @@ def _save_context(context: Context, path: Path | None) -> Context:
     _write_private(target, json.dumps({"urls": context.urls, "ca": ca.name}, indent=2).encode())
     if path is None:
         default.unlink(missing_ok=True)
-        default.symlink_to(target.relative_to(default.parent))
+        relative, pointer = target.relative_to(default.parent), context_file.user_context_pointer()
+        try:
+            default.symlink_to(relative)
+        except OSError:  # On Windows, creating a link needs a privilege.
+            _write_private(pointer, relative.as_posix().encode())
+        else:
+            pointer.unlink(missing_ok=True)
     return context_file.load(target)
 
 

@@ -10,7 +10,7 @@ from molecule.boomi import repository
 from molecule.boomi.export_reader import ExportError, read_export
 from molecule.boomi.verification import assessment, report
 from molecule.cli.authoring.boomi_execution import boomi_execution
-from molecule.cli.client import output
+from molecule.cli.client import file_names, output
 from molecule.cli.client.failures import Failure
 from molecule.component.registry import discover
 from molecule.config import Limits
@@ -40,6 +40,7 @@ def boomi(
         raise Failure(str(error), why=error.why, hint=error.hint) from None
     assessed = assessment.assess(translation, discover(), Limits())
     translation.files[repository.REPORT_FILE] = report.render(assessed, translation.entries)
+    file_names.check(translation.files)
     files = {folder / name: text.encode() for name, text in sorted(translation.files.items())}
     changed = [
         str(file)

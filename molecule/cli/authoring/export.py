@@ -11,7 +11,7 @@ from typing import Annotated, Any
 from cyclopts import Parameter
 
 from molecule.cli.authoring.apply import collect_files
-from molecule.cli.client import output
+from molecule.cli.client import file_names, output
 from molecule.cli.client.api_client import ApiRequest, ClusterClient
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty
@@ -71,6 +71,7 @@ def export(
             "during the export",
             hint="retry the command",
         )
+    file_names.check([*files, *exported.get("tests", ())])
     written = {file / name: text.encode() for name, text in files.items()}
     _check_no_overwrite(written, overwrite=overwrite)
     for name, text in exported.get("tests", {}).items():

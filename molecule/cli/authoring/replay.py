@@ -168,7 +168,7 @@ def _save_test(cluster: ClusterClient, process: str, body: Mapping[str, Any], fo
     path = folder / "tests" / f"{process}-{body['execution']}.yaml"
     try:
         path.parent.mkdir(exist_ok=True)
-        with path.open("x", encoding="utf-8") as file:
+        with path.open("x", encoding="utf-8", newline="\n") as file:
             file.write(case["text"])
     except OSError as error:
         raise Failure(f"cannot write {path}", why=error.strerror or str(error)) from None

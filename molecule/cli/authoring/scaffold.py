@@ -118,7 +118,7 @@ def write_new_file(path: Path, text: str) -> None:
     """Create a file and its folders. Raises `Failure` if the file exists."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
-        with path.open("x", encoding="utf-8") as file:
+        with path.open("x", encoding="utf-8", newline="\n") as file:
             file.write(text)
     except OSError as error:
         raise Failure(f"cannot write {path}", why=error.strerror or str(error)) from None

@@ -8,7 +8,7 @@ from typing import Annotated, Any
 
 from cyclopts import Parameter
 
-from molecule.cli.client import output, repository_files
+from molecule.cli.client import file_names, output, repository_files
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions
 from molecule.client import routes
@@ -156,6 +156,7 @@ def _columns(
 
 
 def _write(folder: Path, texts: Mapping[str, str], *, may_replace: bool) -> None:
+    file_names.check(texts)
     contents = {folder / path: text.encode() for path, text in texts.items()}
     try:
         for path, content in contents.items():

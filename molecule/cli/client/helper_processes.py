@@ -13,7 +13,9 @@ from molecule.cli.client import internal_errors, output
 from molecule.cli.client.failures import Failure
 
 _LINES_MAX: Final = 2_000
-_STOP_SIGNALS: Final = (signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
+_STOP_SIGNALS: Final = {
+    each for each in signal.Signals if each.name in ("SIGKILL", "SIGTERM", "SIGINT", "SIGHUP")
+}
 
 
 def run(module: str, request: bytes, *, name: str, shows_log: bool = False) -> bytes:
@@ -22,7 +24,7 @@ def run(module: str, request: bytes, *, name: str, shows_log: bool = False) -> b
     If the process crashes, its traceback is saved and `Failure` is raised.
     """
     # -P keeps modules in the working directory from shadowing Molecule's imports.
-    command = [sys.executable, "-P", "-X", "faulthandler", "-m", module]
+    command = [sys.executable, "-P", "-X", "faulthandler", "-X", "utf8", "-m", module]
     reading, writing = os.pipe()
     with ThreadPoolExecutor(1) as pool, os.fdopen(writing, "wb") as stderr:
         log = pool.submit(_read_log, reading, is_shown=shows_log)

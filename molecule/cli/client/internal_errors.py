@@ -7,6 +7,7 @@ import contextlib
 import os
 import platform
 import stat
+import sys
 import tempfile
 import traceback
 from datetime import UTC, datetime
@@ -60,13 +61,18 @@ def _state_folder() -> Path:
 
 
 def _temporary_folder() -> Path:
-    return Path(tempfile.gettempdir()) / f"molecule-errors-{os.geteuid()}"
+    return Path(tempfile.gettempdir()) / f"molecule-errors-{_user_id()}"
+
+
+def _user_id() -> int:
+    # Windows reports the owner 0 for every file, and gives each user a temporary folder.
+    return 0 if sys.platform == "win32" else os.geteuid()
 
 
 def _write(folder: Path, text: str) -> Path:
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     status = folder.lstat()
-    if not stat.S_ISDIR(status.st_mode) or status.st_uid != os.geteuid():
+    if not stat.S_ISDIR(status.st_mode) or status.st_uid != _user_id():
         raise PermissionError(f"{folder} is a link or belongs to another user")
     for old in sorted(folder.glob(f"{_PREFIX}*.txt"), reverse=True)[FILES_MAX - 1 :]:
         old.unlink(missing_ok=True)

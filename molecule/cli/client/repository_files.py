@@ -1,6 +1,7 @@
 """Read the files of a process repository, for commands that work without a cluster."""
 
 import base64
+import sys
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
@@ -26,7 +27,7 @@ def read(folder: Path, *, needs_processes: bool = True) -> dict[str, bytes]:
             code=ExitCode.WRONG_USAGE,
         )
     return {
-        path.relative_to(folder).as_posix(): _content(path)
+        path.relative_to(folder).as_posix(): _content(folder, path)
         for name in _FOLDERS
         for path in files_under(folder, name)
     }
@@ -49,7 +50,7 @@ def files_under(folder: Path, name: str) -> Iterator[Path]:
 
 def encode(folder: Path, paths: Iterable[Path]) -> dict[str, str | dict[str, str]]:
     """Return files in the form of an API request, keyed by their path relative to `folder`."""
-    return {path.relative_to(folder).as_posix(): _encoded(_content(path)) for path in paths}
+    return {path.relative_to(folder).as_posix(): _encoded(_content(folder, path)) for path in paths}
 
 
 def _encoded(content: bytes) -> str | dict[str, str]:
@@ -65,8 +66,15 @@ def format_finding(finding: Finding, folder: Path) -> str:
     return f"{prefix}{finding}"
 
 
-def _content(path: Path) -> bytes:
+def _content(folder: Path, path: Path) -> bytes:
+    inside = path.relative_to(folder)
     try:
-        return path.read_bytes()
+        content = path.read_bytes()
     except OSError as error:
         raise Failure(f"cannot read {path}", why=error.strerror or str(error)) from None
+    # Git for Windows checks out CRLF. YAML gives it no meaning, but it would make a new version.
+    # A file under tests/ may be a test's input, which must stay as it is.
+    is_converted = (
+        sys.platform == "win32" and path.suffix == ".yaml" and "tests" not in inside.parts[:1]
+    )
+    return content.replace(b"\r\n", b"\n") if is_converted else content

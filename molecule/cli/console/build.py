@@ -45,11 +45,13 @@ def build(root: Path = ROOT) -> None:
 def run_script(name: str, arguments: Sequence[str] = (), *, root: Path = ROOT) -> None:
     """Run a script of `package.json`, after installing the locked packages if necessary."""
     sources = root / "console"
-    npm, environment = ["npm"], dict(os.environ, npm_config_update_notifier="false")
+    environment = dict(os.environ, npm_config_update_notifier="false")
+    npm = [shutil.which("npm") or "npm"]  # On Windows, only a search finds `npm.cmd`.
     if not has_system_node():
         home = _packaged_node(sources / ".cache" / NODE_PACKAGE.replace("==", "-"))
-        npm = [str(home / "bin/node"), str(home / "lib/node_modules/npm/bin/npm-cli.js")]
-        environment["PATH"] = f"{home / 'bin'}{os.pathsep}{os.environ.get('PATH', os.defpath)}"
+        programs = home if sys.platform == "win32" else home / "bin"
+        npm = [str(programs / "node"), str(home / "lib/node_modules/npm/bin/npm-cli.js")]
+        environment["PATH"] = f"{programs}{os.pathsep}{os.environ.get('PATH', os.defpath)}"
     if not _has_locked_packages(sources):
         install = [*npm, "ci", "--include=dev", "--ignore-scripts", "--loglevel=error"]
         _run("installing the console's npm packages", install, sources, environment)

@@ -8,7 +8,6 @@ with it.
 
 import asyncio
 import contextlib
-import fcntl
 import json
 import os
 import signal
@@ -256,6 +255,8 @@ def _without_login_folder(environ: Mapping[str, str]) -> dict[str, str]:
 @contextlib.contextmanager
 def _start_lock(node: LocalNode) -> Iterator[None]:
     """Lock a node against concurrent starts, which would orphan the first supervisor."""
+    import fcntl  # Clients import this module, also on Windows.
+
     with (node.folder / "starting").open("w") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         yield

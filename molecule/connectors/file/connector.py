@@ -144,7 +144,8 @@ class File(RootFolder):
         self.file_bytes_max = settings.integer("file_bytes_max")
         self.record_bytes_max = settings.integer("record_bytes_max")
         self.sweeps = SweepSchedule()
-        if not self.root.is_absolute():
+        # The path is a node's, even when a client on Windows checks it.
+        if not settings.text("root").startswith("/"):
             raise InvalidConfig("root: must be an absolute path")
 
     async def open(self) -> None:

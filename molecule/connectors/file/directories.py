@@ -12,7 +12,6 @@ from typing import Final
 _AT_FDCWD: Final = -100
 """The kernel's marker for paths that are relative to the working directory."""
 _RENAME_NOREPLACE: Final = 1
-_PIN_FLAGS: Final = os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW
 _FILE_MODE: Final = 0o666
 _UNSUPPORTED_ERRNOS: Final = frozenset({errno.EINVAL, errno.ENOSYS, errno.EOPNOTSUPP})
 
@@ -26,7 +25,7 @@ class PinnedFolder:
 
     def __init__(self, real_path: Path, *, create: bool = False) -> None:
         """Open a path that has no links. Raises `NotADirectoryError` if it now has one."""
-        handle = os.open("/", _PIN_FLAGS)
+        handle = _pin("/")
         for name in real_path.parts[1:]:
             try:
                 inner = _open_folder(handle, name, create=create)
@@ -37,15 +36,19 @@ class PinnedFolder:
         self.path = Path(f"/proc/self/fd/{handle}")
 
 
+def _pin(name: str, parent: int | None = None) -> int:
+    return os.open(name, os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=parent)
+
+
 def _open_folder(parent: int, name: str, *, create: bool) -> int:
     try:
-        return os.open(name, _PIN_FLAGS, dir_fd=parent)
+        return _pin(name, parent)
     except FileNotFoundError:
         if not create:
             raise
     with suppress(FileExistsError):
         os.mkdir(name, dir_fd=parent)
-    return os.open(name, _PIN_FLAGS, dir_fd=parent)
+    return _pin(name, parent)
 
 
 def open_no_follow(path: str | Path, flags: int) -> int:

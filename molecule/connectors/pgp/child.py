@@ -8,12 +8,11 @@ creates messages and checks all signatures, because it enforces key expiry, revo
 Neither offers ElGamal or GnuPG's OCB packet, which `session_keys` and `symmetric` add.
 
 Standard input and output each carry one line of JSON, followed by the content. This file imports
-only its small sibling modules, so that the process starts quickly.
+only small modules, so that the process starts quickly.
 """
 
 import contextlib
 import json
-import resource
 import secrets
 import sys
 from datetime import UTC, datetime
@@ -33,6 +32,7 @@ from molecule.connectors.pgp.keyring import (
 from molecule.connectors.pgp.secret_keys import (
     KeyPacket,
 )
+from molecule.support import process_limits
 
 _BASE_MEMORY_BYTES: Final = 128 * 1024 * 1024
 _COPIES: Final = 8
@@ -224,13 +224,13 @@ def run_job(job: Job, content: bytes) -> bytes:
 def main() -> None:
     """Read a job from standard input, and write its result to standard output."""
     # A core dump would contain the private key.
-    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    process_limits.restrict("CORE", 0)
     job = json.loads(sys.stdin.buffer.readline())
     content = sys.stdin.buffer.read()
     memory = _BASE_MEMORY_BYTES + _COPIES * max(len(content), job.get("bytes_max", 0))
     # The call fails if a lower limit is already in force, or if the system does not support it.
     with contextlib.suppress(ValueError, OSError):
-        resource.setrlimit(resource.RLIMIT_DATA, (memory, memory))
+        process_limits.restrict("DATA", memory)
     sys.stdout.buffer.write(run_job(job, content))
 
 

@@ -2,7 +2,6 @@
 
 import asyncio
 import re
-import signal
 from collections.abc import AsyncIterator, Sequence
 from fnmatch import fnmatch
 from typing import Any, Final
@@ -20,7 +19,8 @@ REJECTED_LOGIN: Final = (
 )
 """Phrases with which programs log that their credential was rejected."""
 _POLL_S: Final = 1.0
-_KILLED: Final = 128 + signal.SIGKILL
+_KILLED: Final = 137
+"""The status of a program that SIGKILL has ended."""
 _REQUIRED: Final[dict[str, tuple[tuple[str, type], ...]]] = {
     "RECORD": (("stream", str), ("record", dict)),
     "SCHEMA": (("stream", str),),

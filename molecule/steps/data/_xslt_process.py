@@ -1,17 +1,17 @@
 """Run stylesheets with Saxon, reading one JSON request per line and writing one response.
 
-Invariant: while a stylesheet runs, the kernel lets this process open no file and no socket.
+Invariant: while a stylesheet runs on a node, the kernel lets this process open no file or socket.
 """
 
 import json
-import resource
-import signal
 import sys
 from contextlib import suppress
 from functools import lru_cache
 from typing import Any, Final
 
 import saxonche  # type: ignore[import-not-found]  # it ships no type stubs
+
+from molecule.support import process_limits
 
 _MEMORY_BYTES_MAX: Final = 2 * 1024**3
 _RESULT_LENGTH_MAX: Final = 64 * 1024**2
@@ -64,18 +64,17 @@ class _Saxon:
 
 def main() -> None:
     """Serve requests until the input ends. The CPU timer's signal ends the process."""
-    resource.setrlimit(resource.RLIMIT_DATA, (_MEMORY_BYTES_MAX, _MEMORY_BYTES_MAX))
+    process_limits.restrict("DATA", _MEMORY_BYTES_MAX)
     saxon = _Saxon()
-    for limit in (resource.RLIMIT_CORE, resource.RLIMIT_NOFILE):
-        resource.setrlimit(limit, (0, 0))
-    signal.signal(signal.SIGPROF, signal.SIG_DFL)
+    process_limits.restrict("CORE", 0)
+    process_limits.restrict("NOFILE", 0)
+    process_limits.reset_time_limit_signal()
     for line in sys.stdin.buffer:
         request = json.loads(line)
-        signal.setitimer(signal.ITIMER_PROF, max(request["time_ms"], 1) / 1000)
-        response = saxon.respond(request)
-        signal.setitimer(signal.ITIMER_PROF, 0)
-        sys.stdout.write(json.dumps(response) + "\n")
-        sys.stdout.flush()
+        with process_limits.time_limit(max(request["time_ms"], 1) / 1000):
+            response = saxon.respond(request)
+        sys.stdout.buffer.write(json.dumps(response).encode() + b"\n")
+        sys.stdout.buffer.flush()
 
 
 if __name__ == "__main__":

@@ -5,8 +5,9 @@ import contextlib
 import json
 import os
 import re
-import signal
+import sys
 import threading
+import time
 from collections.abc import Mapping
 from pathlib import Path
 from typing import IO, Final, cast
@@ -15,11 +16,12 @@ from molecule.expression.expression import data_error
 from molecule.formats.xml.plain_numbers import with_plain_numbers
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.support import child_processes
+from molecule.support import child_processes, process_limits
 
 _SLOTS: Final = threading.BoundedSemaphore(4)
 _IDLE: Final[list[child_processes.Child]] = []
-os.register_at_fork(after_in_child=_IDLE.clear)
+if sys.platform != "win32":
+    os.register_at_fork(after_in_child=_IDLE.clear)
 
 
 def transform(
@@ -32,18 +34,18 @@ def transform(
     request = {"xslt": xslt, "xml": xml, "parameters": parameters, "time_ms": time_ms}
     request["adapted"] = with_plain_numbers(xslt)
     with _SLOTS:
-        process = _take()
+        process, deadline_s = _take(), time.monotonic() + time_ms / 1000
         requests, responses = cast("tuple[IO[bytes], ...]", (process.stdin, process.stdout))
-        with contextlib.suppress(BrokenPipeError):
+        with contextlib.suppress(*child_processes.CLOSED_PIPE):
             requests.write(json.dumps(request).encode() + b"\n")
             requests.flush()
         line = responses.readline()
         if not (line.startswith(b"{") and line.endswith(b"}\n")):
-            child_processes.stop(process)
+            status = child_processes.stop(process)
             reason = (
                 f"the stylesheet used more than {time_ms} ms of CPU time (time_max)"
-                if process.returncode == -signal.SIGPROF
-                else f"the XSLT process exited with status {process.returncode}, probably "
+                if process_limits.hit_time_limit(status, is_overdue=time.monotonic() >= deadline_s)
+                else f"the XSLT process exited with status {status}, probably "
                 "because it needed more than 2 GiB of memory; split the document"
             )
             raise StepError(f"xslt: {reason}", error_class=ErrorClass.LIMIT)

@@ -11,8 +11,6 @@ therefore ends this process shortly after the limit.
 
 import json
 import re
-import resource
-import signal
 import sys
 import time
 from collections.abc import Iterator
@@ -20,6 +18,8 @@ from pathlib import Path
 from typing import Final
 
 import quickjs
+
+from molecule.support import process_limits
 
 _PRELUDE: Final = Path(__file__).with_name("javascript_prelude.js").read_text(encoding="utf-8")
 _LINES_ABOVE: Final = _PRELUDE.count("\n")
@@ -71,28 +71,28 @@ def _describe(error: Exception) -> bytes:
 
 
 def _serve(time_ms: int, memory_bytes: int, stack_bytes: int) -> None:
-    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    process_limits.restrict("CORE", 0)
     time_s, output = time_ms / 1_000, sys.stdout.buffer
     programs: dict[bytes, _Program] = {}
     for line in sys.stdin.buffer:
         command, key, body = line.split(b" ", 2)
-        signal.setitimer(signal.ITIMER_PROF, time_s + _GRACE_S)
-        # A program that fails is not put back, and the others stay in the order of their last use.
-        program = programs.pop(key, None)
-        responses: list[bytes] = []
-        try:
-            if command == b"load":
-                program = _Program(json.loads(body), time_s, memory_bytes, stack_bytes)
-                responses.append(b"=")
-            else:
-                responses.extend(program.call(body) if program else [b"?"])
-            if program and not program.retains_memory():
-                programs[key] = program
-        except (quickjs.JSException, UnicodeError) as error:
-            responses.append(b"!" + _describe(error))
-        del program
-        if len(programs) > _PROGRAMS_MAX:
-            del programs[next(iter(programs))]
+        with process_limits.time_limit(time_s + _GRACE_S):
+            # A program that fails is not put back. The others stay in the order of their last use.
+            program = programs.pop(key, None)
+            responses: list[bytes] = []
+            try:
+                if command == b"load":
+                    program = _Program(json.loads(body), time_s, memory_bytes, stack_bytes)
+                    responses.append(b"=")
+                else:
+                    responses.extend(program.call(body) if program else [b"?"])
+                if program and not program.retains_memory():
+                    programs[key] = program
+            except (quickjs.JSException, UnicodeError) as error:
+                responses.append(b"!" + _describe(error))
+            del program
+            if len(programs) > _PROGRAMS_MAX:
+                del programs[next(iter(programs))]
         output.write(b"\t".join(responses) + b"\n")
         output.flush()
 

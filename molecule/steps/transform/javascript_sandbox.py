@@ -9,21 +9,22 @@ Invariant: no two `JavaScript` objects share a context, even if they have the sa
 import atexit
 import itertools
 import json
-import signal
 import socket
+import sys
 import threading
+import time
 from collections.abc import Iterable, Sequence
 from functools import cache
 from importlib.util import find_spec
 from queue import SimpleQueue
-from typing import Final
+from typing import IO, Final, cast
 
 from molecule.config import Limits
 from molecule.expression.script_function import SandboxLost, ScriptError
 from molecule.model.errors import InvalidConfig
 from molecule.model.settings.optional_extras import install_hint
 from molecule.steps.transform.script_sandbox import check_length, is_on_loop
-from molecule.support import child_processes
+from molecule.support import child_processes, process_limits
 
 _HOST: Final = "molecule.steps.transform._javascript_host"
 _ATTEMPTS: Final = 2
@@ -129,17 +130,21 @@ def _request(arguments_json: str, now_ms: int, seed: int) -> str:
     return f'[{now_ms},"{seed:_}",{arguments_json}]'
 
 
+def _host_arguments(limits: Limits) -> list[str]:
+    stack_bytes = min(limits.script_depth_max * _STACK_BYTES_PER_CALL, _STACK_BYTES_MAX)
+    bounds = (limits.script_ms_max, limits.script_memory_bytes_max, stack_bytes)
+    return ["-m", _HOST, *map(str, bounds)]
+
+
 class _Sandbox:
     """One process, which serves one request at a time."""
 
     def __init__(self, limits: Limits) -> None:
-        stack_bytes = min(limits.script_depth_max * _STACK_BYTES_PER_CALL, _STACK_BYTES_MAX)
-        bounds = (limits.script_ms_max, limits.script_memory_bytes_max, stack_bytes)
         self._socket, other_end = socket.socketpair()
         self._socket.settimeout(limits.script_answer_ms_max / 1_000)
         try:
             self.process = child_processes.start(
-                ["-m", _HOST, *map(str, bounds)],
+                _host_arguments(limits),
                 stdin=other_end.fileno(),
                 stdout=other_end.fileno(),
             )
@@ -161,6 +166,29 @@ class _Sandbox:
     def stop(self) -> int:
         """End the process and return its exit status."""
         self._socket.close()
+        return child_processes.stop(self.process)
+
+
+class _PipeSandbox(_Sandbox):
+    """A sandbox for Windows, where a socket cannot be a standard stream.
+
+    A pipe has no timeout, but there the process limits its own elapsed time.
+    """
+
+    def __init__(self, limits: Limits) -> None:
+        self.process = child_processes.start(_host_arguments(limits))
+
+    def exchange(self, request: bytes) -> bytes:
+        requests, responses = cast(
+            "tuple[IO[bytes], ...]", (self.process.stdin, self.process.stdout)
+        )
+        requests.write(request)
+        requests.flush()
+        if not (line := responses.readline()).endswith(b"\n"):
+            raise ConnectionResetError
+        return line[:-1]
+
+    def stop(self) -> int:
         return child_processes.stop(self.process)
 
 
@@ -188,6 +216,7 @@ class _Pool:
     def _exchange(self, request: bytes, load: bytes) -> bytes:
         for attempt in range(_ATTEMPTS):
             sandbox = (None if attempt else self._take_idle()) or self._start()
+            deadline_s = time.monotonic() + self._limits.script_ms_max / 1_000
             try:
                 response = sandbox.exchange(request)
                 if response == b"?" and (response := sandbox.exchange(load)) == b"=":
@@ -196,7 +225,8 @@ class _Pool:
                 sandbox.stop()
                 raise SandboxLost("the sandbox did not respond (script_answer_ms_max)") from None
             except OSError:
-                if (status := sandbox.stop()) == -signal.SIGPROF:
+                status = sandbox.stop()
+                if process_limits.hit_time_limit(status, is_overdue=time.monotonic() >= deadline_s):
                     return _KILLED
             else:
                 self._idle.append(sandbox)
@@ -205,7 +235,7 @@ class _Pool:
 
     def _start(self) -> _Sandbox:
         try:
-            return _Sandbox(self._limits)
+            return (_PipeSandbox if sys.platform == "win32" else _Sandbox)(self._limits)
         except OSError as error:
             raise SandboxLost(f"cannot start a sandbox: {error.strerror}") from None
 

@@ -9,7 +9,6 @@ else. It imports little, because every statement waits for its start-up.
 """
 
 import os
-import resource
 import sys
 import threading
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -27,6 +26,7 @@ from molecule.model.errors import InvalidConfig
 from molecule.model.settings.optional_extras import install_hint
 from molecule.steps.transform.sql_exact_sums import with_exact_sums
 from molecule.steps.transform.sql_output_types import declared_type, quoted
+from molecule.support import process_limits
 
 if TYPE_CHECKING:
     from duckdb import DuckDBPyConnection
@@ -291,8 +291,8 @@ def read_frames(stream: IO[bytes]) -> Iterator[bytes]:
 
 def main() -> None:
     """Read one request from standard input and write the response to standard output."""
-    resource.setrlimit(resource.RLIMIT_AS, (_PROCESS_BYTES_MAX, _PROCESS_BYTES_MAX))
-    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    process_limits.restrict("AS", _PROCESS_BYTES_MAX)
+    process_limits.restrict("CORE", 0)
 
     def exit_with_parent() -> None:
         os.read(sys.stdin.fileno(), 1)  # The parent sends nothing more, and keeps the pipe open.

@@ -49,7 +49,7 @@ def stream(
         threading.Thread(target=watch, name="sql.transform", daemon=True).start()
         try:
             # If the process has ended early, its output has the reason.
-            with contextlib.suppress(BrokenPipeError):
+            with contextlib.suppress(*child_processes.CLOSED_PIPE):
                 for part in chain([request], cells):
                     write_frame(requests, encode_value(part))
                 write_frame(requests, b"")

@@ -12,6 +12,7 @@ Neither `fork` nor `exec` inherits the timer, so the lease covers only this proc
 """
 
 import ctypes
+import mmap
 import os
 import signal
 from collections.abc import Callable
@@ -120,7 +121,4 @@ class Lease:
 def resident_bytes() -> int:
     """Return the resident memory of this process."""
     with open("/proc/self/statm", encoding="ascii") as file:  # noqa: PTH123 - read four times a second
-        return int(file.read().split()[1]) * _PAGE_BYTES
-
-
-_PAGE_BYTES: Final = os.sysconf("SC_PAGE_SIZE")
+        return int(file.read().split()[1]) * mmap.PAGESIZE

@@ -1,7 +1,6 @@
 """Start this worker's watchdog (`support/lease_watchdog.py`), and die when it dies."""
 
 import contextlib
-import fcntl
 import os
 import select
 import signal
@@ -23,6 +22,8 @@ class Watchdog:
     """A running watchdog. Create it in the main thread. Raises `OSError` if it does not start."""
 
     def __init__(self, address: str) -> None:
+        import fcntl  # Clients import this module, also on Windows.
+
         self._address = address
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         Path(address).unlink(missing_ok=True)

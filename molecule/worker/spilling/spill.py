@@ -5,7 +5,6 @@ The files have no name, and their key exists only in this process, so nothing re
 Invariant: memory and disk space are released when the last reference to the bytes is gone.
 """
 
-import os
 import tempfile
 import threading
 import time
@@ -14,7 +13,7 @@ from typing import Final
 
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.support import kernel_calls
+from molecule.support import kernel_calls, positional_io
 
 _MEMORY_BYTES_MAX: Final = 48 * 1024 * 1024
 _FILE_BYTES_MAX: Final = 64 * 1024 * 1024
@@ -37,13 +36,11 @@ class _File:
         offset = self.size_bytes
         encrypted = self._cipher.encrypt(offset.to_bytes(_NONCE_BYTES), content, None)
         self.size_bytes += len(encrypted)  # Even if the write fails, the nonce is used up.
-        self._file.seek(offset)
-        self._file.write(encrypted)
-        self._file.flush()
+        positional_io.write(self._file.fileno(), encrypted, offset)
         return offset, len(encrypted)
 
     def read(self, offset: int, length: int) -> bytes:
-        encrypted = os.pread(self._file.fileno(), length, offset)
+        encrypted = positional_io.read(self._file.fileno(), length, offset)
         return self._cipher.decrypt(offset.to_bytes(_NONCE_BYTES), encrypted, None)
 
 

@@ -64,7 +64,7 @@ def config(
             files[_RULES] = prometheus_rules.rules_yaml()
         into.mkdir(parents=True, exist_ok=True)
         for name, text in files.items():
-            (into / name).write_text(text, encoding="utf-8")
+            (into / name).write_text(text, encoding="utf-8", newline="\n")
         output.print_status(f"wrote {', '.join(files)} to {into}")
     if needs_token:
         output.print_status(

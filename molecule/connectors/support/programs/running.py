@@ -5,7 +5,6 @@ Invariant: the program ends with the worker, and no file with a name holds its i
 
 import asyncio
 import contextlib
-import fcntl
 import io
 import os
 from collections.abc import AsyncIterator, Iterable, Sequence
@@ -148,6 +147,8 @@ async def run_program(
             os.set_blocking(output, False)
             os.set_blocking(log, False)
             with contextlib.suppress(OSError):
+                import fcntl  # Clients import this module, also on Windows.
+
                 fcntl.fcntl(output, fcntl.F_SETPIPE_SZ, _READ_BYTES)
             feeder, report = None, _memory_file(b"", ours)
             if standard_input is None:
