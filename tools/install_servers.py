@@ -177,6 +177,7 @@ SERVERS: Final[dict[str, Debian | Conda | Npm | Pypi | Singer | Wheel]] = {
     "systemd": Debian("/usr/bin/systemd-analyze"),
     "tinyproxy": Debian("/usr/bin/tinyproxy"),
     "vsftpd": Debian("/usr/sbin/vsftpd"),
+    "actionlint": Conda("actionlint", "actionlint"),
     "etcd": Conda("etcd", "etcd"),
     "helm": Conda("kubernetes-helm", "helm"),
     "kube-apiserver": Conda("kubernetes-server", "kube-apiserver"),

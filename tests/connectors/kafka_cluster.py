@@ -1,12 +1,14 @@
 """A Kafka broker on loopback, provided by librdkafka's mock cluster.
 
-The real broker has no package that the tests could install. The mock keeps topics and groups in
-memory. While it is down it refuses connections, but it loses no data.
+The mock keeps topics and groups in memory. While it is down it refuses connections, but it loses no
+data. The connector's own tests use a real broker instead if `TEST_KAFKA_SERVER` names one.
 """
 
 import ctypes
 import importlib.util
-from collections.abc import Iterator
+import os
+import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,6 +20,7 @@ from molecule.connectors.kafka.connector import Kafka
 from tests.components.builders import a_client
 
 PASSWORD = "a-test-only-word"
+_WITHIN_S: Final = 120
 _PRODUCER: Final = 0
 _PRODUCE: Final = 0
 """The API key of the Produce request in the Kafka protocol."""
@@ -79,6 +82,62 @@ class Cluster:
         self.library.rd_kafka_mock_push_request_errors_array(
             self.handle, _PRODUCE, len(errors), (ctypes.c_int * len(errors))(*errors)
         )
+
+
+class NamedBroker(Cluster):
+    """A real broker without TLS or a login. A test that injects a fault into it is skipped."""
+
+    def __init__(self, server: str) -> None:
+        from confluent_kafka.admin import AdminClient
+
+        self.server = server
+        self._admin = AdminClient({"bootstrap.servers": server})
+
+    @property
+    def library(self) -> Any:
+        pytest.skip("only the mock broker can inject faults")
+
+    def topics(self) -> list[str]:
+        names = self._admin.list_topics(timeout=_WITHIN_S).topics
+        return [name for name in names if not name.startswith("__")]
+
+    def make_topic(self, name: str, partitions: int = 1) -> None:
+        from confluent_kafka.admin import NewTopic
+
+        self._admin.create_topics([NewTopic(name, partitions, 1)])[name].result(_WITHIN_S)
+        _wait_until(lambda: name in self.topics())
+
+    def delete_topics(self) -> None:
+        """Delete all topics, and with them the offsets of their consumer groups."""
+        if names := self.topics():
+            for deletion in self._admin.delete_topics(names).values():
+                deletion.result(_WITHIN_S)
+        _wait_until(lambda: not self.topics())
+
+
+def _wait_until(condition: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + _WITHIN_S
+    while not condition():
+        assert time.monotonic() < deadline, "the broker's list of topics did not change"
+        time.sleep(0.05)
+
+
+@contextmanager
+def named_or_mock() -> Iterator[Cluster]:
+    """Yield the broker in `TEST_KAFKA_SERVER`, which must have no topics, or else a new mock."""
+    if not (server := os.environ.get("TEST_KAFKA_SERVER")):
+        with running() as mock:
+            yield mock
+        return
+    if "PYTEST_XDIST_WORKER" in os.environ:
+        pytest.fail("the tests share the named broker, so run them with `-n 0`")
+    broker = NamedBroker(server)
+    if topics := broker.topics():
+        pytest.fail(f"the tests delete topics, so name an empty broker; this one has {topics[0]}")
+    try:
+        yield broker
+    finally:
+        broker.delete_topics()
 
 
 @contextmanager

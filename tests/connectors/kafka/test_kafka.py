@@ -27,7 +27,7 @@ NO_REPLICAS, TOO_LARGE, NO_RIGHT = 19, 10, 29
 
 @pytest.fixture
 def cluster() -> Iterator[Cluster]:
-    with kafka_cluster.running() as found:
+    with kafka_cluster.named_or_mock() as found:
         found.make_topic("late", partitions=3)
         yield found
 

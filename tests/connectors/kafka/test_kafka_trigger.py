@@ -25,7 +25,7 @@ TAKE = {"connection": "k", "topics": "late"}
 
 @pytest.fixture
 def cluster() -> Iterator[Cluster]:
-    with kafka_cluster.running() as found:
+    with kafka_cluster.named_or_mock() as found:
         found.make_topic("late", partitions=2)
         yield found
 
@@ -227,6 +227,8 @@ class TestConformance(BrokerConformance):
             yield kit.Refusal(publish(client, "UA1"), reason)
 
     async def gap(self, client, cluster):
+        if isinstance(cluster, kafka_cluster.NamedBroker):
+            pytest.skip("only the mock broker drops old messages at once")
         target, source = await self.route("gap")
         await self.send(client, target, 0)
         await self.read(client, source, 1)

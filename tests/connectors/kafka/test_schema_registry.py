@@ -102,7 +102,7 @@ async def topic() -> AsyncIterator[Topic]:
         login = f"key:{kafka_cluster.PASSWORD}"
         registry.authorization = f"Basic {base64.b64encode(login.encode()).decode()}"
         settings = {"url": registry.url, "basic.auth.user.info": login}
-        with kafka_cluster.running() as broker, SchemaRegistryClient(settings) as peer:
+        with kafka_cluster.named_or_mock() as broker, SchemaRegistryClient(settings) as peer:
             broker.make_topic("t")
             client = await kafka_cluster.opened(
                 broker.server,
