@@ -74,7 +74,8 @@ def _names(arguments: list[Argument]) -> str:
 
 
 def _bullet(argument: Argument) -> str:
-    negations = argument.negatives if argument.is_flag() else ()
+    # A negation such as `--no-wait` matters only for a flag that is on by default.
+    negations = () if argument.field_info.default is True else argument.negatives
     names = [name for name in argument.names if name.startswith("-") and name not in negations]
     if argument.index is not None:
         names.insert(0, _placeholder(argument))
@@ -86,7 +87,7 @@ def _bullet(argument: Argument) -> str:
 
 def _prose(text: str) -> str:
     """Convert plain help text to Markdown, in which options are code and `*` or `<` is literal."""
-    parts = re.split(r"(`[^`]*`)", re.sub(r"(?<!\n)\n(?!\n)\s*", " ", text.strip()))
+    parts = re.split(r"(`[^`]*`)", "\n\n".join(" ".join(one.split()) for one in text.split("\n\n")))
     for number in range(0, len(parts), 2):
         escaped = parts[number].replace("*", r"\*").replace("<", "&lt;")
         parts[number] = re.sub(r"(?<![\w-])--[a-z][\w-]*", r"`\g<0>`", escaped)

@@ -8,6 +8,5 @@ Only such modules may import an optional library at the top. All others import i
 opened, so that specs can be read without it.
 
 Layer 3: imports `triggers`, `component`, `formats`, `expression` and `model`. The systems that
-`docs/internals/architecture.md` lists in layer 5 import only `molecule.sdk`, as an installed
-extension would.
+`tests/tidy/layers.md` lists in layer 5 import only `molecule.sdk`, as an installed extension would.
 """

@@ -1,4 +1,4 @@
-"""Checks the import graph against the layer tables in docs/internals/architecture.md.
+"""Checks the import graph against the layer tables in tests/tidy/layers.md.
 
 That page is the only definition of the layers, so it cannot drift from the code.
 """
@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 from tests.tidy.source import Source, imports
 
-PAGE = "docs/internals/architecture.md"
+PAGE = "tests/tidy/layers.md"
 WIRE_FROM_LAYER = 2
 
 

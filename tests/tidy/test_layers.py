@@ -1,4 +1,4 @@
-"""The import graph obeys the tables of docs/internals/architecture.md."""
+"""The import graph obeys the tables of tests/tidy/layers.md."""
 
 import pytest
 
