@@ -47,6 +47,7 @@ from molecule.cluster.handlers.executions import (
     effect_commands,
     execution_commands,
     foreach_child_commands,
+    import_commands,
     journal_commands,
     parked_execution_commands,
     signal_commands,
@@ -304,6 +305,9 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
     "stage_journal": define(wire.StageJournal, journal_commands.stage, Sender.ANY_NODE, since=9),
     "claim_writes": define(
         write_log_pb2.ClaimWrites, write_order_commands.claim_writes, Sender.ANY_NODE, since=11
+    ),
+    "import_records": define(
+        write_log_pb2.ImportRecords, import_commands.import_records, Sender.MEMBER, since=11
     ),
     "write_links": define(
         sync_links_pb2.WriteLinks, sync_pages.write_links, Sender.ANY_NODE, since=11

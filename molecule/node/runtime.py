@@ -511,7 +511,9 @@ class Runtime:
         )
         self._links.register(self._server)
         self._documents.register(self._server, access)
-        self._recovery.register(self._server, access, opened.store, self._submitter)
+        self._recovery.register(
+            self._server, access, opened.store, self._submitter, self._forwarder
+        )
         serve_leader_calls(self._server, calls, access)
         self._server.register(
             add_PeerServicer_to_server,

@@ -99,22 +99,22 @@ class NewerWrite(NamedTuple):
 class NewerWork:
     """What the other executions of the process mean for a repair."""
 
-    is_logged: bool = True
-    """Whether keyed writes are safe to send, because the write log lists all newer ones."""
-    writes: Mapping[PredictedWrite, tuple[NewerWrite, ...]] | None = None
-    """Otherwise, each write of the repair with the newer ones of its record, if they are known."""
     related: str = ""
     """An execution with newer data that may concern the same records."""
-    unpredicted: str = ""
-    """Such an execution whose records are unknown."""
-    has_unknown_siblings: bool = False
-    """Whether the repair's records cannot be compared with the others of its own input."""
+    unchecked: Mapping[str, str] = field(default_factory=dict)
+    """The keyed steps for which the write log may lack a newer write, each with its execution."""
+    unlisted_rows: frozenset[str] = frozenset()
+    """The steps for which the records of the repair's own input are unknown."""
     is_complete: bool = True
     """False if later executions were purged, or are too many to compare."""
     running: str = ""
     """An unfinished repair with which this one could race."""
     running_newer: str = ""
     """An unfinished execution with newer data that may concern the same records."""
+    predicted: Mapping[PredictedWrite, tuple[NewerWrite, ...]] = field(default_factory=dict)
+    """For a failure that is older than the write log: each write, with the newer ones."""
+    must_rewrite: bool = False
+    """Whether only writing all rows of such a failure again keeps their order."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

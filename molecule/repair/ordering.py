@@ -1,15 +1,15 @@
 """Keep a repair from putting old data over newer data, where the write log cannot.
 
-That concerns writes without a key, and failures that are older than the log.
+That concerns writes without a key, and newer writes whose keys the log does not have.
 """
 
-from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Final, NamedTuple
 
 from molecule.model.effect import Effect
-from molecule.model.runtime.repair_profile import PredictedWrite, StepProfile
-from molecule.repair.facts import Case, NewerWrite, Objection, RepairRequest, Risk, Way
+from molecule.model.runtime.repair_profile import StepProfile
+from molecule.repair import pre_upgrade_writes
+from molecule.repair.facts import Case, Objection, RepairRequest, Risk, Way
 
 _ADVICE: Final = (
     "check the target, and leave out what is outdated with `molecule repair --skip STEP`, or "
@@ -28,7 +28,7 @@ class OrderCheck(NamedTuple):
 def check(case: Case, request: RepairRequest, owed: Iterable[StepProfile], way: Way) -> OrderCheck:
     """Compare the steps that would run with the newer work of the process."""
     newer, ordered = case.newer, [one for one in owed if one.depends_on_order]
-    steps = {one.path: one for one in ordered if not (one.logged_key and newer.is_logged)}
+    steps = {one.path: one for one in ordered if not one.logged_key or one.path in newer.unchecked}
     result = OrderCheck([], [], _uncompared(case, steps.values()))
     if case.refused_write and ordered and not request.skipped:
         reason = case.refused_write.partition(". Check")[0]
@@ -37,30 +37,11 @@ def check(case: Case, request: RepairRequest, owed: Iterable[StepProfile], way: 
         )
     if not steps:
         return result
-    is_predicted = newer.writes is not None
-    conflicts = {
-        path: newer.unpredicted if step.names_records and is_predicted else newer.related
-        for path, step in steps.items()
-    }
-    requests = defaultdict(list)
-    for write, later in (newer.writes or {}).items():
-        if (step := steps.get(write.step)) and step.names_records:
-            # Unless a row was set aside, a list goes on in order from the row at which it stopped.
-            is_in_order = way is Way.RESUME or not (case.letter or case.is_part or case.has_letters)
-            is_resent = way is Way.RERUN and step.reapplies_writes and not case.is_part
-            others = [
-                x
-                for x in later
-                if not (
-                    x.is_sibling and (is_in_order or (is_resent and not _is_obsolete(write, later)))
-                )
-            ]
-            requests[step.path, write.document].append((write, others))
-    for (path, document), writes in requests.items():
-        if steps[path].can_skip and all(_is_obsolete(*each) for each in writes):
-            result.skipped.append(f"{path} {document}")
-        elif lost := [one for write, later in writes for one in later if _overlaps(write, one)]:
-            conflicts[path] = lost[-1].execution
+    conflicts = {path: newer.unchecked.get(path, newer.related) for path in steps}
+    if newer.predicted:
+        obsolete, undone = pre_upgrade_writes.compare(case, steps, way)
+        result.skipped.extend(obsolete)
+        conflicts |= undone
     if paths := tuple(path for path, other in conflicts.items() if other):
         reason = f"execution {conflicts[paths[0]]} had newer data, which these steps may overwrite"
         result.objections.append(Objection(Risk.OVERWRITE, reason, paths, _ADVICE))
@@ -82,7 +63,7 @@ def _uncompared(case: Case, steps: Iterable[StepProfile]) -> tuple[str, ...]:
     return tuple(
         one.path
         for one in steps
-        if case.newer.has_unknown_siblings or not one.names_records
+        if one.path in case.newer.unlisted_rows or one.path not in case.newer.unchecked
         if case.is_part or case.past.may_have_run(one.path)
     )
 
@@ -99,15 +80,3 @@ def busy(execution: str) -> Objection:
     """Return the objection to racing with an unfinished execution."""
     reason = f"execution {execution} has not finished, and may write the same records"
     return Objection(Risk.BUSY, reason, advice="repeat the command when it has finished")
-
-
-def _is_obsolete(write: PredictedWrite, later: Iterable[NewerWrite]) -> bool:
-    """Return whether newer writes have certainly replaced every field of a write."""
-    fields = [one.fields for one in later if one.is_certain and one.fields is not None]
-    if not fields or write.fields is None:
-        return False
-    return () in fields or set(write.fields) <= set().union(*fields)
-
-
-def _overlaps(write: PredictedWrite, newer: NewerWrite) -> bool:
-    return not (write.fields and newer.fields) or not set(write.fields).isdisjoint(newer.fields)

@@ -40,8 +40,7 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
     may_race = is_current and any(one.depends_on_order for one in steps)
     if may_race and case.newer.running:
         objections.append(ordering.busy(case.newer.running))
-    # If a failed row cannot be compared with the later ones, writing them all keeps their order.
-    is_unordered = case.has_letters and case.newer.has_unknown_siblings and not case.newer.is_logged
+    is_unordered = case.has_letters and case.newer.must_rewrite
     is_corrected = (
         case.has_other_version or case.is_input_erased or is_unordered
     ) and not request.has_new_keys

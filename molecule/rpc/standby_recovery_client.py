@@ -11,6 +11,7 @@ from molecule.rpc.peer_channels import PeerChannels
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import standby_recovery_pb2 as wire
 from molecule.wire.v1.standby_recovery_pb2_grpc import StandbyRecoveryStub
+from molecule.wire.v1.write_log_pb2 import ImportRecords
 
 _Reply = TypeVar("_Reply")
 _Addresses = Mapping[str, str]
@@ -59,6 +60,12 @@ class RecoveryClient:
         with errors.translate_errors():
             reply: wire.ImportReply = await stub.ImportExecution(submission, timeout=self._within_s)
         return reply
+
+    async def add_records(self, node: str, address: str, records: ImportRecords) -> None:
+        """Submit keys and logged writes of the replaced primary. Raises `MoleculeError`."""
+        stub = StandbyRecoveryStub(self._channels.channel_to(node, address))
+        with errors.translate_errors():
+            await stub.AddRecords(records, timeout=self._within_s)
 
     async def _each(
         self, nodes: _Addresses, call: Callable[[Any], Awaitable[_Reply]]

@@ -63,6 +63,7 @@ FIELDS: Final[dict[str, int]] = {
     "Redrive.unless_superseded": 7,
     "SubmitExecution.repair": 10,
     "Repair.age": 11,
+    "ImportedExecution.has_logged_writes": 11,
     "StepRecord.read_digest": 11,
     "RecordCheckpoint.writes": 11,
     "EndAttempt.writes": 11,
@@ -262,6 +263,14 @@ def was_stored_by_release_0_5(state: ClusterState, version: Version) -> bool:
 def was_stored_before_release_0_7(state: ClusterState, version: Version) -> bool:
     """Return whether a version was first stored before the upgrade to 0.7.0 was finalized."""
     return _rules_when_stored(state, version) < RECORD_GUARANTEES
+
+
+def has_record_guarantees(state: ClusterState, accepted_at_ms: int) -> bool:
+    """Return whether an execution was accepted after the upgrade that introduced them."""
+    return any(
+        rules >= RECORD_GUARANTEES and one.at_ms <= accepted_at_ms
+        for rules, one in state.upgrades.items()
+    )
 
 
 def _rules_when_stored(state: ClusterState, version: Version) -> int:

@@ -106,6 +106,11 @@ class _Analysis:
             logged_key=f"{logged.target} {sorted(logged.key)}{node.writes.key_kind}"
             if logged
             else block_members.logged_key(node, self._definition.write_order),
+            logged_targets=tuple(
+                one.target
+                for one in self._definition.write_order.writes.values()
+                if path in (one.step.path, one.block)
+            ),
             reapplies_writes=node.effect is Effect.IDEMPOTENT
             and node.capabilities.reapplies_writes,
             appends_list=node.appends_list,

@@ -34,6 +34,7 @@ class StepProfile:
     """Whether the records of its requests can be predicted."""
     logged_key: str = ""
     """The target and the key under which the write log lists its records, if it does."""
+    logged_targets: tuple[str, ...] = ()
     reapplies_writes: bool = False
     """Whether a rerun sets the records of its written documents again."""
     appends_list: bool = False

@@ -5,16 +5,20 @@ from dataclasses import dataclass
 from typing import Final
 
 from molecule.access.policy import ActorKind
+from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.executions import imported_executions
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import Conflict, NotFound
 from molecule.model.operations.standby import PROMOTE_STANDBY
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.erasure.records import ERASURES
+from molecule.node.replication.forwarder import Forwarder
+from molecule.node.replication.rejections import require_applied
 from molecule.node.submission.submitter import Submitter
 from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1.standby_recovery_pb2 import ErasureList, ImportReply
+from molecule.wire.v1.write_log_pb2 import ImportRecords
 
 _COMMIT_S: Final = 10.0
 
@@ -26,6 +30,7 @@ class ImportReceiver:
     state: Callable[[], ClusterState]
     store: StateStore
     submitter: Submitter
+    forwarder: Forwarder
 
     def erasures(self, since_ms: int) -> ErasureList:
         """Return the erasures that may cover executions accepted since this time."""
@@ -33,6 +38,16 @@ class ImportReceiver:
         records = state.access.kinds.get(ERASURES.name, {}).values()
         values = [each.value for each in records if ERASURES.decode(each).at_ms >= since_ms]
         return ErasureList(records=values, index=state.index)
+
+    async def add_records(self, records: ImportRecords) -> None:
+        """Commit keys and logged writes."""
+        if self.state().rules_version < feature_gates.RECORD_GUARANTEES:
+            raise Conflict(
+                "the old primary had finalized its upgrade, so the import needs rules version "
+                f"{feature_gates.RECORD_GUARANTEES}: run `molecule upgrade finalize`"
+            )
+        command = c.Command(version=1, import_records=records)
+        require_applied(await self.forwarder.propose_with_retry([command], within_s=_COMMIT_S))
 
     async def accept(self, replica: str, command: c.SubmitExecution) -> ImportReply:
         """Commit an execution with its audit event, unless it is already known."""

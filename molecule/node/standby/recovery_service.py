@@ -19,6 +19,7 @@ from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import standby_recovery_pb2 as wire
 from molecule.wire.v1.standby_recovery_pb2_grpc import StandbyRecoveryServicer
+from molecule.wire.v1.write_log_pb2 import ImportRecords
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -78,6 +79,12 @@ class RecoveryService(StandbyRecoveryServicer):
         """Record an execution that only the replaced primary had, unless it is already known."""
         self._require_member()
         return await self.imports.accept(identity.caller().name, request)
+
+    async def AddRecords(self, request: ImportRecords, _context: Any) -> wire.ImportReply:  # noqa: N802
+        """Add keys and logged writes that only the replaced primary had."""
+        self._require_member()
+        await self.imports.add_records(request)
+        return wire.ImportReply()
 
     async def ListErasures(  # noqa: N802
         self, request: wire.ListErasuresRequest, _context: Any

@@ -6,6 +6,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import NodeConfig
 from molecule.node.access.peer_access import PeerAccess
 from molecule.node.documents.replica_locator import ReplicaLocator
+from molecule.node.replication.forwarder import Forwarder
 from molecule.node.standby.fencing import Fencing
 from molecule.node.standby.import_receiver import ImportReceiver
 from molecule.node.standby.promotion import StandbyPromoter
@@ -49,7 +50,12 @@ class RecoveryComponents:
         )
 
     def register(
-        self, server: PeerServer, access: PeerAccess, store: StateStore, submitter: Submitter
+        self,
+        server: PeerServer,
+        access: PeerAccess,
+        store: StateStore,
+        submitter: Submitter,
+        forwarder: Forwarder,
     ) -> None:
         """Serve the other replicas' calls."""
         service = RecoveryService(
@@ -58,6 +64,6 @@ class RecoveryComponents:
             store=store,
             access=access,
             fencing=self.fencing,
-            imports=ImportReceiver(self._state, store, submitter),
+            imports=ImportReceiver(self._state, store, submitter, forwarder),
         )
         server.register(add_StandbyRecoveryServicer_to_server, service)

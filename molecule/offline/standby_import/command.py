@@ -57,6 +57,7 @@ async def import_executions(config: NodeConfig, *, completed: bool) -> dict[str,
         )
         cluster = PromotedCluster(
             send=partial(client.import_execution, *leader),
+            add_records=partial(client.add_records, *leader),
             upload=partial(_upload, peers, members.voter_ids),
             erasures=await client.list_erasures(*leader, since_ms),
             was_protected=report.generation.promotion.is_protected,

@@ -2,8 +2,8 @@
 
 Nothing runs. Unfinished work becomes an open failure, about which the repair planner decides.
 
-Invariant: the newest execution goes first. If the import is interrupted, the planner therefore
-still knows the newer writes of each failure that it can see.
+Invariant: keys and logged writes go first, and then the newest execution. If the import is
+interrupted, the cluster therefore still knows the newer writes of each failure that it can see.
 """
 
 import asyncio
@@ -15,7 +15,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.access.policy import ActorKind
-from molecule.cluster.rules import standby_protection
+from molecule.cluster.rules import feature_gates, standby_protection
 from molecule.cluster.rules.executions import imported_executions, repairs, stored_keys
 from molecule.cluster.state.records.access import AccessRecord
 from molecule.model.errors import MoleculeError, NotFound
@@ -25,11 +25,12 @@ from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.documents.payload_store import digest_of
 from molecule.node.erasure.records import ERASURES
 from molecule.node.submission import large_inputs
-from molecule.offline.standby_import import erased_people
+from molecule.offline.standby_import import erased_people, records
 from molecule.offline.standby_import.erased_people import Remainder
 from molecule.offline.standby_import.old_primary import OldPrimary, View
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1.standby_recovery_pb2 import ErasureList, ImportReply
+from molecule.wire.v1.write_log_pb2 import ImportRecords
 
 _COPIED: Final = ("environment", "process", "version", "priority", "expires_at_ms", "token_owner")
 _INLINE_BYTES_MAX: Final = 4_096
@@ -44,6 +45,7 @@ class PromotedCluster:
     """The destination of an import."""
 
     send: Callable[[c.SubmitExecution], Awaitable[ImportReply]]
+    add_records: Callable[[ImportRecords], Awaitable[None]]
     upload: Callable[[bytes, str], Awaitable[None]]
     erasures: ErasureList
     was_protected: bool
@@ -68,14 +70,23 @@ class Importer:
             if view["origin"] != name:
                 self._repairs[view["origin"]].append(view)
         self._dispatchers = set(map(_dispatcher, self._views.values()))
-        records = [AccessRecord(value, 0, 0, "") for value in cluster.erasures.records]
-        records += old.state.access.kinds.get(ERASURES.name, {}).values()
-        self._erasures = list(map(ERASURES.decode, records))
+        erasures = [AccessRecord(value, 0, 0, "") for value in cluster.erasures.records]
+        erasures += old.state.access.kinds.get(ERASURES.name, {}).values()
+        self._erasures = list(map(ERASURES.decode, erasures))
+        self._was_protected = standby_protection.is_protected(old.state)
+        # Then each intent that only the old primary has was still waiting for the standby.
+        self._has_sent_nothing = (
+            self._was_protected and cluster.was_protected and not cluster.was_promoted_again
+        )
         self._erased: dict[str, bool] = {}
 
     async def run(self) -> dict[str, Any]:
         """Return the outcome of each execution, oldest first."""
         results: list[dict[str, str]] = []
+        try:
+            await self._send_records()
+        except MoleculeError as error:
+            return {"executions": [], "interrupted": error.message}
         for view in reversed(self._views.values()):
             try:
                 outcome, detail = await self._import(view)
@@ -87,6 +98,16 @@ class Importer:
                 {"id": view["id"], "process": view["process"], "outcome": outcome, "detail": detail}
             )
         return {"executions": results[::-1]}
+
+    async def _send_records(self) -> None:
+        for command in records.commands(
+            self._old.state,
+            list(self._views.values()),
+            with_held=not self._has_sent_nothing,
+            with_results=not self._erasures,  # A response may name an erased person.
+        ):
+            command.erasures_index = self._cluster.erasures.index
+            await self._cluster.add_records(command)
 
     async def _import(self, view: View) -> tuple[str, str]:
         if view["origin"] != view["id"] or view["begins_at"]:
@@ -131,9 +152,8 @@ class Importer:
         name, state, cluster = view["id"], self._old.state, self._cluster
         attempts = [view, *self._repairs[name]]
         past = await self._old.effects(view, attempts[1:])
-        was_protected = standby_protection.is_protected(state)
-        if was_protected and cluster.was_protected and not cluster.was_promoted_again:
-            past.once.clear()  # Each intent was still waiting for the standby.
+        if self._has_sent_nothing:
+            past.once.clear()
         record = state.executions.get(name) or stored_keys.find(state, name)
         kind, _, actor = view["actor"].partition(":")
         loses_key = rest.names_person(key := view["idempotency_key"])
@@ -147,7 +167,7 @@ class Importer:
             or loses_key
             or bool(view["assume"])
             or cluster.was_promoted_again
-            or (cluster.was_protected and not was_protected),
+            or (cluster.was_protected and not self._was_protected),
             state=ExecutionState.FAILED if is_open else final_state,
             is_open=is_open,
             accepted_at_ms=view["accepted_at_ms"],
@@ -157,6 +177,7 @@ class Importer:
             effects=orjson.dumps(past.as_facts()),
             is_input_erased=rest.has_lost_records or bool(view.get("input_erased")),
             erasures_index=cluster.erasures.index,
+            has_logged_writes=feature_gates.has_record_guarantees(state, view["accepted_at_ms"]),
         )
         ordering_key = view["concurrency_key"]
         return c.SubmitExecution(

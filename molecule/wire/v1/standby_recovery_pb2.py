@@ -24,37 +24,38 @@ _sym_db = _symbol_database.Default()
 
 from molecule.wire.v1 import commands_pb2 as molecule_dot_wire_dot_v1_dot_commands__pb2
 from molecule.wire.v1 import state_pb2 as molecule_dot_wire_dot_v1_dot_state__pb2
+from molecule.wire.v1 import write_log_pb2 as molecule_dot_wire_dot_v1_dot_write__log__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\'molecule/wire/v1/standby_recovery.proto\x12\x10molecule.wire.v1\x1a\x1fmolecule/wire/v1/commands.proto\x1a\x1cmolecule/wire/v1/state.proto\"$\n\x0eInspectRequest\x12\x12\n\nexecutions\x18\x01 \x03(\t\"\x86\x02\n\rReplicaReport\x12\r\n\x05\x62irth\x18\x01 \x01(\t\x12\x0c\n\x04term\x18\x02 \x01(\x03\x12\x17\n\x0fnext_generation\x18\x03 \x01(\x03\x12\x15\n\rconfiguration\x18\x04 \x01(\x0c\x12\x0e\n\x06leader\x18\x05 \x01(\t\x12\x17\n\x0fraft_generation\x18\x06 \x01(\x03\x12\x15\n\rcurrent_at_ms\x18\x07 \x01(\x03\x12\x0e\n\x06linked\x18\x08 \x03(\t\x12\x33\n\ngeneration\x18\t \x01(\x0b\x32\x1f.molecule.wire.v1.GenerationRow\x12\x14\n\x0cneeds_repair\x18\n \x01(\x08\x12\r\n\x05known\x18\x0b \x03(\t\"2\n\x0ePromiseRequest\x12\x12\n\ngeneration\x18\x01 \x01(\x03\x12\x0c\n\x04term\x18\x02 \x01(\x03\"5\n\x0cPromiseReply\x12\x11\n\tlast_term\x18\x01 \x01(\x03\x12\x12\n\nlast_index\x18\x02 \x01(\x03\"E\n\x0fTakeOverRequest\x12\x0c\n\x04term\x18\x01 \x01(\x03\x12\x15\n\rconfiguration\x18\x02 \x01(\x0c\x12\r\n\x05\x65ntry\x18\x03 \x01(\x0c\"\x0f\n\rTakeOverReply\"\"\n\x0c\x46\x65nceRequest\x12\x12\n\ngeneration\x18\x01 \x01(\x03\"\x0c\n\nFenceReply\"\'\n\x13ListErasuresRequest\x12\x10\n\x08since_ms\x18\x01 \x01(\x03\"-\n\x0b\x45rasureList\x12\x0f\n\x07records\x18\x01 \x03(\x0c\x12\r\n\x05index\x18\x02 \x01(\x03\"2\n\x0bImportReply\x12\x12\n\npresent_as\x18\x01 \x01(\t\x12\x0f\n\x07refusal\x18\x02 \x01(\t2\xee\x03\n\x0fStandbyRecovery\x12L\n\x07Inspect\x12 .molecule.wire.v1.InspectRequest\x1a\x1f.molecule.wire.v1.ReplicaReport\x12K\n\x07Promise\x12 .molecule.wire.v1.PromiseRequest\x1a\x1e.molecule.wire.v1.PromiseReply\x12N\n\x08TakeOver\x12!.molecule.wire.v1.TakeOverRequest\x1a\x1f.molecule.wire.v1.TakeOverReply\x12\x45\n\x05\x46\x65nce\x12\x1e.molecule.wire.v1.FenceRequest\x1a\x1c.molecule.wire.v1.FenceReply\x12S\n\x0fImportExecution\x12!.molecule.wire.v1.SubmitExecution\x1a\x1d.molecule.wire.v1.ImportReply\x12T\n\x0cListErasures\x12%.molecule.wire.v1.ListErasuresRequest\x1a\x1d.molecule.wire.v1.ErasureListb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\'molecule/wire/v1/standby_recovery.proto\x12\x10molecule.wire.v1\x1a\x1fmolecule/wire/v1/commands.proto\x1a\x1cmolecule/wire/v1/state.proto\x1a molecule/wire/v1/write_log.proto\"$\n\x0eInspectRequest\x12\x12\n\nexecutions\x18\x01 \x03(\t\"\x86\x02\n\rReplicaReport\x12\r\n\x05\x62irth\x18\x01 \x01(\t\x12\x0c\n\x04term\x18\x02 \x01(\x03\x12\x17\n\x0fnext_generation\x18\x03 \x01(\x03\x12\x15\n\rconfiguration\x18\x04 \x01(\x0c\x12\x0e\n\x06leader\x18\x05 \x01(\t\x12\x17\n\x0fraft_generation\x18\x06 \x01(\x03\x12\x15\n\rcurrent_at_ms\x18\x07 \x01(\x03\x12\x0e\n\x06linked\x18\x08 \x03(\t\x12\x33\n\ngeneration\x18\t \x01(\x0b\x32\x1f.molecule.wire.v1.GenerationRow\x12\x14\n\x0cneeds_repair\x18\n \x01(\x08\x12\r\n\x05known\x18\x0b \x03(\t\"2\n\x0ePromiseRequest\x12\x12\n\ngeneration\x18\x01 \x01(\x03\x12\x0c\n\x04term\x18\x02 \x01(\x03\"5\n\x0cPromiseReply\x12\x11\n\tlast_term\x18\x01 \x01(\x03\x12\x12\n\nlast_index\x18\x02 \x01(\x03\"E\n\x0fTakeOverRequest\x12\x0c\n\x04term\x18\x01 \x01(\x03\x12\x15\n\rconfiguration\x18\x02 \x01(\x0c\x12\r\n\x05\x65ntry\x18\x03 \x01(\x0c\"\x0f\n\rTakeOverReply\"\"\n\x0c\x46\x65nceRequest\x12\x12\n\ngeneration\x18\x01 \x01(\x03\"\x0c\n\nFenceReply\"\'\n\x13ListErasuresRequest\x12\x10\n\x08since_ms\x18\x01 \x01(\x03\"-\n\x0b\x45rasureList\x12\x0f\n\x07records\x18\x01 \x03(\x0c\x12\r\n\x05index\x18\x02 \x01(\x03\"2\n\x0bImportReply\x12\x12\n\npresent_as\x18\x01 \x01(\t\x12\x0f\n\x07refusal\x18\x02 \x01(\t2\xbc\x04\n\x0fStandbyRecovery\x12L\n\x07Inspect\x12 .molecule.wire.v1.InspectRequest\x1a\x1f.molecule.wire.v1.ReplicaReport\x12K\n\x07Promise\x12 .molecule.wire.v1.PromiseRequest\x1a\x1e.molecule.wire.v1.PromiseReply\x12N\n\x08TakeOver\x12!.molecule.wire.v1.TakeOverRequest\x1a\x1f.molecule.wire.v1.TakeOverReply\x12\x45\n\x05\x46\x65nce\x12\x1e.molecule.wire.v1.FenceRequest\x1a\x1c.molecule.wire.v1.FenceReply\x12S\n\x0fImportExecution\x12!.molecule.wire.v1.SubmitExecution\x1a\x1d.molecule.wire.v1.ImportReply\x12L\n\nAddRecords\x12\x1f.molecule.wire.v1.ImportRecords\x1a\x1d.molecule.wire.v1.ImportReply\x12T\n\x0cListErasures\x12%.molecule.wire.v1.ListErasuresRequest\x1a\x1d.molecule.wire.v1.ErasureListb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'molecule.wire.v1.standby_recovery_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
-  _globals['_INSPECTREQUEST']._serialized_start=124
-  _globals['_INSPECTREQUEST']._serialized_end=160
-  _globals['_REPLICAREPORT']._serialized_start=163
-  _globals['_REPLICAREPORT']._serialized_end=425
-  _globals['_PROMISEREQUEST']._serialized_start=427
-  _globals['_PROMISEREQUEST']._serialized_end=477
-  _globals['_PROMISEREPLY']._serialized_start=479
-  _globals['_PROMISEREPLY']._serialized_end=532
-  _globals['_TAKEOVERREQUEST']._serialized_start=534
-  _globals['_TAKEOVERREQUEST']._serialized_end=603
-  _globals['_TAKEOVERREPLY']._serialized_start=605
-  _globals['_TAKEOVERREPLY']._serialized_end=620
-  _globals['_FENCEREQUEST']._serialized_start=622
-  _globals['_FENCEREQUEST']._serialized_end=656
-  _globals['_FENCEREPLY']._serialized_start=658
-  _globals['_FENCEREPLY']._serialized_end=670
-  _globals['_LISTERASURESREQUEST']._serialized_start=672
-  _globals['_LISTERASURESREQUEST']._serialized_end=711
-  _globals['_ERASURELIST']._serialized_start=713
-  _globals['_ERASURELIST']._serialized_end=758
-  _globals['_IMPORTREPLY']._serialized_start=760
-  _globals['_IMPORTREPLY']._serialized_end=810
-  _globals['_STANDBYRECOVERY']._serialized_start=813
-  _globals['_STANDBYRECOVERY']._serialized_end=1307
+  _globals['_INSPECTREQUEST']._serialized_start=158
+  _globals['_INSPECTREQUEST']._serialized_end=194
+  _globals['_REPLICAREPORT']._serialized_start=197
+  _globals['_REPLICAREPORT']._serialized_end=459
+  _globals['_PROMISEREQUEST']._serialized_start=461
+  _globals['_PROMISEREQUEST']._serialized_end=511
+  _globals['_PROMISEREPLY']._serialized_start=513
+  _globals['_PROMISEREPLY']._serialized_end=566
+  _globals['_TAKEOVERREQUEST']._serialized_start=568
+  _globals['_TAKEOVERREQUEST']._serialized_end=637
+  _globals['_TAKEOVERREPLY']._serialized_start=639
+  _globals['_TAKEOVERREPLY']._serialized_end=654
+  _globals['_FENCEREQUEST']._serialized_start=656
+  _globals['_FENCEREQUEST']._serialized_end=690
+  _globals['_FENCEREPLY']._serialized_start=692
+  _globals['_FENCEREPLY']._serialized_end=704
+  _globals['_LISTERASURESREQUEST']._serialized_start=706
+  _globals['_LISTERASURESREQUEST']._serialized_end=745
+  _globals['_ERASURELIST']._serialized_start=747
+  _globals['_ERASURELIST']._serialized_end=792
+  _globals['_IMPORTREPLY']._serialized_start=794
+  _globals['_IMPORTREPLY']._serialized_end=844
+  _globals['_STANDBYRECOVERY']._serialized_start=847
+  _globals['_STANDBYRECOVERY']._serialized_end=1419
 # @@protoc_insertion_point(module_scope)

@@ -5,6 +5,7 @@ import warnings
 
 from molecule.wire.v1 import commands_pb2 as molecule_dot_wire_dot_v1_dot_commands__pb2
 from molecule.wire.v1 import standby_recovery_pb2 as molecule_dot_wire_dot_v1_dot_standby__recovery__pb2
+from molecule.wire.v1 import write_log_pb2 as molecule_dot_wire_dot_v1_dot_write__log__pb2
 
 GRPC_GENERATED_VERSION = '1.85.1'
 GRPC_VERSION = grpc.__version__
@@ -60,6 +61,11 @@ class StandbyRecoveryStub:
                 request_serializer=molecule_dot_wire_dot_v1_dot_commands__pb2.SubmitExecution.SerializeToString,
                 response_deserializer=molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ImportReply.FromString,
                 _registered_method=True)
+        self.AddRecords = channel.unary_unary(
+                '/molecule.wire.v1.StandbyRecovery/AddRecords',
+                request_serializer=molecule_dot_wire_dot_v1_dot_write__log__pb2.ImportRecords.SerializeToString,
+                response_deserializer=molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ImportReply.FromString,
+                _registered_method=True)
         self.ListErasures = channel.unary_unary(
                 '/molecule.wire.v1.StandbyRecovery/ListErasures',
                 request_serializer=molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ListErasuresRequest.SerializeToString,
@@ -105,6 +111,13 @@ class StandbyRecoveryServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def AddRecords(self, request, context):
+        """Adds the keys and the logged writes of such executions. This call needs a leader.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def ListErasures(self, request, context):
         """Returns the erasures that an import must apply first.
         """
@@ -138,6 +151,11 @@ def add_StandbyRecoveryServicer_to_server(servicer, server):
             'ImportExecution': grpc.unary_unary_rpc_method_handler(
                     servicer.ImportExecution,
                     request_deserializer=molecule_dot_wire_dot_v1_dot_commands__pb2.SubmitExecution.FromString,
+                    response_serializer=molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ImportReply.SerializeToString,
+            ),
+            'AddRecords': grpc.unary_unary_rpc_method_handler(
+                    servicer.AddRecords,
+                    request_deserializer=molecule_dot_wire_dot_v1_dot_write__log__pb2.ImportRecords.FromString,
                     response_serializer=molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ImportReply.SerializeToString,
             ),
             'ListErasures': grpc.unary_unary_rpc_method_handler(
@@ -280,6 +298,33 @@ class StandbyRecovery:
             target,
             '/molecule.wire.v1.StandbyRecovery/ImportExecution',
             molecule_dot_wire_dot_v1_dot_commands__pb2.SubmitExecution.SerializeToString,
+            molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ImportReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def AddRecords(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/molecule.wire.v1.StandbyRecovery/AddRecords',
+            molecule_dot_wire_dot_v1_dot_write__log__pb2.ImportRecords.SerializeToString,
             molecule_dot_wire_dot_v1_dot_standby__recovery__pb2.ImportReply.FromString,
             options,
             channel_credentials,

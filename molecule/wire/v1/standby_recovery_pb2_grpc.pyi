@@ -7,6 +7,7 @@ from collections import abc as _abc
 from grpc import aio as _aio
 from molecule.wire.v1 import commands_pb2 as _commands_pb2
 from molecule.wire.v1 import standby_recovery_pb2 as _standby_recovery_pb2
+from molecule.wire.v1 import write_log_pb2 as _write_log_pb2
 import abc as _abc_1
 import grpc as _grpc
 import sys
@@ -42,6 +43,8 @@ class StandbyRecoveryStub:
     """Stops a replica of an earlier generation."""
     ImportExecution: _grpc.UnaryUnaryMultiCallable[_commands_pb2.SubmitExecution, _standby_recovery_pb2.ImportReply]
     """Records an execution that only the replaced primary had. This call needs a leader."""
+    AddRecords: _grpc.UnaryUnaryMultiCallable[_write_log_pb2.ImportRecords, _standby_recovery_pb2.ImportReply]
+    """Adds the keys and the logged writes of such executions. This call needs a leader."""
     ListErasures: _grpc.UnaryUnaryMultiCallable[_standby_recovery_pb2.ListErasuresRequest, _standby_recovery_pb2.ErasureList]
     """Returns the erasures that an import must apply first."""
 
@@ -58,6 +61,8 @@ class StandbyRecoveryAsyncStub(StandbyRecoveryStub):
     """Stops a replica of an earlier generation."""
     ImportExecution: _aio.UnaryUnaryMultiCallable[_commands_pb2.SubmitExecution, _standby_recovery_pb2.ImportReply]  # type: ignore[assignment]
     """Records an execution that only the replaced primary had. This call needs a leader."""
+    AddRecords: _aio.UnaryUnaryMultiCallable[_write_log_pb2.ImportRecords, _standby_recovery_pb2.ImportReply]  # type: ignore[assignment]
+    """Adds the keys and the logged writes of such executions. This call needs a leader."""
     ListErasures: _aio.UnaryUnaryMultiCallable[_standby_recovery_pb2.ListErasuresRequest, _standby_recovery_pb2.ErasureList]  # type: ignore[assignment]
     """Returns the erasures that an import must apply first."""
 
@@ -101,6 +106,14 @@ class StandbyRecoveryServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_standby_recovery_pb2.ImportReply, _abc.Awaitable[_standby_recovery_pb2.ImportReply]]:
         """Records an execution that only the replaced primary had. This call needs a leader."""
+
+    @_abc_1.abstractmethod
+    def AddRecords(
+        self,
+        request: _write_log_pb2.ImportRecords,
+        context: _ServicerContext,
+    ) -> _typing.Union[_standby_recovery_pb2.ImportReply, _abc.Awaitable[_standby_recovery_pb2.ImportReply]]:
+        """Adds the keys and the logged writes of such executions. This call needs a leader."""
 
     @_abc_1.abstractmethod
     def ListErasures(

@@ -228,6 +228,82 @@ class ClaimWrites(_message.Message):
 Global___ClaimWrites: _TypeAlias = ClaimWrites  # noqa: Y015
 
 @_typing.final
+class ImportRecords(_message.Message):
+    """What a replaced primary had recorded about single records. Repeating it changes no decision."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ENVIRONMENT_FIELD_NUMBER: _builtins.int
+    PROCESS_FIELD_NUMBER: _builtins.int
+    WRITES_FIELD_NUMBER: _builtins.int
+    KEYS_FIELD_NUMBER: _builtins.int
+    ERASURES_INDEX_FIELD_NUMBER: _builtins.int
+    environment: _builtins.str
+    process: _builtins.str
+    """The owner of `writes`."""
+    erasures_index: _builtins.int
+    """The erasures up to this log index have been applied."""
+    @_builtins.property
+    def writes(self) -> _containers.RepeatedCompositeFieldContainer[Global___WriteEntry]: ...
+    @_builtins.property
+    def keys(self) -> _containers.RepeatedCompositeFieldContainer[Global___ImportedKey]: ...
+    def __init__(
+        self,
+        *,
+        environment: _builtins.str = ...,
+        process: _builtins.str = ...,
+        writes: _abc.Iterable[Global___WriteEntry] | None = ...,
+        keys: _abc.Iterable[Global___ImportedKey] | None = ...,
+        erasures_index: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment", b"environment", "erasures_index", b"erasures_index", "keys", b"keys", "process", b"process", "writes", b"writes"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___ImportRecords: _TypeAlias = ImportRecords  # noqa: Y015
+
+@_typing.final
+class ImportedKey(_message.Message):
+    """The latest effect of a `once_per` key."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: _builtins.int
+    EXECUTION_FIELD_NUMBER: _builtins.int
+    PROCESS_FIELD_NUMBER: _builtins.int
+    REQUEST_FIELD_NUMBER: _builtins.int
+    RESULT_FIELD_NUMBER: _builtins.int
+    IS_UNCERTAIN_FIELD_NUMBER: _builtins.int
+    EXPIRES_AT_MS_FIELD_NUMBER: _builtins.int
+    name: _builtins.bytes
+    execution: _builtins.str
+    process: _builtins.str
+    request: _builtins.bytes
+    result: _builtins.bytes
+    is_uncertain: _builtins.bool
+    expires_at_ms: _builtins.int
+    def __init__(
+        self,
+        *,
+        name: _builtins.bytes = ...,
+        execution: _builtins.str = ...,
+        process: _builtins.str = ...,
+        request: _builtins.bytes = ...,
+        result: _builtins.bytes = ...,
+        is_uncertain: _builtins.bool = ...,
+        expires_at_ms: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["execution", b"execution", "expires_at_ms", b"expires_at_ms", "is_uncertain", b"is_uncertain", "name", b"name", "process", b"process", "request", b"request", "result", b"result"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___ImportedKey: _TypeAlias = ImportedKey  # noqa: Y015
+
+@_typing.final
 class DataAge(_message.Message):
     """The age of an execution's data, where it is not that of its acceptance."""
 

@@ -41,7 +41,7 @@ from molecule.worker.network import requests as network
 from molecule.worker.runtime import listener_api
 from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.security.node_secrets import NodeSecrets
-from molecule.worker.services import connection_test, write_prediction
+from molecule.worker.services import connection_test, pre_upgrade_writes
 
 _log = structlog.get_logger()
 
@@ -284,7 +284,7 @@ async def _evaluate_admission(
         )
         return w.WorkerReply(description=orjson.dumps(profile))
     if request.predictions:
-        writes = await write_prediction.predict(process, request.predictions, limits)
+        writes = await pre_upgrade_writes.predict(process, request.predictions, limits)
         return w.WorkerReply(description=orjson.dumps(writes, default=tuple))
     if request.HasField("beginning"):
         for content in request.inputs:

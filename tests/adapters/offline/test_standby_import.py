@@ -5,6 +5,7 @@ import pytest
 from molecule.cluster.invariants import state_checks
 from molecule.model.errors import Conflict, NotFound
 from molecule.model.operations.erasure import ERASE
+from molecule.node.actions.repair.pre_upgrade_writes import PredictedNeighbours
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.standby.import_receiver import ImportReceiver
 from molecule.offline.standby_import.importer import Importer, PromotedCluster
@@ -35,13 +36,16 @@ class Locations:
         self.old, self.new, self.targets, self.stranded = old, new, targets, []
         self.erasure = ErasureFixture(new.node, folder)
         self.receiver = ImportReceiver(
-            lambda: new.node.state, new.node.store, new.gateway.submitter
+            lambda: new.node.state, new.node.store, new.gateway.submitter, new.node.forwarder
         )
         self.sent = b""
         new._keys = iter(range(1_000, 2_000))
 
-    async def deploy(self, *writes, on_error="fail", **options):
+    async def deploy(self, *writes, on_error="fail", key=None, **options):
         process = Plan("events", writes, on_error).process(1) | {"options": options}
+        if key:
+            first, *rest = process["steps"]
+            process["steps"] = [first | {"once_per": {"payment": key}}, *rest]
         for each in (self.old, self.new):
             each.node.at_ms = wall_ms()
             await each.apply(self.targets.files(process))
@@ -69,6 +73,7 @@ class Locations:
         old, new = self.old.node, self.new.node
         cluster = PromotedCluster(
             send=self._send,
+            add_records=self._add_records,
             upload=lambda content, name: new.payloads.put(content, execution=name),
             erasures=erasures or self.receiver.erasures(0),
             was_protected=new.state.generation.promotion.is_protected,
@@ -82,6 +87,10 @@ class Locations:
         self.sent += command.SerializeToString()
         return await self.receiver.accept("n9", command)
 
+    async def _add_records(self, records):
+        self.sent += records.SerializeToString()
+        await self.receiver.add_records(records)
+
     async def repair(self, **options):
         """Repair all failures, and return the planner's questions."""
         items = await self.new.bulk("repair", **options)
@@ -92,7 +101,8 @@ class Locations:
 
 
 @pytest.fixture
-async def both(tmp_path):
+async def both(tmp_path, monkeypatch):
+    monkeypatch.delattr(PredictedNeighbours, "compare")  # The write log must be enough.
     for name in ("old", "new"):
         (tmp_path / name).mkdir()
     async with (
@@ -143,6 +153,59 @@ async def test_the_old_primarys_payments_and_newer_writes_are_respected(both):
     assert both.targets.rows("mirror") == [(1, 6), (2, 5)]
     for target in ("pay", "ledger"):
         assert both.targets.rows(target) == [(1, 5, 0), (1, 6, 0), (2, 5, 0)]
+
+
+@pytest.mark.parametrize("has_erasure", [False, True])
+async def test_a_record_that_the_old_primary_paid_is_not_paid_again(both, has_erasure):
+    await both.deploy("pay", "mirror", key="id", track={"mail": "mail"})
+    await both.strand(row(1, 5, mail=ANN), run=True)
+    await both.promote(protected=False)
+    if has_erasure:
+        await both.erase(ANN)
+
+    for _ in range(2):
+        await both.import_all()
+    both.new.node.at_ms += 86_400_000
+    for id_ in (1, 2):
+        await both.new.submit(row(id_, 6))
+    await both.new.settle()
+    assert both.targets.rows("pay") == [(1, 5, 0), (2, 6, 0)]
+    assert both.targets.rows("mirror") == [(1, 6), (2, 6)]
+
+
+async def test_a_record_whose_payment_was_in_flight_is_in_doubt(both):
+    async def die_after_paying(_commands):
+        if both.targets.payments:
+            raise PrimaryLost
+
+    await both.deploy("pay", key="id")
+    both.old.before_commit = die_after_paying
+    with pytest.raises(PrimaryLost):
+        await both.strand(row(1, 5), run=True)
+    await both.promote(protected=False)
+
+    assert await both.import_all() == ["imported"]
+    both.new.node.at_ms += 86_400_000
+    await both.new.submit(row(1, 5))
+    with pytest.raises(AssertionError, match="IN_DOUBT"):
+        await both.new.settle()
+    assert both.targets.rows("pay") == [(1, 5, 0)]
+
+
+async def test_a_repair_asks_about_newer_writes_that_the_old_primary_did_not_log(both):
+    await both.deploy("mirror")
+    both.targets.refuse("mirror", [1])
+    await both.strand(row(1, 5), run=True)
+    both.targets.refuse()
+    await both.strand(row(1, 6), run=True)
+    await both.promote(protected=False)
+    both.old.node.state.upgrades.clear()
+    both.old.node.state.write_logs.clear()
+
+    assert await both.import_all() == ["imported", "recorded"]
+    (question,) = await both.repair()
+    assert "had newer data" in question
+    assert both.targets.rows("mirror") == [(1, 6)]
 
 
 async def test_a_payment_in_flight_is_left_to_a_person(both):

@@ -11,7 +11,7 @@ import orjson
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.lifecycle import dedup_window, transitions
 from molecule.cluster.rules import feature_gates
-from molecule.cluster.rules.data import document_refs, retention
+from molecule.cluster.rules.data import document_refs, once_per_record, retention
 from molecule.cluster.rules.executions import (
     data_loss_window,
     imported_executions,
@@ -19,7 +19,7 @@ from molecule.cluster.rules.executions import (
     stored_keys,
 )
 from molecule.cluster.rules.reporting import audit_log
-from molecule.cluster.rules.write_order import writers
+from molecule.cluster.rules.write_order import pages, writers
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -37,6 +37,7 @@ from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId, IdempotencyKey, ProcessName, VersionId
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
+from molecule.wire.v1.write_log_pb2 import ImportRecords
 
 _ERASURE_KIND: Final = "erasure"
 _OPEN_FAILURE: Final = {
@@ -58,8 +59,7 @@ def import_execution(
     effects = _decode_effects(imported.effects)
     if effects is None or not _is_valid(state, command):
         return Rejected("invalid", {"field": "imported"})
-    erasures = state.access.kinds.get(_ERASURE_KIND, {}).values()
-    if any(each.version > imported.erasures_index for each in erasures):
+    if _has_erasure_after(state, imported.erasures_index):
         return Rejected("import_outdated")
 
     # The execution's own version may have been deployed in the data-loss window.
@@ -91,18 +91,42 @@ def import_execution(
     repairs.on_imported(
         state, execution, changes, is_closed=is_closed, may_have_duplicate=may_have_duplicate
     )
-    _note_unlisted_writes(state, execution, changes)
+    _update_write_log(state, execution, imported, changes)
     audit_log.append(state, wire.AppendAudit(events=[imported.audit]), changes)
     return Applied(0, {"execution": execution.id})
 
 
-def _note_unlisted_writes(state: ClusterState, execution: Execution, changes: Changes) -> None:
-    """Make the planner compare older failures by their inputs, as the log lacks these writes."""
-    if state.rules_version >= feature_gates.RECORD_GUARANTEES:
-        name = (execution.environment, execution.process)
-        # It may have read its data at any time until now, and its serial is another cluster's.
-        state.write_logs.setdefault(name, WriteLog()).unlisted = (state.time_ms + 1, 0)
+def import_records(state: ClusterState, command: ImportRecords, changes: Changes) -> Outcome:
+    """Add the replaced primary's keys and writes, so that they are checked like local ones."""
+    if _has_erasure_after(state, command.erasures_index):
+        return Rejected("import_outdated")
+    for key in command.keys:
+        once_per_record.on_imported(state, command.environment, key)
+    name = (command.environment, ProcessName(command.process))
+    if command.writes and name in state.deployments:
+        log = state.write_logs.setdefault(name, WriteLog())
         writers.touch(name, changes)
+        for entry in command.writes:
+            pages.append(state, name, log, entry)
+    return Applied(0, {})
+
+
+def _has_erasure_after(state: ClusterState, index: int) -> bool:
+    return any(one.version > index for one in state.access.kinds.get(_ERASURE_KIND, {}).values())
+
+
+def _update_write_log(
+    state: ClusterState, execution: Execution, imported: wire.ImportedExecution, changes: Changes
+) -> None:
+    if state.rules_version < feature_gates.RECORD_GUARANTEES:
+        return
+    name = (execution.environment, execution.process)
+    log = state.write_logs.setdefault(name, WriteLog())
+    writers.touch(name, changes)
+    writers.count_failures(state, *name, imported.is_open, changes)
+    if not imported.has_logged_writes:
+        # Its serial is another cluster's, so it may be newer than anything of its millisecond.
+        log.unlisted = max(log.unlisted, (execution.accepted_at_ms + 1, 0))
 
 
 def _present_as(state: ClusterState, command: wire.SubmitExecution) -> str:

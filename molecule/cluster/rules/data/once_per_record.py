@@ -15,6 +15,7 @@ from molecule.model.naming.ids import EffectKey, ExecutionId
 from molecule.model.records.record_keys import DEFAULT_KEEP_MS, NOT_KEPT, Ending, Refusal, Verdict
 from molecule.wire.v1 import commands_pb2 as wire
 from molecule.wire.v1.state_pb2 import RecordEffect, RecordKeyRow
+from molecule.wire.v1.write_log_pb2 import ImportedKey
 
 SPACE: Final = "once/"
 """The start of the space of each environment."""
@@ -256,6 +257,26 @@ def on_reopened(state: ClusterState, execution: Execution, intent: Intent) -> No
         key = wire.RecordKey(keep_ms=DEFAULT_KEEP_MS)
         record.hold(execution, key, intent.effect_key)
         record.save()
+
+
+def on_imported(state: ClusterState, environment: str, key: ImportedKey) -> None:
+    """Remember an effect of a replaced primary, unless this cluster knows at least as much."""
+    record = Record(state, environment, key.name)
+    row = record.row
+    is_known = row.HasField("last") and (key.is_uncertain or not row.last.is_uncertain)
+    if is_known or key.expires_at_ms <= state.time_ms:
+        return
+    row.expires_at_ms = clamp_instant(key.expires_at_ms)
+    row.last.CopyFrom(
+        RecordEffect(
+            execution=key.execution,
+            process=key.process,
+            request=key.request,
+            result=key.result,
+            is_uncertain=key.is_uncertain,
+        )
+    )
+    record.save()
 
 
 def erase_results(state: ClusterState, execution: str) -> None:

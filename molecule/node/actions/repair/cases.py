@@ -1,10 +1,10 @@
 """Gather a `Case` for the planner from the history of an execution or a dead letter."""
 
 from collections import defaultdict
-from collections.abc import Callable
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Final, Protocol, TypeVar
 
+from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.data import key_sets
 from molecule.cluster.rules.executions import resume_points
 from molecule.cluster.state.cluster_state import Version
@@ -12,16 +12,11 @@ from molecule.model.effect import Effect
 from molecule.model.records.write_claims import OUTDATED
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.model.runtime.repair_profile import RepairProfile
-from molecule.node.actions.repair import newer_work
-from molecule.node.actions.repair.neighbours import IndexName, Neighbour, Neighbours
+from molecule.node.actions.repair import newer_work, pre_upgrade_writes
+from molecule.node.actions.repair.neighbours import Neighbour, Neighbours
+from molecule.node.actions.repair.pre_upgrade_writes import PredictedNeighbours
 from molecule.node.actions.repair.run_history import Run, RunHistory
-from molecule.node.actions.repair.sources import (
-    Owner,
-    RepairSources,
-    letter_of,
-    owner_of,
-    predicted_bytes_max,
-)
+from molecule.node.actions.repair.sources import Owner, RepairSources, letter_of, owner_of
 from molecule.node.operation_handlers import View
 from molecule.repair import reruns
 from molecule.repair.facts import Case, DeadLetter, NewerWork, SavedPosition
@@ -35,6 +30,13 @@ from molecule.wire.v1 import worker_pb2 as w
 _BAD_DATA_CODES: Final = ("data", "bad_record")
 _ATTEMPTS_MAX: Final = 1_000
 """The timelines of further attempts are not read, so their effects count as unknown."""
+Index = TypeVar("Index", bound=Neighbours)
+
+
+class Indexes(Protocol):
+    """Returns the shared index of one kind for a process."""
+
+    def __call__(self, kind: type[Index], owner: Owner) -> Index: ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +60,7 @@ class CaseReader:
     def __init__(
         self,
         sources: RepairSources,
-        neighbours: Callable[[IndexName], Neighbours] | None,
+        neighbours: Indexes | None,
         runs: dict[str, Run],
     ) -> None:
         self._sources, self._neighbours = sources, neighbours
@@ -219,7 +221,9 @@ class CaseReader:
                 return frozenset()
             age_ms = self._sources.state().time_ms - view["accepted_at_ms"]
             # A `dispatch` has no intent that could show its key on the timeline.
-            is_new = newer_work.has_record_guarantees(self._sources.state(), view["accepted_at_ms"])
+            is_new = feature_gates.has_record_guarantees(
+                self._sources.state(), view["accepted_at_ms"]
+            )
             may_be_lost = view.get("assume") or view.get("error_code") == "imported"
             keeps_keys = is_new and not may_be_lost
             guarded -= {
@@ -291,7 +295,7 @@ class CaseReader:
         owner = (
             (item.environment, item.process) if isinstance(item, DeadLetterRow) else owner_of(item)
         )
-        index = self._neighbours((owner, False))
+        index = self._neighbours(Neighbours, owner)
         if isinstance(item, DeadLetterRow):
             own, runs_alone = await index.describe_set_aside(item), False
         else:
@@ -300,26 +304,46 @@ class CaseReader:
         own.data_age = await index.data_age(item)
         if not (ordered or profile.passes_reserved_rows):
             return own, NewerWork()
-        ran = version.id if isinstance(item, DeadLetterRow) else item["version"]
-        former = await self._sources.former_profile(owner, ran) or profile
-        # Writes that were sent under another key, or under none, are not found in the log.
-        has_same_keys = former.logged_keys >= profile.logged_keys
-        if not (has_same_keys and newer_work.is_logged(self._sources.state(), owner, own.age)):
-            index = self._neighbours((owner, True))
-        elif all(one.logged_key for one in ordered) and not profile.passes_reserved_rows:
-            return own, NewerWork()
-        await index.load(own.age[0], self.seen_index)
-        is_small = content is not None and len(content) <= predicted_bytes_max(profile)
-        if index.predicts and profile.names_records and is_small and not runs_alone:
+        if pre_upgrade_writes.applies_to(self._sources.state(), own):
+            predicting = self._neighbours(PredictedNeighbours, owner)
+            await predicting.load(own.age[0], self.seen_index)
             run = w.RunExecution(
                 execution="repair",
                 origin=own.origin,
+                version=version.id,
                 begins_at=start,
                 submitted_at_ms=self._sources.state().time_ms,
                 input=content or b"",
             )
-            (own.writes,) = await self._sources.predict(owner, version.id, [run])
-        return own, newer_work.find(index, own, self.planned[owner])
+            newer = newer_work.find(predicting, own, self.planned[owner])
+            is_usable = content is not None and not runs_alone
+            return own, await predicting.compare(newer, own, profile, run if is_usable else None)
+        ran = version.id if isinstance(item, DeadLetterRow) else item["version"]
+        former = await self._sources.former_profile(owner, ran) or profile
+        return own, await self._beyond_log(index, owner, own, profile, former)
+
+    async def _beyond_log(
+        self,
+        index: Neighbours,
+        owner: Owner,
+        own: Neighbour,
+        profile: RepairProfile,
+        former: RepairProfile,
+    ) -> NewerWork:
+        """Read the history only for the writes that the write log cannot check."""
+        ordered = [one for one in profile.steps.values() if one.depends_on_order]
+        keyed = [one for one in ordered if one.logged_key]
+        rekeyed = [one for one in keyed if one.logged_key not in former.logged_keys]
+        has_gap = newer_work.has_gap(self._sources.state(), owner, own)
+        if keyed == ordered and not (rekeyed or has_gap or profile.passes_reserved_rows):
+            return NewerWork()
+        await index.load(own.age[0], self.seen_index)
+        newer = newer_work.find(index, own, self.planned[owner])
+        rivals = {x.path: newer_work.under_other_keys(index, own, profile, x) for x in rekeyed}
+        unchecked = {path: other for path, (other, _) in rivals.items()}
+        unchecked |= {one.path: newer.related for one in keyed if has_gap}
+        unlisted = frozenset(path for path, (_, has_sibling) in rivals.items() if has_sibling)
+        return replace(newer, unchecked=unchecked, unlisted_rows=unlisted)
 
     def _position(self, view: View, point: c.ResumePoint | None) -> SavedPosition:
         if view["state"] != ExecutionState.FAILED:

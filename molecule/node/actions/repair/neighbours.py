@@ -1,7 +1,4 @@
-"""Index the executions of a process by the age of their data, for writes that have no key.
-
-For a failure that is older than the write log, the index also predicts the keyed writes.
-"""
+"""Index the executions of a process by the age of their data, for writes that have no key."""
 
 import asyncio
 from bisect import bisect_left, bisect_right, insort
@@ -22,32 +19,23 @@ from molecule.model.document import is_batch
 from molecule.model.errors import NotFound
 from molecule.model.naming import part_ids
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.model.runtime.repair_profile import PredictedWrite
-from molecule.node.actions.repair.sources import (
-    PREDICTED_BYTES_MAX,
-    Owner,
-    RepairSources,
-    letter_id,
-    letter_of,
-    predicted_bytes_max,
-)
+from molecule.model.runtime.repair_profile import StepProfile
+from molecule.node.actions.repair.sources import Owner, RepairSources, letter_id
 from molecule.node.operation_handlers import View
 from molecule.repair.families import Family
 from molecule.storage.row_types import DeadLetterRow, HistoryQuery
-from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.write_log_pb2 import DataAge
 
 EXECUTIONS_MAX: Final = 100_000
 _SEEN_MAX: Final = 500_000
 """The limit that also counts the executions that have written nothing, as in an outage."""
-_WRITES_MAX: Final = 200_000
-_PREDICTED_AT_ONCE: Final = 100
+INPUT_BYTES_MAX: Final = 256 * 1024
+"""The largest input that the planner decodes."""
+_READ_AT_ONCE: Final = 100
 _ANY: Final = 0
 _UNLABELLED: Final = 1
 _AGE: Final = attrgetter("age")
 
-IndexName = tuple[Owner, bool]
-"""A process, and whether its index predicts writes."""
 Age = tuple[int, int]
 """The time and the serial with which an execution's data was accepted or read."""
 
@@ -61,7 +49,6 @@ class Neighbour:
     age: Age
     labels: frozenset[int]
     """Hashes of its concurrency key or else its business keys; empty if it may write anything."""
-    writes: list[PredictedWrite] | None = None
     is_repair: bool = False
     is_queued: bool = False
     """Whether the executions with its concurrency key run strictly after it."""
@@ -70,10 +57,6 @@ class Neighbour:
     is_set_aside: bool = False
     """Whether its data is a record that a trigger has set aside."""
     data_age: DataAge | None = None
-    lost: tuple[str, ...] = ()
-    """The ids of its dead letters' documents, each with a final full stop."""
-    has_finished: bool = False
-    """Whether every document that is no dead letter has passed all its writes."""
 
     def shares_file_with(self, other: "Neighbour") -> bool:
         """Return whether one was set aside from the other's file, so neither is the newer one."""
@@ -85,26 +68,31 @@ class Neighbour:
 
 
 @dataclass(slots=True)
-class _ByLabel:
+class ByLabel:
+    """Executions in the order of their age, by the records that they may concern."""
+
     lists: defaultdict[int, list[Neighbour]] = field(default_factory=lambda: defaultdict(list))
 
     def add(self, one: Neighbour) -> None:
+        """Add a finished execution."""
         for label in (_ANY, *(one.labels or [_UNLABELLED])):
             insort(self.lists[label], one, key=_AGE)
 
     def newer_than(self, own: Neighbour) -> str:
+        """Return an execution with newer data that may concern the same records, if any."""
         labels = (*own.labels, _UNLABELLED) if own.labels else (_ANY,)
-        later = (one for label in labels for one in since(self.lists.get(label, []), own.age))
+        later = (one for label in labels for one in _since(self.lists.get(label, []), own.age))
         later = (one for one in later if not one.shares_file_with(own))
         return next((one.id for one in later if (one.origin, one.age) != (own.origin, own.age)), "")
 
     def has_same_input(self, own: Neighbour) -> bool:
+        """Return whether an attempt at the same input is among them."""
         every = self.lists.get(_ANY, [])
         start, end = bisect_left(every, own.age, key=_AGE), bisect_right(every, own.age, key=_AGE)
         return any(every[at].origin == own.origin for at in range(start, end))
 
 
-def since(ordered: list[Neighbour], age: Age) -> Iterator[Neighbour]:
+def _since(ordered: list[Neighbour], age: Age) -> Iterator[Neighbour]:
     """Yield the members of a sorted list that are not older than `age`, newest first."""
     return (
         ordered[at] for at in reversed(range(bisect_left(ordered, age, key=_AGE), len(ordered)))
@@ -114,15 +102,15 @@ def since(ordered: list[Neighbour], age: Age) -> Iterator[Neighbour]:
 class Neighbours:
     """The executions of one process since some time. Each finished one is read only once."""
 
-    def __init__(self, sources: RepairSources, owner: Owner, *, predicts: bool) -> None:
-        self._sources, self._owner, self.predicts = sources, owner, predicts
-        self.related, self.unpredicted = _ByLabel(), _ByLabel()
-        self.by_record: dict[str, list[tuple[Neighbour, PredictedWrite]]] = defaultdict(list)
+    def __init__(self, sources: RepairSources, owner: Owner) -> None:
+        self._sources, self._owner = sources, owner
+        self.by_writes: dict[tuple[StepProfile, ...], ByLabel] = defaultdict(ByLabel)
+        """The finished executions, by the steps that may have overwritten something."""
         self.running: dict[str, Neighbour] = {}
         self._seen: set[str] = set()
         self._families: dict[str, Family] = {}
         self._from_ms = self._to_ms = sources.state().time_ms
-        self._index, self._count, self._write_count = -1, 0, 0
+        self._index, self._count = -1, 0
         self.loading = asyncio.Lock()
 
     def is_complete(self, since_ms: int) -> bool:
@@ -162,7 +150,7 @@ class Neighbours:
         is_queued = profile is not None and profile.is_ordered
         hashes = frozenset(map(hash, labels))
         group, key = (dated["group"], dated["idempotency_key"]) if dated else ("", "")
-        result = Neighbour(name, origin, age, hashes, None, origin != name, is_queued, group)
+        result = Neighbour(name, origin, age, hashes, origin != name, is_queued, group)
         if not key.startswith(REDRIVE_KEY_PREFIX):
             return result
         try:
@@ -205,7 +193,7 @@ class Neighbours:
 
     async def _is_one_message(self, view: View | None) -> bool:
         """Return whether the business keys, which are the first document's, cover the input."""
-        if view is None or not view["track"] or view["input_size_bytes"] > PREDICTED_BYTES_MAX:
+        if view is None or not view["track"] or view["input_size_bytes"] > INPUT_BYTES_MAX:
             return False
         documents = payload.decode_documents(await self._sources.input(view["id"]) or b"[]")
         return len(documents) == 1 and not is_batch(documents[0])
@@ -224,8 +212,8 @@ class Neighbours:
             one.id: self.running[one.id] for one in own if one.id in self.running
         }
         new = [one for one in own if one.id not in running]
-        for start in range(0, len(new), _PREDICTED_AT_ONCE):
-            part = new[start : start + _PREDICTED_AT_ONCE]
+        for start in range(0, len(new), _READ_AT_ONCE):
+            part = new[start : start + _READ_AT_ONCE]
             views = [execution_json.execution_view(state, one) for one in part]
             running |= {one["id"]: await self.describe(one) for one in views}
             await asyncio.sleep(0)
@@ -235,93 +223,38 @@ class Neighbours:
         query = HistoryQuery(
             self._owner[1], environment=self._owner[0], ended_from_ms=from_ms, ended_to_ms=to_ms
         )
-        cursor, limit = "", min(self._sources.page_size, _PREDICTED_AT_ONCE)
+        cursor, limit = "", min(self._sources.page_size, _READ_AT_ONCE)
         while self._has_room():
             page = await self._sources.store.history(query, cursor=cursor, limit=limit)
             new = [orjson.loads(row.body) for row in page.rows if row.execution not in self._seen]
-            views = [one for one in new if await self._may_have_written(one)]
-            for view, one in zip(views, await self._with_writes(views), strict=True):
-                await self._add(view, one)
+            added = []
+            for view in new:
+                if (steps := await self._written_steps(view)) is not None:
+                    added.append((view, await self.describe(view)))
+                    self.by_writes[steps].add(added[-1][1])
+            self._count += len(added)
+            await self._on_indexed(added)
             self._seen.update(row.execution for row in page.rows)
             if not (cursor := page.cursor):
                 return
 
-    async def _may_have_written(self, view: View) -> bool:
+    async def _on_indexed(self, added: Sequence[tuple[View, Neighbour]]) -> None:
+        """Let a subclass index more about these executions."""
+
+    async def _written_steps(self, view: View) -> tuple[StepProfile, ...] | None:
+        """Return the steps that may have overwritten a record, or None if it does not count."""
         if view["durability"] != "durable":
-            return False
+            return None
         profile = await self._sources.former_profile(self._owner, view["version"])
-        if profile is None or (_is_clean(view) and not profile.reads):
-            return True
+        if profile is None:
+            return (StepProfile(path="", index=0),)
+        steps = tuple(one for one in profile.steps.values() if one.depends_on_order)
+        if _is_clean(view) and not profile.reads:
+            return steps
         if profile.passes_reserved_rows and view["state"] == ExecutionState.COMPLETED:
-            return True
+            return steps
         past = await self._sources.past(view)
-        steps = (one for one in profile.steps.values() if one.depends_on_order)
-        return any(past.may_have_run(one.path) for one in steps)
-
-    async def _add(self, view: View, one: Neighbour) -> None:
-        self._count += 1
-        self.related.add(one)
-        if one.writes is None:
-            self.unpredicted.add(one)
-            return
-        profile = await self._sources.former_profile(self._owner, view["version"])
-        # A prediction does not know which documents a `dedup` or a `catch` has taken out.
-        is_known = profile and not (profile.saves_progress or view.get("caught_errors"))
-        one.has_finished = bool(is_known) and await self._sources.ran_to_end(view)
-        refused = set()
-        async for row in self._sources.letters(one.id, only_open=False):
-            letter = letter_of(row)
-            refused |= set() if letter.may_be_done else {(letter.failed_at, row.document)}
-            one.lost += (f"{row.document}.",)
-        for write in one.writes:
-            if (write.step, write.document) not in refused:
-                self.by_record[write.record].append((one, write))
-        self._write_count += len(one.writes)
-
-    async def _with_writes(self, views: Sequence[View]) -> list[Neighbour]:
-        result = [await self.describe(view) for view in views]
-        batch: list[tuple[Neighbour, w.RunExecution]] = []
-        size_bytes = 0
-        for view, one in zip(views, result, strict=True):
-            if (run := await self._run_of(view)) is None:
-                continue
-            if batch and (batch[0][1].version != run.version or size_bytes > PREDICTED_BYTES_MAX):
-                await self._predict(batch)
-                batch, size_bytes = [], 0
-            batch.append((one, run))
-            size_bytes += len(run.input)
-        if batch:
-            await self._predict(batch)
-        return result
-
-    async def _run_of(self, view: View) -> w.RunExecution | None:
-        profile = await self._sources.former_profile(self._owner, view["version"])
-        if (
-            not (self.predicts and profile and profile.names_records)
-            or self._write_count > _WRITES_MAX
-        ):
-            return None
-        # An input that has crashed a worker must not reach a shared one.
-        if view["input_size_bytes"] > predicted_bytes_max(profile) or view["runs_alone"]:
-            return None
-        content = await self._sources.input(view["id"])
-        if content is None:
-            return None
-        return w.RunExecution(
-            execution=view["id"],
-            origin=view["origin"],
-            version=view["version"],
-            begins_at=view["begins_at"],
-            submitted_at_ms=view["accepted_at_ms"],
-            skipped=view.get("skipped"),
-            input=content,
-        )
-
-    async def _predict(self, batch: list[tuple[Neighbour, w.RunExecution]]) -> None:
-        runs = [run for _, run in batch]
-        predictions = await self._sources.predict(self._owner, runs[0].version, runs)
-        for (one, _), writes in zip(batch, predictions, strict=True):
-            one.writes = writes
+        return tuple(one for one in steps if past.may_have_run(one.path)) or None
 
 
 def _is_clean(view: View) -> bool:

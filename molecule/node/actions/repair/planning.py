@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from molecule.cluster.rules.executions import repairs
 from molecule.cluster.state.cluster_state import Version
@@ -11,9 +11,9 @@ from molecule.model.errors import Conflict, InvalidInput, Purged, WrongState
 from molecule.model.naming import part_ids
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.node.actions.repair import inputs
-from molecule.node.actions.repair.cases import CaseReader, Subject
+from molecule.node.actions.repair.cases import CaseReader, Index, Subject
 from molecule.node.actions.repair.commands import RepairCommands
-from molecule.node.actions.repair.neighbours import IndexName, Neighbours
+from molecule.node.actions.repair.neighbours import Neighbours
 from molecule.node.actions.repair.run_history import Run
 from molecule.node.actions.repair.sources import (
     Owner,
@@ -34,6 +34,7 @@ BEGINNING: Final = "/"
 RETRY: Final = (Way.RERUN, Way.RESUME)
 _INDEXES_MAX: Final = 16
 _INDEX_IDLE_S: Final = 60.0
+_IndexName = tuple[type[Neighbours], Owner]
 
 
 def request_of(options: Mapping[str, Any], *ways: Way) -> RepairRequest:
@@ -60,7 +61,7 @@ class Repairs:
     def __init__(self, sources: RepairSources, submitter: Submitter) -> None:
         self.sources, self.submitter = sources, submitter
         self._runs: dict[str, Run] = {}
-        self._indexes: dict[IndexName, tuple[Neighbours, asyncio.TimerHandle]] = {}
+        self._indexes: dict[_IndexName, tuple[Neighbours, asyncio.TimerHandle]] = {}
 
     def start(self) -> "Planning":
         """Start a round on the replica's present state."""
@@ -74,20 +75,21 @@ class Repairs:
         commands = RepairCommands(self.sources, self.submitter, cases)
         return Planning(self.sources, self.submitter, cases, commands)
 
-    def _neighbours(self, name: IndexName) -> Neighbours:
+    def _neighbours(self, kind: type[Index], owner: Owner) -> Index:
+        name: _IndexName = (kind, owner)
         index, timer = self._indexes.pop(name, (None, None))
-        index = index or Neighbours(self.sources, name[0], predicts=name[1])
+        index = index or kind(self.sources, owner)
         if timer is not None:
             timer.cancel()
         if len(self._indexes) >= _INDEXES_MAX:
             self._indexes.pop(next(iter(self._indexes)))[1].cancel()
         timer = asyncio.get_running_loop().call_later(_INDEX_IDLE_S, self._forget, name)
         self._indexes[name] = (index, timer)
-        return index
+        return cast("Index", index)
 
-    def _forget(self, name: IndexName) -> None:
+    def _forget(self, name: _IndexName) -> None:
         if self._indexes[name][0].loading.locked():
-            self._neighbours(name)
+            self._neighbours(*name)
         else:
             del self._indexes[name]
 

@@ -1,6 +1,6 @@
 """Read the facts about single executions and versions that repairs need."""
 
-from collections.abc import AsyncGenerator, Callable, Sequence
+from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing
 from dataclasses import dataclass, field, replace
 from functools import cache
@@ -24,7 +24,7 @@ from molecule.model.errors import (
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.failed_steps import RESUME_SLOT
-from molecule.model.runtime.repair_profile import RAN_TO_END, PredictedWrite, RepairProfile
+from molecule.model.runtime.repair_profile import RAN_TO_END, RepairProfile
 from molecule.node.documents.dead_letter_reader import DeadLetterReader
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View
@@ -38,25 +38,16 @@ from molecule.storage.state_store import StateStore
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 
-PREDICTED_BYTES_MAX: Final = 256 * 1024
-_PREDICTED_BATCH_BYTES_MAX: Final = 8 * 1024 * 1024
-"""Enough for a full batch of messages with their headers."""
 _PROFILES_MAX: Final = 64
 _ERRORS_BY_CODE: Final = {InvalidInput.code: InvalidInput, Conflict.code: Conflict}
 
 Owner = tuple[str, str]
 """An environment and a process."""
-Predictions = list[list[PredictedWrite] | None]
 
 
 @cache
-def _adapters() -> tuple[TypeAdapter[RepairProfile], TypeAdapter[Predictions]]:
-    return TypeAdapter(RepairProfile), TypeAdapter(Predictions)
-
-
-def predicted_bytes_max(profile: RepairProfile) -> int:
-    """Return the size of the largest input whose writes are predicted."""
-    return _PREDICTED_BATCH_BYTES_MAX if profile.batches_messages else PREDICTED_BYTES_MAX
+def _adapter() -> TypeAdapter[RepairProfile]:
+    return TypeAdapter(RepairProfile)
 
 
 def owner_of(execution: View) -> Owner:
@@ -173,7 +164,7 @@ class RepairSources:
             reply = await self.evaluate(owner, version, w.EvaluateDoor(describes_repair=True))
             if len(self._profiles) >= _PROFILES_MAX:
                 del self._profiles[next(iter(self._profiles))]
-            self._profiles[key] = _adapters()[0].validate_json(reply.description)
+            self._profiles[key] = _adapter().validate_json(reply.description)
         profile = self._profiles[key]
         if self.state().rules_version >= repairs.RULES:
             return profile
@@ -189,15 +180,6 @@ class RepairSources:
             return await self.profile(owner, version)
         except (Conflict, InvalidInput):
             return None
-
-    async def predict(
-        self, owner: Owner, version: str, runs: Sequence[w.RunExecution]
-    ) -> Predictions:
-        """Return the records that each run overwrites, or None where they are unknown."""
-        for run in runs:
-            run.rules = self.state().rules_version
-        reply = await self.evaluate(owner, version, w.EvaluateDoor(predictions=runs))
-        return _adapters()[1].validate_json(reply.description)
 
     async def evaluate(self, owner: Owner, version: str, question: w.EvaluateDoor) -> w.WorkerReply:
         """Ask a worker about a version."""

@@ -5,9 +5,11 @@ import sqlite3
 
 import pytest
 
+from molecule.cluster.rules.feature_gates import RECORD_GUARANTEES
 from molecule.cluster.rules.write_order import pages
 from molecule.config import Limits
-from molecule.node.actions.repair import newer_work
+from molecule.model.errors import Conflict
+from molecule.node.actions.repair import pre_upgrade_writes
 from tests.fakes.working_node import working_node
 from tests.generated.operator.targets import repository
 
@@ -32,8 +34,12 @@ STATEMENT |= {"parameters": {"id": "id", "n": "n"}}
 
 
 class Shop:
-    def __init__(self, node, database):
+    def __init__(self, node, database, process, connections):
         self.node, self.sql = node, database.execute
+        self._process, self._connections = process, connections
+
+    async def deploy(self, *steps):
+        await self.node.apply(repository([self._process | {"steps": steps}], self._connections))
 
     def rows(self, columns="id, n"):
         return sorted(self.sql(f"SELECT {columns} FROM t"))
@@ -54,13 +60,14 @@ class Shop:
 @contextlib.asynccontextmanager
 async def shop_with(folder, *steps, key="INTEGER", batch_rows=1000, language=2, **options):
     process = {"molecule": language, "process": "job", "trigger": {"type": "manual"}}
-    process |= {"steps": steps, "options": options}
+    process |= {"options": options}
     connections = {"db": ("sql", {"url": f"sqlite:///{folder}/shop.db"})}
     with contextlib.closing(sqlite3.connect(folder / "shop.db", isolation_level=None)) as database:
         database.executescript(SCHEMA.format(key=key))
         async with working_node(folder, Limits(batch_rows=batch_rows)) as node:
-            await node.apply(repository([process], connections))
-            yield Shop(node, database)
+            shop = Shop(node, database, process, connections)
+            await shop.deploy(*steps)
+            yield shop
 
 
 def listed(*pairs):
@@ -232,7 +239,7 @@ async def test_a_search_continues_over_several_commands(tmp_path, monkeypatch):
 async def test_a_failure_from_before_the_upgrade_is_compared_by_its_input(
     tmp_path, monkeypatch, command
 ):
-    monkeypatch.setattr(newer_work, "is_logged", lambda *_: False)
+    monkeypatch.setattr(pre_upgrade_writes, "applies_to", lambda *_: True)
     monkeypatch.setattr(pages, "append", lambda *_: None)
     async with shop_with(tmp_path, SPLIT, SET_ASIDE) as shop:
         name = await shop.run(listed((1, 1), (2, 1), (3, 1), (3, 2)), refusing=[1])
@@ -240,6 +247,77 @@ async def test_a_failure_from_before_the_upgrade_is_compared_by_its_input(
         await (shop.node.retry(name) if command == "retry" else shop.node.bulk("repair"))
         await shop.node.settle()
         assert shop.rows() == [(1, 3), (2, 1), (3, 2)]
+
+
+@pytest.fixture
+def without_prediction(monkeypatch):
+    monkeypatch.delattr(pre_upgrade_writes.PredictedNeighbours, "compare")
+
+
+async def test_only_an_input_from_before_the_upgrade_is_predicted(tmp_path, monkeypatch):
+    compare, predicted = pre_upgrade_writes.PredictedNeighbours.compare, []
+
+    async def record(self, newer, own, *rest):
+        predicted.append(own.id)
+        return await compare(self, newer, own, *rest)
+
+    monkeypatch.setattr(pre_upgrade_writes.PredictedNeighbours, "compare", record)
+    async with shop_with(tmp_path, UPSERT) as shop:
+        node, names = shop.node.node, []
+        for id_ in (1, 2):
+            node.at_ms += 10
+            names.append(await shop.run({"id": id_, "n": 1}, refusing=[1]))
+        upgrades, at_ms = node.state.upgrades, node.state.time_ms
+        upgrades[RECORD_GUARANTEES] = upgrades[RECORD_GUARANTEES]._replace(at_ms=at_ms - 5)
+        await shop.node.bulk("repair")
+        assert (shop.rows(), set(predicted)) == ([(1, 1), (2, 1)], {names[0]})
+
+
+@pytest.mark.usefixtures("without_prediction")
+@pytest.mark.parametrize("mistake", [{"table": "missing"}, {"match": ["missing"]}])
+async def test_the_log_checks_a_write_whose_key_was_corrected(tmp_path, mistake):
+    async with shop_with(tmp_path, UPSERT | mistake) as shop:
+        for id_, n in ((1, 1), (2, 1), (2, 2)):
+            await shop.run({"id": id_, "n": n})
+        await shop.deploy(UPSERT)
+        await shop.run({"id": 1, "n": 3})
+        await shop.node.bulk("repair")
+        assert (shop.rows(), await shop.open_failures()) == ([(1, 3), (2, 2)], [])
+
+
+@pytest.mark.usefixtures("without_prediction")
+@pytest.mark.parametrize(
+    "former", [UPSERT | {"match": ["id", "s"]}, STATEMENT | {"record_key": None}]
+)
+async def test_a_repair_asks_about_a_newer_write_under_another_key(tmp_path, former):
+    async with shop_with(tmp_path, {name: one for name, one in former.items() if one}) as shop:
+        shop.sql("CREATE UNIQUE INDEX both ON t (id, s)")
+        await shop.run({"id": 1, "n": 1, "s": "a"}, refusing=[1])
+        await shop.run({"id": 1, "n": 2, "s": "a"})
+        await shop.deploy(UPSERT)
+        assert "had newer data" in str(await shop.node.bulk("repair"))
+        assert shop.rows() == [(1, 2)]
+
+
+@pytest.mark.usefixtures("without_prediction")
+async def test_completed_inputs_are_resent_to_another_table_without_a_question(tmp_path):
+    async with shop_with(tmp_path, UPSERT | {"table": "former"}) as shop:
+        shop.sql("CREATE TABLE former (id INTEGER PRIMARY KEY, n INTEGER)")
+        for n in (1, 2):
+            await shop.run({"id": 1, "n": n})
+        await shop.deploy(UPSERT)
+        items = await shop.node.bulk("retry", {"process": "job", "state": "COMPLETED"})
+        assert ([one["outcome"] for one in items], shop.rows()) == (["done"] * 2, [(1, 2)])
+
+
+@pytest.mark.usefixtures("without_prediction")
+async def test_a_retry_asks_about_a_newer_load_whose_records_were_not_listed(tmp_path):
+    async with shop_with(tmp_path, SPLIT, UPSERT) as shop:
+        first = await shop.run(listed((1100, 1)))
+        await shop.run(listed(*((id_, 2) for id_ in range(1200))))
+        with pytest.raises(Conflict, match="had newer data"):
+            await shop.node.retry(first)
+        assert dict(shop.rows())[1100] == 2
 
 
 @pytest.mark.parametrize("write", [UPSERT, SET_ASIDE])
@@ -267,7 +345,7 @@ async def test_a_failure_stays_open_while_it_owes_a_later_step(tmp_path):
 async def test_the_retry_of_a_large_input_from_before_the_upgrade_keeps_its_order(
     tmp_path, monkeypatch
 ):
-    monkeypatch.setattr(newer_work, "is_logged", lambda *_: False)
+    monkeypatch.setattr(pre_upgrade_writes, "applies_to", lambda *_: True)
     monkeypatch.setattr(pages, "append", lambda *_: None)
     async with shop_with(tmp_path, SPLIT, SET_ASIDE) as shop:
         name = await shop.run(listed((1, 1), (2, 1), (1, 2)) | {"pad": "x" * 300_000}, refusing=[1])

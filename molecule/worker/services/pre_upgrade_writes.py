@@ -1,7 +1,6 @@
 """Predict the records that an input overwrites, by running its local steps and sending nothing.
 
-A repair needs this only if the write log may lack newer keys: after an upgrade, an import from a
-replaced primary, a change of the key, or a long write whose records were not listed.
+Only the repair of a failure that is older than the write log needs this.
 """
 
 import asyncio
