@@ -14,7 +14,9 @@ from molecule.connectors.sql.target._rows import RowSender
 from molecule.connectors.support.warehouses import survey
 from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable, Scope
 from molecule.connectors.support.warehouses.target import WriteMode
+from molecule.connectors.support.warehouses.write import _SingleRequest
 from molecule.data.types.exact_number import ExactNumber
+from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.sdk import testing
 from tests.connectors.mariadb_server import IS_MYSQL
@@ -265,6 +267,17 @@ async def test_a_numbered_column_never_replaces_the_key_zero(db):
     )
     assert list(await db.reload([row(0), row(5)])) == [0] * is_mysql
     assert await db.stored() == [(0, "a", 0), (5, "a", 0)][is_mysql:]
+
+
+async def test_a_rejected_row_that_fails_the_step_leaves_the_table_unchanged(db, monkeypatch):
+    def fail(*_, **__):
+        raise StepError("refused", error_class=ErrorClass.DATA, error_code="unfit_row")
+
+    await db.run("CREATE TABLE r (id integer PRIMARY KEY, s text, n integer CHECK (n > 0))")
+    monkeypatch.setattr(_SingleRequest, "refuse", fail)
+    with pytest.raises(StepError, match=r"^refused"):
+        await db.write(WriteMode.APPEND, [{"id": n, "s": "", "n": n} for n in (1, 0, 2)])
+    assert not await db.run("SELECT * FROM r")
 
 
 @only("postgres")

@@ -86,6 +86,11 @@ class PlanTransaction:
         await self._write()
         if self.uses_ledger:
             await self._record()
+        if plan.rejections.problems:
+            if isinstance(client.dialect, Postgresql):
+                # A deferred constraint would start another attempt, which may reject other rows.
+                await connection.exec_driver_sql("SET CONSTRAINTS ALL IMMEDIATE")
+            await asyncio.to_thread(plan.report_rejections)
         plan.before_commit()
         return True
 

@@ -248,6 +248,7 @@ class TableLoad:
             converted = self._converter.convert(changes, columns)
             for at, problem in rejections.find(converted.arrays, converted.problems):
                 self._refuse(changes.origins[at], self._key_at(columns, at), *problem)
+        rejections.problems = {}
 
     def _plan(self, effect_key: str, before_send: Callable[[], None], checksum: int) -> WritePlan:
         def batches() -> Iterator[Any]:
@@ -261,7 +262,12 @@ class TableLoad:
                 self._survey.check()
                 before_send()
 
+        def report() -> None:
+            with self._noting_errors():
+                self._refuse_rejected(rejections)
+
         layout = self._layout
+        rejections = Rejections(layout.key if self._merges else (), layout.schema.names)
         plan = WritePlan(
             self._mode,
             effect_key,
@@ -275,7 +281,8 @@ class TableLoad:
             resets_schema=layout.resets_schema,
             checksum=checksum,
             spill=self._staged.spill,
-            rejections=Rejections(layout.key if self._merges else (), layout.schema.names),
+            rejections=rejections,
+            report_rejections=report,
             partial=self._partial_columns(),
         )
         batch_schema = plan.batch_schema  # A cycle through the plan would keep the spilled files.

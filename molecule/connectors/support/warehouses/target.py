@@ -106,6 +106,10 @@ class WritePlan:
     """Keeps temporary bytes outside memory, until the result is no longer referenced."""
     rejections: Rejections = field(default_factory=Rejections, kw_only=True)
     """Takes the rows that the target leaves out of its commit, which are then set aside."""
+    report_rejections: Callable[[], None] = field(default=lambda: None, kw_only=True)
+    """Raises if those rows fail the step. Call it from a thread, after storing `rejections` and
+    just before a commit that can reject no further row.
+    """
     partial: tuple[str, ...] = ()
     """The columns that some rows may omit, in any mode, if the target `takes_partial_rows`.
     The batches end with an `omitted_flag` for each, and an omitted value is null. Leave the column
