@@ -80,9 +80,9 @@ def is_guarded(definition: ProcessDefinition, write: StepNode) -> bool:
     if write.once_per is not None or _has_own_key(write):
         return True
     plan = definition.progress
-    return any(
-        write.path in each for each in (plan.inherited, plan.receivers, *plan.protected.values())
-    )
+    # An append that is cancelled in flight reports nothing, and its one key names no change.
+    receivers = () if write.appends_list and write.effect is not Effect.ONCE else plan.receivers
+    return any(write.path in each for each in (plan.inherited, receivers, *plan.protected.values()))
 
 
 def _has_own_key(write: StepNode) -> bool:

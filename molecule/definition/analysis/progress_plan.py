@@ -122,9 +122,7 @@ def _receivers(
     for diff in (step for step in every if step.capabilities.compares_baseline):
         later = list(step_roles.after(steps, diff.path))
         for step in later:
-            if (step.appends_list and step.effect is not Effect.ONCE) or not _must_not_repeat(
-                every, diff, step
-            ):
+            if not _must_not_repeat(every, diff, step):
                 continue
             around = _around(every, step)
             if any(one.spec.per == "block:each" and one.component.spread for one in around):
@@ -133,6 +131,7 @@ def _receivers(
             if step.effect is not Effect.ONCE and _may_be_emptied(steps, diff.path, step):
                 continue
             removing = rereads.removing_steps(list(step_roles.before(steps, diff.path)), step)
+            is_list = step.appends_list and step.effect is not Effect.ONCE
             receiver = ChangeReceiver(
                 name=_name(every, step),
                 diff=diff.path,
@@ -141,7 +140,10 @@ def _receivers(
                 is_looped=any(one.spec.per == "block:rounds" for one in around),
                 has_ledger=step.effect is not Effect.ONCE and not step.joins_rows,
             )
-            yield step.path, receiver
+            if not is_list or (
+                step.writes.kind is WriteKind.APPEND and receiver.has_single_changes
+            ):
+                yield step.path, receiver
 
 
 def _around(every: list[StepNode], step: StepNode) -> list[StepNode]:

@@ -477,9 +477,14 @@ class ChangeReceiver:
     has_ledger: bool
 
     @property
+    def has_single_changes(self) -> bool:
+        """Whether it can tell its changes apart, and leave out any of them."""
+        return self.can_skip and not (self.is_combined or self.is_looped)
+
+    @property
     def reuses_keys(self) -> bool:
         """Whether its target can tell if an earlier execution has written a change."""
-        return self.has_ledger and self.can_skip and not (self.is_combined or self.is_looped)
+        return self.has_ledger and self.has_single_changes
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

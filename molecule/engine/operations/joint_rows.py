@@ -27,6 +27,7 @@ from molecule.engine.flow import (
 from molecule.engine.operations import operation_progress, request_accounting
 from molecule.engine.protocol.instructions import JointList
 from molecule.engine.protocol.rejected_records import JointReply
+from molecule.engine.recovery import repeated_changes
 from molecule.engine.state.frames import Effects, Foreach, Joint, Sequence, Streamed
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, count_documents, is_batch
@@ -51,6 +52,7 @@ def describe(run: Run, frame: Effects, *, is_partial: bool) -> JointList:
         error_catching.has_failed_siblings(sequence),
         run.dead_letters_left,
         run.facts.skipped,
+        repeated_changes.selector(run, frame),
     )
 
 
@@ -161,6 +163,9 @@ def _settle(  # noqa: PLR0917
             step_outcomes.dead_letter_records(run, sequence, document, reply.members[at])
         elif (failure := reply.refused[at]) is None:
             failure_accounting.on_diverted(run, sequence)
+        elif failure.code in (repeated_changes.MAY_REPEAT, repeated_changes.REVERTED):
+            onward = repeated_changes.set_aside(run, frame, document, failure)
+            continuing.update((at - start, output) for output in onward)
         else:
             frame.failed = failure.at(node.path)
             outputs = step_outcomes.apply_on_error(run, sequence, node, document, failure)

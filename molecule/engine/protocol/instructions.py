@@ -318,6 +318,8 @@ class JointList:
     dead_letters_left: int
     skipped: Container[str] = ()
     """The writes that a repair leaves out, each as a step path and a document id."""
+    is_new: Callable[[Document], bool | Failure] | None = None
+    """Whether no earlier run has appended a change from `diff`, or why a person must decide."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,14 +6,15 @@ Invariant: the commit that holds a request's intent also reports its change as i
 execution learns of it however this one ends.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Final
 
 from molecule.data.lists.packed_lists import packed_id
 from molecule.definition.process.model import ChangeReceiver, StepNode
 from molecule.engine.accounting import entries
 from molecule.engine.accounting import failures as failure_accounting
-from molecule.engine.flow import dead_letter_parents, record_marks, step_outcomes
+from molecule.engine.flow import dead_letter_parents, record_marks, step_contexts, step_outcomes
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Effects, Stage, walk
 from molecule.engine.state.run_state import Run
@@ -47,9 +48,28 @@ def on_compared(run: Run, diff: StepNode, repeats: Mapping[str, Changes]) -> Non
 
 def should_send(run: Run, frame: Effects, document: Document) -> bool | Failure:
     """Return False if the document bypasses the step, or the failure for its dead letter."""
-    path = frame.node.path
-    receiver, changes = _receiver(run, frame), run.held.repeats.get(path)
+    receiver, changes = _receiver(run, frame), run.held.repeats.get(frame.node.path)
     if receiver is None or changes is None or record_marks.has_key(run, frame.node, document):
+        return True
+    return _decide(receiver, changes, frame, document)
+
+
+def selector(run: Run, frame: Effects) -> Callable[[Document], bool | Failure] | None:
+    """Return `should_send` for the shell, which reads the rest of an appended list."""
+    receiver, changes = _receiver(run, frame), run.held.repeats.get(frame.node.path)
+    if receiver is None or changes is None or not _appends_changes(frame):
+        return None
+    return partial(_decide, receiver, changes, frame)
+
+
+def _appends_changes(frame: Effects) -> bool:
+    return frame.node.appends_list and frame.node.effect is not Effect.ONCE
+
+
+def _decide(
+    receiver: ChangeReceiver, changes: Changes, frame: Effects, document: Document
+) -> bool | Failure:
+    if _appends_changes(frame) and document.id.endswith(step_contexts.empty_id_suffix(frame.node)):
         return True
     own = _changes_of(receiver, frame, [document.id])
     bits = own.done | own.in_doubt
@@ -58,7 +78,7 @@ def should_send(run: Run, frame: Effects, document: Document) -> bool | Failure:
     bypasses = bool(changes.done & bits) and bits != ALL and receiver.can_skip
     if bypasses and not changes.in_doubt & bits:
         return False
-    return failure(REVERTED if bypasses else MAY_REPEAT, path)
+    return failure(REVERTED if bypasses else MAY_REPEAT, frame.node.path)
 
 
 def failure(code: str, path: str) -> Failure:
@@ -162,9 +182,10 @@ def _receiver(run: Run, frame: Effects) -> ChangeReceiver | None:
 def _changes_of(receiver: ChangeReceiver, frame: Effects, names: Iterable[str]) -> Changes:
     """Return the changes that these documents are. Those of which one is a piece are in doubt."""
     marker, whole, pieces = f"{packed_id('', receiver.diff)}.", list[int](), list[int]()
+    is_joint = frame.joint is not None and not _appends_changes(frame)
     for name in names:
         position, is_piece, _ = name.partition(marker)[2].partition(".")
-        if receiver.is_combined or frame.joint is not None or not position.isdecimal():
+        if receiver.is_combined or is_joint or not position.isdecimal():
             return Changes(0, ALL)
         (pieces if is_piece or receiver.is_looped else whole).append(int(position))
     return Changes(sent_changes.bits_of(whole), sent_changes.bits_of(pieces))

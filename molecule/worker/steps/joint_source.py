@@ -58,10 +58,9 @@ class JointSource:
                 for index, document in enumerate(rows.documents()):
                     if self._write.has_failed(document):
                         self._refused[part.positions[index]], wanted[index] = None, False
-            for index, document in enumerate(rows.documents() if self._listed.skipped else ()):
-                if wanted[index] and f"{self._step.path} {document.id}" in self._listed.skipped:
-                    self._skipped.add(part.positions[index])
-                    wanted[index] = False
+            if self._listed.skipped or self._listed.is_new:
+                for index, document in enumerate(rows.documents()):
+                    wanted[index] = wanted[index] and self._is_owed(part.positions[index], document)
             if self._refused and step_roles.needs_all_rows(self._step):
                 self.gap = "a document failed in this step's `when` or on another path"
             if all(wanted):
@@ -69,6 +68,18 @@ class JointSource:
             elif any(wanted):
                 positions = list(compress(part.positions, wanted))
                 yield JointPart(rows.where(wanted), positions, part.names)
+
+    def _is_owed(self, position: int, document: Document) -> bool:
+        """Return False, and note why, if a repair or an earlier run has dealt with a document."""
+        verdict: bool | Failure = f"{self._step.path} {document.id}" not in self._listed.skipped
+        if verdict and self._listed.is_new:
+            verdict = self._listed.is_new(document)
+        if isinstance(verdict, Failure):
+            self._refused[position] = verdict
+            self._check_count(verdict)
+        elif not verdict:
+            self._skipped.add(position)
+        return verdict is True
 
     def _all_parts(self) -> Iterator[JointPart]:
         start = 0
