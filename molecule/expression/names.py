@@ -108,7 +108,7 @@ class Names:
             if value is NOT_KEPT:
                 raise StepError(
                     f"${name} is not available: this document was redriven from a dead "
-                    "letter that was stored without it; submit the original input again",
+                    "letter that was stored without it; retry the original execution",
                     error_class=ErrorClass.DATA,
                     error_code="not_kept",
                 )

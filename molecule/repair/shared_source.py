@@ -103,6 +103,12 @@ def is_assumed(case: Case, later: str) -> bool:
     return bool(later) and later in (others.finished_read, others.later_read)
 
 
+def may_miss_rows(case: Case) -> bool:
+    """Return whether only the operator can know that a new read has the rows of the failed one."""
+    source = case.profile.source
+    return source is not None and not source.is_certain
+
+
 def must_run_next(case: Case) -> bool:
     """Return whether a plan relies on having seen no unfinished run of the same source."""
     source = case.profile.source

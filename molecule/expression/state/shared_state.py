@@ -123,7 +123,7 @@ def require_known(variables: Mapping[str, Any]) -> None:
 def _not_kept(subject: str) -> StepError:
     return StepError(
         f"{subject} is not available: this execution continues from a dead letter or a `collect` "
-        "step, which did not store it; submit the original input again, or copy the value into "
+        "step, which did not store it; retry the original execution, or copy the value into "
         "the document earlier",
         error_class=ErrorClass.DATA,
         error_code="not_kept",

@@ -132,7 +132,10 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "source_changed": (
         "a load ran again on a changed source, and cannot tell which rows it has delivered",
-        "start a new execution, which sends all rows, or give the write an `effect_key`",
+        (
+            "restore the source and retry, or remove the delivered rows from the target and start "
+            "a new execution; an `effect_key` on the write prevents this in future"
+        ),
     ),
     "unlisted_process": (
         "the `by` of a `call` step named a process that is not in its `processes`",
@@ -163,14 +166,14 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "not_kept": (
         "a step reads `$parent`, a variable or a cache that a dead letter or `collect` lacks",
-        "resubmit the original input, or copy the required values into the document",
+        "retry the original execution, or copy the required values into the document",
     ),
     "cannot_begin": (
         (
             "the execution must start in the middle of its process, at a step that this "
             "version does not have at that position"
         ),
-        "retry the execution on the version it ran on before, or resubmit the document",
+        "retry the execution on the version it ran on before; a new submission repeats its writes",
     ),
     "duplicate_document": (
         "two documents in the same input have the same id",
@@ -200,7 +203,10 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "change_may_repeat": (
         "an execution that did not complete may have sent this record already",
-        "check the target, then run `molecule repair` with `--skip STEP` or `--repeat`",
+        (
+            "check the target, then run `molecule repair` with `--skip STEP` if it has the record, "
+            "or else with `--repeat`"
+        ),
     ),
     "change_reverted": (
         "the source has taken back a change from `diff` that a `once` step had already sent",
@@ -595,7 +601,7 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
     # Dispatched executions
     "unknown_process": (
         "the process named in a `dispatch` step is not deployed in this environment",
-        "apply the process or fix the name, then resubmit the failed work",
+        "apply the process or fix the name, then use `molecule repair`",
     ),
     "waits_for_itself": (
         (

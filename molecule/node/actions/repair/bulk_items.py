@@ -103,6 +103,8 @@ class BulkItems:
             run: object = plan.execution
             if subject and shared_source.should_read_again(subject.case):
                 run = (subject.owner, subject.case.others.job)
+            if subject and plan.reads_again and shared_source.may_miss_rows(subject.case):
+                line += "; rows that have left the source since the failure stay undelivered"
             if run in self._rerun:
                 line = "to close, because their input runs again"
             self._rerun.add(run)

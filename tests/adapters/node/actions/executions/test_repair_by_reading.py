@@ -175,6 +175,13 @@ async def test_only_an_operator_closes_a_failure_whose_rows_have_left_a_worklist
     assert billing.paid == ALL
 
 
+@pytest.mark.parametrize(("kind", "warns"), [("key", True), ("cursor with a key", False)])
+async def test_the_plan_of_a_new_read_warns_unless_progress_was_held_back(billing, kind, warns):
+    await deploy(billing, kind)
+    await billing.run(refused=ALL)
+    assert ("stay undelivered" in (await billing.plan())["effects"][0]) is warns
+
+
 @pytest.mark.parametrize("has_later_run", [False, True])
 @pytest.mark.parametrize("write", [PUT, with_(PUT, SET_ASIDE), PAY_ONCE])
 async def test_each_day_of_a_moving_period_is_delivered(billing, write, has_later_run):
