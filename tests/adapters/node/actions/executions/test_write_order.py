@@ -9,7 +9,7 @@ from molecule.cluster.rules.feature_gates import RECORD_GUARANTEES
 from molecule.cluster.rules.write_order import pages
 from molecule.config import Limits
 from molecule.model.errors import Conflict
-from molecule.node.actions.repair import pre_upgrade_writes
+from molecule.node.actions.repair import neighbours, pre_upgrade_writes
 from tests.fakes.working_node import working_node
 from tests.generated.operator.targets import repository
 
@@ -252,6 +252,15 @@ async def test_a_failure_from_before_the_upgrade_is_compared_by_its_input(
 @pytest.fixture
 def without_prediction(monkeypatch):
     monkeypatch.delattr(pre_upgrade_writes.PredictedNeighbours, "compare")
+
+
+async def test_the_repair_of_a_keyed_write_reads_no_other_execution(tmp_path, monkeypatch):
+    monkeypatch.delattr(neighbours.Neighbours, "load")
+    async with shop_with(tmp_path, SPLIT, SET_ASIDE) as shop:
+        await shop.run(listed((1, 1), (2, 1)), refusing=[1])
+        await shop.run(listed((1, 2)))
+        await shop.node.bulk("repair")
+        assert shop.rows() == [(1, 2), (2, 1)]
 
 
 async def test_only_an_input_from_before_the_upgrade_is_predicted(tmp_path, monkeypatch):
