@@ -77,7 +77,6 @@ class DeadLetter:
     """The step that failed, which may be nested inside `stood_at`."""
     may_be_done: bool = False
     """Whether the failed step may have had an effect."""
-    is_bad_data: bool = False
     needs_review: bool = False
     """Whether it reports a conflict that no later run resolves."""
     is_unreadable: bool = False

@@ -208,6 +208,19 @@ async def test_a_repair_asks_about_newer_writes_that_the_old_primary_did_not_log
     assert both.targets.rows("mirror") == [(1, 6)]
 
 
+async def test_an_old_primary_whose_clock_was_ahead_blocks_no_later_write(both):
+    await both.deploy("mirror")
+    both.old.node.at_ms += 86_400_000
+    both.stranded.append(await both.old.submit(row(1, 5)))
+    await both.old.settle()
+    await both.promote(protected=False)
+
+    assert await both.import_all() == ["recorded"]
+    await both.new.submit(row(1, 6))
+    await both.new.settle()
+    assert both.targets.rows("mirror") == [(1, 6)]
+
+
 async def test_a_payment_in_flight_is_left_to_a_person(both):
     async def die_after_paying(_commands):
         if both.targets.payments:

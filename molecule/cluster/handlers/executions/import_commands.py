@@ -37,7 +37,7 @@ from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId, IdempotencyKey, ProcessName, VersionId
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
-from molecule.wire.v1.write_log_pb2 import ImportRecords
+from molecule.wire.v1.write_log_pb2 import ImportRecords, WriteEntry
 
 _ERASURE_KIND: Final = "erasure"
 _OPEN_FAILURE: Final = {
@@ -106,7 +106,11 @@ def import_records(state: ClusterState, command: ImportRecords, changes: Changes
     if command.writes and name in state.deployments:
         log = state.write_logs.setdefault(name, WriteLog())
         writers.touch(name, changes)
-        for entry in command.writes:
+        for given in command.writes:
+            entry = WriteEntry()
+            entry.CopyFrom(given)
+            # A clock that was ahead must not keep this cluster's next inputs from being written.
+            entry.at_ms = min(entry.at_ms, state.time_ms - 1)
             pages.append(state, name, log, entry)
     return Applied(0, {})
 

@@ -69,7 +69,6 @@ def letter_of(row: DeadLetterRow) -> DeadLetter:
         stood_at=stood_at,
         failed_at=failed_at,
         may_be_done=not is_refused or row.error_code in APPLIED_CODES,
-        is_bad_data=row.error_class == ErrorClass.DATA,
         needs_review=row.error_code in ("change_may_repeat", "change_reverted", *PARTIAL_CODES),
         is_unreadable=is_unreadable,
         is_unsubmitted=is_unreadable and row.step == "trigger",
