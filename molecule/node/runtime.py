@@ -540,6 +540,7 @@ class Runtime:
                         partial(
                             self._documents.replica_locator.count_at_risk_without,
                             within_s=limits.change_members_ms_max / 1000,
+                            is_gone=True,
                         ),
                     ).admit,
                     standby_lag=self._standby_lag.own_lag,

@@ -85,30 +85,32 @@ class ReplicaLocator:
         self._pause_s = pause_s
 
     async def count_at_risk_without(
-        self, leaving: str, *, within_s: float
+        self, leaving: str, *, within_s: float, is_gone: bool = False
     ) -> tuple[ReplicaReport, int]:
         """Return the last report and the number of documents at risk if `leaving` is removed.
 
         Under load, some document is always still being replicated. The voters are therefore polled
         for a while, and a document no longer counts once it has been seen on a majority without
-        `leaving`.
+        `leaving`. With `is_gone`, that voter is not asked: its empty replacement would not respond
+        before it has joined.
         """
+        skipped = leaving if is_gone else ""
         clock = asyncio.get_running_loop().time
         deadline = clock() + min(_POLL_DURATION_S, within_s / 2)
-        report = await self.query()
+        report = await self.query(skipped=skipped)
         at_risk = report.digests_at_risk_without(leaving)
         while (at_risk is None or at_risk) and leaving in report.voters:
             if clock() > deadline:
                 return report, report.referenced if at_risk is None else len(at_risk)
             await asyncio.sleep(self._pause_s)
-            report = await self.query()
+            report = await self.query(skipped=skipped)
             digests = report.digests_at_risk_without(leaving)
             at_risk = (
                 digests if at_risk is None else at_risk if digests is None else at_risk & digests
             )
         return report, 0
 
-    async def query(self, *, always: bool = False) -> ReplicaReport:
+    async def query(self, *, always: bool = False, skipped: str = "") -> ReplicaReport:
         """Ask each voter which documents it lacks, as of this node's log index or later.
 
         If the state refers to no documents, no voter is asked unless `always` is true. A response
@@ -131,5 +133,6 @@ class ReplicaLocator:
         if count or always:
             async with asyncio.TaskGroup() as group:
                 for voter in voters:
-                    group.create_task(query_voter(voter))
+                    if voter != skipped:
+                        group.create_task(query_voter(voter))
         return ReplicaReport(voters, count, missing)

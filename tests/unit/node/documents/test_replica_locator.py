@@ -124,3 +124,24 @@ async def test_every_voter_is_asked_and_the_silent_ones_are_named() -> None:
         7,
     )
     assert result.unresponsive == ["n3"]
+
+
+async def test_the_empty_replacement_of_a_voter_is_not_asked() -> None:
+    asked = []
+
+    async def missing_at(voter, _index):
+        asked.append(voter)
+        return lacks()
+
+    async def missing_here(index):
+        return index, []
+
+    locator = ReplicaLocator(
+        me="n3",
+        voters=lambda: THREE,
+        missing_at=missing_at,
+        missing_here=missing_here,
+        referenced=lambda: (7, 10),
+    )
+    _, at_risk = await locator.count_at_risk_without("n1", within_s=1, is_gone=True)
+    assert (at_risk, asked) == (0, ["n2"])
