@@ -29,6 +29,8 @@ RPC_PORT: Final = 7400
 LINK_PORT: Final = 7444
 HEALTH_PORT: Final = 7480
 CONFIG: Final = "node.yaml"
+_STOP_DRAIN_MS: Final = 40_000
+"""Longer than a request's default timeout, and within the unit's `TimeoutStopSec`."""
 _WILDCARD_ADDRESS: Final = "0.0.0.0"  # noqa: S104
 VOTERS: Final = (1, 3, 5, 7)
 
@@ -73,6 +75,7 @@ def standard_settings(host: str, *, is_hub: bool) -> dict[str, Any]:
         "tls": {"ca": "ca.pem", "certificate": "node.pem", "key": "node.key"},
         "http_tls": {"ca": "ca.pem", "certificate": "gateway.pem", "key": "gateway.key"},
         "admin_token_file": "admin-token.sha256",
+        "limits": {"stop_drain_ms_max": _STOP_DRAIN_MS},
         **({"hub": hub} if is_hub else {}),
     }
 
