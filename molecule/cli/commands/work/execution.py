@@ -158,7 +158,11 @@ def submit(
 
 def _print_result(result: dict[str, Any], *, form: output.OutputFormat, is_watched: bool) -> None:
     """Print a result. A terminal gets only the start of a long list, and no large file."""
-    documents = shown = result.get("documents") or []
+    documents = result.get("documents") or []
+    if form == "table" and (summarized := _without_large_bytes(documents)) != documents:
+        output.print_status("large binary values are left out; `-o json` includes them")
+        documents, result = summarized, {**result, "documents": summarized}
+    shown = documents
     if is_watched:
         first = documents[:_DOCUMENTS_SHOWN_OF_MORE]
         candidates = first if len(documents) > _DOCUMENTS_SHOWN_MAX else documents
@@ -171,6 +175,17 @@ def _print_result(result: dict[str, Any], *, form: output.OutputFormat, is_watch
         f"the result is large, so {len(shown)} of {len(documents):,} documents are shown; a pipe "
         "or `-o json` gets them all"
     )
+
+
+def _without_large_bytes(value: Any) -> Any:
+    """Replace each large binary value with its size, because nobody reads megabytes of Base64."""
+    if isinstance(value, list):
+        return list(map(_without_large_bytes, value))
+    if not isinstance(value, dict):
+        return value
+    if isinstance(encoded := value.get("$bytes"), str) and len(encoded) > _SHOWN_LENGTH_MAX:
+        return f"<{len(encoded.rstrip('=')) * 3 // 4:,} bytes>"
+    return {name: _without_large_bytes(inner) for name, inner in value.items()}
 
 
 @app.command(name="list")

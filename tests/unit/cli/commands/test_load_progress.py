@@ -91,3 +91,14 @@ def test_only_a_terminal_gets_a_shortened_result(capsys, values, is_watched, lin
     printed = capsys.readouterr()
     assert len(printed.out.splitlines()) == 1 + lines
     assert ("gets them all" in printed.err) == is_watched
+
+
+@pytest.mark.parametrize("form", ["table", "json"])
+def test_only_json_prints_a_large_binary_value_to_a_pipe(capsys, form):
+    result = {"documents": [{"value": {"file": {"$bytes": "QUJD" * 50_000}}}]}
+    execution._print_result(result, form=form, is_watched=False)
+    printed = capsys.readouterr().out
+    assert ("QUJD" * 50_000 in printed, "<150,000 bytes>" in printed) == (
+        form == "json",
+        form == "table",
+    )
