@@ -12,6 +12,7 @@ from cyclopts import Parameter
 from molecule.cli.client import output
 from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.bulk_actions import polling_accepted_work
+from molecule.cli.client.doctor_finding import format_duration
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions, parse_duration_ms
 from molecule.cli.client.polling import PollTimeout, pause, poll_until
@@ -224,14 +225,30 @@ def release(
     output.show(view, form=shared.output, columns=_RELEASED_COLUMNS)
     if not views:
         return
-    if not verify_for and any(each.get("verifies_until_ms", 1) for each in views):
-        output.print_status(
-            "for one dedup_window, new input that may be a retry has its `once` effects verified, "
-            "or becomes IN_DOUBT; change that period with --verify-for"
-        )
+    _report_verification(views)
     if not triggers and not (all_processes and verify_for):
         output.print_status(
             "a process's trigger, if it has one, stays off until you release it with --triggers"
+        )
+
+
+def _report_verification(views: list[dict[str, Any]]) -> None:
+    """Name the processes whose new input will wait for an operator, and until when."""
+    for view in views:
+        if not view.get("stops_at"):
+            continue
+        until = f"until {output.format_timestamp(view['verifies_until_ms'])}"
+        if period_ms := view["trigger_period_ms"]:
+            until += f", and for {format_duration(period_ms)} after its trigger's first input"
+        output.print_status(
+            f"warning: {view['environment']}/{view['process']} stops {until}: new input that may "
+            f"be a retry becomes IN_DOUBT at {', '.join(view['stops_at'])}, for lack of `verify`"
+        )
+    if any(view.get("verifies_until_ms", 1) for view in views):
+        output.print_status(
+            "for a while, new input that may be a retry has its `once` effects verified, or "
+            "becomes IN_DOUBT; once no caller can still retry, end that with: molecule cluster "
+            "release --all --assume verify --verify-for 0s"
         )
 
 

@@ -5,6 +5,7 @@ from typing import Any, Final
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, DeploymentName
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.records.restore import RestoreHold
+from molecule.model.runtime.version_traits import LACKS_VERIFY
 
 _LISTED_MAX: Final = 1_000
 """Maximum number of executions listed per process; the rest are only counted."""
@@ -40,6 +41,24 @@ def verifies_until_ms(state: ClusterState, name: DeploymentName) -> int:
     if period is None or deployment.repeats == state.generation.restored_at_ms:
         return 0
     return period.callers_until_ms if period.callers_until_ms > state.time_ms else 0
+
+
+def verification_view(state: ClusterState, name: DeploymentName) -> dict[str, Any]:
+    """Return how long a released process verifies new input, and the steps that cannot do so."""
+    deployment = state.deployments[name]
+    version = state.versions[deployment.process, deployment.version]
+    until_ms, period = verifies_until_ms(state, name), deployment.verify_period
+    has_trigger = version.has_trigger and version.listener is None
+    steps = [
+        trait.removeprefix(LACKS_VERIFY)
+        for trait in version.traits
+        if trait.startswith(LACKS_VERIFY)
+    ]
+    return {
+        "verifies_until_ms": until_ms,
+        "trigger_period_ms": period.duration_ms if until_ms and period and has_trigger else 0,
+        "stops_at": steps if until_ms else [],
+    }
 
 
 def _process_view(

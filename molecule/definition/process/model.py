@@ -266,6 +266,21 @@ class StepNode:
         """Whether tests mock the step with HTTP responses; one that writes a file is not."""
         return self.spec.over_http or (self.type.startswith("http.") and not self.spec.second)
 
+    @property
+    def relies_on_effect_key(self) -> bool:
+        """Whether the step is idempotent only because its target remembers the effect key."""
+        if self.config.has("exactly_once") and self.config.anything("exactly_once") is True:
+            return True
+        return self.capabilities.relies_on_effect_key
+
+    @property
+    def repeats_if_forgotten(self) -> bool:
+        """Whether the step would write twice if the cluster lost the record of its execution."""
+        if self.effect is not Effect.IDEMPOTENT:
+            return self.effect is Effect.ONCE
+        has_generated_key = self.effect_key is None and self.relies_on_effect_key
+        return self.capabilities.uses_site_outbox or has_generated_key
+
     def all_steps(self) -> Iterator["StepNode"]:
         """Yield this step and all nested steps in file order, with `verify` and `undo` last."""
         yield self

@@ -139,6 +139,10 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
             step.capabilities.claims_keys or step.capabilities.compares_baseline for step in steps
         ),
         version_traits.UNDOES: any(step.undo for step in steps),
+        **{
+            version_traits.LACKS_VERIFY + step.path: step.repeats_if_forgotten and not step.verify
+            for step in steps
+        },
         **{version_traits.ONCE_IN_LOAD + path: True for path in once},
         **{version_traits.NEEDS_READS + path: True for path in rereads.keyed},
         version_traits.MAY_REMOVE_OWN_ROWS: any(

@@ -6,7 +6,6 @@ The record of sent events is in the cluster, so the restore has lost it whatever
 
 from dataclasses import replace
 
-from molecule.definition.process.model import StepNode
 from molecule.engine.operations import request_deadlines
 from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
@@ -20,16 +19,9 @@ def guard(run: Run, frame: Effects) -> None:
     if not run.facts.assume or node.effect is not Effect.IDEMPOTENT:
         return
     has_new_key = run.facts.has_new_keys and node.effect_key is None
-    if node.capabilities.uses_site_outbox or (has_new_key and _relies_on_key(node)):
+    if node.capabilities.uses_site_outbox or (has_new_key and node.relies_on_effect_key):
         frame.node = replace(node, effect=Effect.ONCE)
         frame.is_guarded, frame.batching = True, None
-
-
-def repeats_if_forgotten(node: StepNode) -> bool:
-    """Return whether a step would write twice if the cluster lost the record of its execution."""
-    if node.effect is not Effect.IDEMPOTENT:
-        return node.effect is Effect.ONCE
-    return node.capabilities.uses_site_outbox or (node.effect_key is None and _relies_on_key(node))
 
 
 def delay_verification(run: Run, frame: Effects) -> None:
@@ -41,9 +33,3 @@ def delay_verification(run: Run, frame: Effects) -> None:
     settled_ms = lost_at_ms + request_deadlines.verify_delay_ms(run, frame, left_ms=left_ms)
     if settled_ms > max(frame.due_ms, run.now_ms):
         frame.due_ms, frame.held_by = settled_ms, WaitReason.TIMER
-
-
-def _relies_on_key(node: StepNode) -> bool:
-    if node.config.has("exactly_once") and node.config.anything("exactly_once") is True:
-        return True
-    return node.capabilities.relies_on_effect_key

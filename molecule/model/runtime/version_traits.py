@@ -10,6 +10,8 @@ UNDOES: Final = "undoes"
 """A step has an `undo`."""
 SKIPS_SEEN_INPUT: Final = "skips_seen_input"
 """A `dedup` or `diff` step drops the documents that earlier executions have processed."""
+LACKS_VERIFY: Final = "lacks_verify:"
+"""Precedes the path of a step whose effects only an operator can confirm after a restore."""
 ONCE_IN_LOAD: Final = "once_in_load:"
 """Precedes the path of a `once` step that a retry must not repeat.
 

@@ -18,7 +18,7 @@ from molecule.component.contract import CallContext, Lineage, Reply, RowKeys
 from molecule.connectors.support.pools.callers import Caller
 from molecule.connectors.support.pools.slots import SlotPool
 from molecule.definition.process.model import OnError
-from molecule.engine.operations import restored_writes, retries
+from molecule.engine.operations import retries
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import (
     Event,
@@ -159,7 +159,7 @@ class RequestSender:
         try:
             if (
                 self._assignment.is_ahead_of_standby
-                and restored_writes.repeats_if_forgotten(item.step)
+                and item.step.repeats_if_forgotten
                 and not await self._assignment.reach_standby()
             ):
                 return RequestHeld(item.call, self._now_ms(), WaitReason.STANDBY)

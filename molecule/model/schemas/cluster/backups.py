@@ -117,3 +117,10 @@ class LetGoShape(BaseModel):
     verifies_until_ms: int = Field(
         description="Until when submissions of unknown age are verified; 0 if they are not."
     )
+    trigger_period_ms: int = Field(
+        0, description="How long the trigger's input is verified, counted from its first input."
+    )
+    stops_at: list[str] = Field(
+        default_factory=list,
+        description="The steps without `verify`, at which such input becomes IN_DOUBT.",
+    )

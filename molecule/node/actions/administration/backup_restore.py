@@ -105,7 +105,7 @@ class BackupRestoreActions:
         view = await self.release(call.actor, call.name, call.arguments, within_s=call.within_s)
         await call.barrier.catch_up_if_possible()
         name = (view["environment"], ProcessName(call.name))
-        return {**view, "verifies_until_ms": restore_views.verifies_until_ms(self._state(), name)}
+        return {**view, **restore_views.verification_view(self._state(), name)}
 
     async def release(
         self,

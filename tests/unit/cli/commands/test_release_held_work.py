@@ -71,3 +71,16 @@ def test_exactly_one_selection_is_required(
     shell: Shell, released: list[str], flags: list[str]
 ) -> None:
     assert (shell.run(*RELEASE, *flags).code, released) == (2, [])
+
+
+def test_the_processes_that_stop_are_named_with_the_end_of_the_period(capsys) -> None:
+    view = {"environment": "prod", "verifies_until_ms": 1798511028808, "trigger_period_ms": 0}
+    backup._report_verification(
+        [
+            {**view, "process": "pay", "stops_at": ["charge"]},
+            {**view, "process": "copy", "stops_at": []},
+        ]
+    )
+    printed = capsys.readouterr().err
+    assert "prod/pay stops until 2026-12-29 02:23:48.808Z" in printed
+    assert ("at charge" in printed, "copy" in printed) == (True, False)
