@@ -5,13 +5,10 @@ other node is expected to return, however long it is away.
 """
 
 from collections.abc import Iterator
-from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.settings.node_software import SHORT_LIVED_LABEL
 from molecule.wire.v1 import commands_pb2 as wire
-
-SHORT_LIVED_LABEL: Final = "short-lived"
-"""The label that marks a node as short-lived, if its value is not empty."""
 
 
 def plan_removals(state: ClusterState, *, time_ms: int, kept_ms: int) -> Iterator[wire.ForgetNode]:

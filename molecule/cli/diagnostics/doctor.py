@@ -164,6 +164,8 @@ def _test_connections(
     cluster: ClusterClient, snapshot: ClusterSnapshot
 ) -> dict[str, Sequence[Mapping[str, Any]]]:
     """Test all connections concurrently, because an unreachable target is slow to time out."""
+    # A node that is down has its own finding, and shows nothing about the target.
+    lost = {node["id"] for node in snapshot.cluster["cluster"].get("nodes", ()) if not node["up"]}
 
     def test(name: str) -> Sequence[Mapping[str, Any]]:
         call = routes.TEST_CONNECTION.request(f"test {name}", *name.split("/", 1), body={})
@@ -171,7 +173,7 @@ def _test_connections(
             items: Sequence[Mapping[str, Any]] = cluster.request(call).value["items"]
         except Failure:
             return ()  # Another finding reports why the test could not run.
-        return items
+        return [item for item in items if item["node"] not in lost]
 
     names = [
         f"{connection['environment']}/{connection['connection']}"

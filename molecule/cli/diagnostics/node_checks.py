@@ -3,13 +3,14 @@
 This module does no I/O.
 """
 
-from collections.abc import Iterator
-from typing import Final
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
 
 from molecule.cli.client import output
 from molecule.cli.client.cluster_snapshot import ClusterSnapshot, NodeSnapshot
 from molecule.cli.client.doctor_finding import DAY_MS, Finding, Level, format_duration
 from molecule.client import routes
+from molecule.model.settings.node_software import SHORT_LIVED_LABEL
 
 CLOCK_OFFSET_MAX_S: Final = 0.5
 """Clock offset to report. It gives early warning, as the cluster itself reacts at two seconds."""
@@ -24,6 +25,8 @@ _VOTERS_TOO_FEW: Final = 2
 """A cluster with this many voters or fewer tolerates no failure, even when all are up."""
 _LEASE_EXPIRY_SIGNAL: Final = "SIGALRM"
 """The signal that kills a worker whose lease was not renewed in time."""
+_PLANNED_RESTART: Final = "exit code 75"
+"""The exit with which a node process restarts itself, as after it has received a snapshot."""
 
 
 def findings(snapshot: ClusterSnapshot) -> Iterator[Finding]:
@@ -76,12 +79,18 @@ def _reachability(snapshot: ClusterSnapshot) -> Iterator[Finding]:
             )
             yield Finding("fault", node["id"], message, hint)
         if not node["up"]:
-            message = f"lost for {format_duration(snapshot.at_ms - node['lost_at_ms'])}"
-            hint = (
-                "start the node; for the failover report: molecule cluster postmortem "
-                f"{node['id']}."
-            )
-            yield Finding("fault", node["id"], message, f"{hint}{node['incarnation']}")
+            yield _lost_node(node, snapshot.at_ms)
+
+
+def _lost_node(node: Mapping[str, Any], now_ms: int) -> Finding:
+    name, ago = node["id"], format_duration(now_ms - node["lost_at_ms"])
+    report = f"for the failover report: molecule cluster postmortem {name}.{node['incarnation']}"
+    if node.get("voter") or not node.get("labels", {}).get(SHORT_LIVED_LABEL):
+        return Finding("fault", name, f"lost for {ago}", f"start the node; {report}")
+    # A short-lived worker node, such as a pod, never returns under the same name.
+    if node["draining"]:
+        return Finding("ok", name, f"this worker node was stopped {ago} ago")
+    return Finding("note", name, f"this worker node was lost {ago} ago, without a drain", report)
 
 
 def _witnesses(snapshot: ClusterSnapshot) -> Iterator[Finding]:
@@ -297,6 +306,6 @@ def _machine(node: NodeSnapshot) -> Iterator[Finding]:
         )
         yield Finding("note", node.id, message, "molecule execution list --state QUARANTINED")
     for sample in node.metrics.all("node_restarts_total"):
-        if sample.value:
+        if sample.value and sample.labels["reason"] != _PLANNED_RESTART:
             message = f"the node process exited {sample.value:.0f} times: {sample.labels['reason']}"
             yield Finding("note", node.id, message, "molecule cluster postmortem")

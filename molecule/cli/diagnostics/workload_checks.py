@@ -70,8 +70,10 @@ def _triggers(snapshot: ClusterSnapshot) -> Iterator[Finding]:
             case "held":
                 because = "held since the cluster was restored"
                 yield Finding("note", subject, because, "molecule cluster held")
-            case "running" | "listening":
-                where = f"running on {node}" if node else "listening on every node"
+            case "listening":  # Only a trigger that runs on one node records its successes.
+                yield Finding("ok", subject, "listening on every node")
+            case "running":
+                where = f"running on {node}"
                 lag = f", {trigger['lag']} messages waiting" if trigger["lag"] else ""
                 yield Finding("ok", subject, f"{where}, last success: {ago}{lag}")
             case "off":

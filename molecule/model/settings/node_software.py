@@ -22,6 +22,8 @@ _EXTRA_BY_URL_SCHEME: Final = {
     "oracle": "oracle",
     "sqlserver": "sqlserver",
 }
+SHORT_LIVED_LABEL: Final = "short-lived"
+"""The label that marks a node as short-lived, if its value is not empty."""
 
 
 def installed(missing_extras: Iterable[str], extension_modules: Iterable[str]) -> list[str]:
