@@ -21,7 +21,7 @@ from molecule.config import Limits
 from molecule.model.errors import CredentialUnavailable, DamagedData
 from molecule.model.naming.ids import Digest
 from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
-from molecule.node.backup import destinations, log_segment
+from molecule.node.backup import destinations, log_segment, ownership
 from molecule.node.backup.destinations import Destination
 from molecule.node.backup.file_format import Manifest
 from molecule.node.backup.log_segment import LogManifest, SegmentName
@@ -83,21 +83,13 @@ class LogReplay:
         Raises `DamagedData` if the resulting state differs from the one that the cluster had.
         """
         result = ReplayResult(manifest.index, manifest.members)
-        names = [
-            SegmentName.parse(name) for name in await self._location.list_names(log_segment.SUFFIX)
-        ]
-        log = (manifest.cluster, manifest.generation)
-        pieces = [
-            candidate
-            for candidate in names
-            if candidate and (candidate.cluster, candidate.generation) == log
-        ]
+        pieces = await self._segments_after(manifest)
         store = await StateStore.open(state_file, limits=limits, cipher=self._cipher)
         self._machine.state.keyed.disk = store.keyed
         try:
             while not result.reached_target and (piece := _next_piece(pieces, result)) is not None:
                 try:
-                    piece_manifest, entries = await self._read(piece, manifest)
+                    piece_manifest, entries = await self._read(piece)
                 except (DamagedData, CredentialUnavailable) as error:
                     result.damaged[piece] = f"{piece} cannot be used: {error.message}"
                     continue
@@ -106,9 +98,26 @@ class LogReplay:
             await store.close()
         return result
 
-    async def _read(
-        self, name: SegmentName, backup: Manifest
-    ) -> tuple[LogManifest, list[Committed]]:
+    async def _segments_after(self, backup: Manifest) -> list[SegmentName]:
+        """Return the segments after a backup, except those of another cluster with its name."""
+        segments = {
+            name: segment
+            for name in await self._location.list_names(log_segment.SUFFIX)
+            if (segment := SegmentName.parse(name)) is not None
+            and (segment.cluster, segment.generation) == (backup.cluster, backup.generation)
+            and segment.index > backup.index
+        }
+        origins = await ownership.OriginReader().read(self._location, segments, self._keys)
+        cluster = ownership.FileOrigin.of(backup.members, backup.generation)
+        own = set(ownership.history_of(cluster, origins))
+        # An unreadable segment is kept, so that the replay reports it if it needs it.
+        return [
+            segments[name]
+            for name, origin in origins.items()
+            if name in own or not origin.directory_ids
+        ]
+
+    async def _read(self, name: SegmentName) -> tuple[LogManifest, list[Committed]]:
         """Read and verify a whole log segment, so that a partly damaged one is never applied."""
         with destinations.temporary_directory() as folder:
             path = await self._location.fetch(str(name), Path(folder))
@@ -123,8 +132,6 @@ class LogReplay:
                 )
                 if inside != (name.cluster, name.generation, name.above, name.index):
                     raise DamagedData("its name does not match its content")
-                if not set(piece_manifest.members).intersection(backup.members):
-                    raise DamagedData("it belongs to an earlier cluster with the same name")
                 while (document := await asyncio.to_thread(next, read.documents, None)) is not None:
                     await self._store_document(*document)
         return piece_manifest, read.entries

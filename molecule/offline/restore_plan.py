@@ -6,7 +6,14 @@ from typing import Any
 
 from molecule.model.errors import Conflict, DamagedData, NotFound
 from molecule.model.settings.backup_settings import BackupSettings
-from molecule.node.backup import destinations, file_format, ledger, log_segment, settings_file
+from molecule.node.backup import (
+    destinations,
+    file_format,
+    ledger,
+    log_segment,
+    ownership,
+    settings_file,
+)
 from molecule.node.backup.destinations import Destination
 from molecule.node.backup.file_format import Manifest
 from molecule.offline import liveness_check
@@ -26,10 +33,10 @@ async def plan(
 ) -> dict[str, Any]:
     """Return the backup's name, its cluster, and the stored configuration if there is one.
 
-    Without a `name`, the newest suitable backup is chosen. Raises `Conflict` if a member of the
-    cluster is still running.
+    Without a `name`, the newest suitable backup is chosen. Raises `Conflict` if the backups
+    belong to several clusters, or if a member of the cluster is still running.
     """
-    name = await _choose_backup(settings, name, until_ms)
+    name = await _choose_backup(settings, keys, name, until_ms)
     location = destinations.open_destination(settings)
     manifests: list[Manifest] = []
     await location.read(
@@ -40,21 +47,44 @@ async def plan(
     return {"name": name, "cluster": manifests[0].cluster, "shared": stored.get("shared")}
 
 
-async def _choose_backup(settings: BackupSettings, name: str, until_ms: int | None) -> str:
+async def _choose_backup(
+    settings: BackupSettings, keys: Sequence[MasterKey], name: str, until_ms: int | None
+) -> str:
     backups = await list_backups(settings)
     if any(name in names for names in backups.values()):
         return name
     if name or not backups:
         raise NotFound(f"{settings.to} has no {name or 'backup'}: check the path and the mount")
-    if len(backups) > 1:
-        raise Conflict(
-            f"{settings.to} has backups of the clusters {', '.join(backups)}: name one backup file"
+    location = destinations.open_destination(settings)
+    clusters: list[list[str]] = []
+    for names in backups.values():
+        origins = await ownership.OriginReader().read(location, names, keys)
+        groups = ownership.group_by_cluster(origins)
+        # With one cluster, a damaged file stays a candidate, so that the restore reports it.
+        clusters += groups if len(groups) > 1 else [names]
+    if len(clusters) > 1:
+        choices = "".join(
+            f"\n  {_newest(names, until_ms)} (backups: {len(names)}, the first from "
+            f"{_time_in(names[0])})"
+            for names in clusters
         )
-    ((cluster, names),) = backups.items()
-    if until_ms is not None:
-        limit = f"{cluster}-{log_segment.format_timestamp(until_ms)}"
-        names = [each for each in names if each < limit] or names[:1]
-    return names[-1]
+        raise Conflict(
+            f"{settings.to} has backups of {len(clusters)} clusters. To choose a cluster, name one "
+            "backup file instead of the folder or `latest`; its archived log is still replayed. "
+            f"These are the newest:{choices}"
+        )
+    return _newest(clusters[0], until_ms)
+
+
+def _newest(names: Sequence[str], until_ms: int | None) -> str:
+    if until_ms is None:
+        return names[-1]
+    limit = log_segment.format_timestamp(until_ms)
+    return max((name for name in names if _time_in(name) < limit), default=names[0])
+
+
+def _time_in(name: str) -> str:
+    return name.rpartition("-")[0].rpartition("-")[2]
 
 
 async def _read_newest_settings(

@@ -261,6 +261,16 @@ CASES: Final = (
         labels={"peer": "n2"},
     ),
     Case(
+        "BackupsOfAnotherCluster",
+        fires=(Line("backup_foreign_backups", "48x99"),),
+        quiet=(Line("backup_foreign_backups", "0x99"),),
+    ),
+    Case(
+        "RestoreSkipped",
+        fires=(Line("backup_restore_skipped", "1x99"),),
+        quiet=(Line("backup_restore_skipped", "0x99"),),
+    ),
+    Case(
         "LedgerNotWritten",
         fires=(Line("backup_ledger_failing", "1x99"),),
         quiet=(Line("backup_ledger_failing", "0x99"),),

@@ -11,6 +11,7 @@ from molecule.cli.client.doctor_finding import (
     format_duration,
     format_size,
 )
+from molecule.cli.client.output import pluralize
 
 _TIME_TO_FULL_MIN_MS: Final = 24 * HOUR_MS
 _RESERVED_FRACTION: Final = 0.05
@@ -64,6 +65,7 @@ def backup_findings(snapshot: ClusterSnapshot) -> Iterator[Finding]:
     if all(node.error for node in snapshot.nodes):
         return
     yield from _backup_settings(snapshot)
+    yield from _missed_restore(snapshot)
     taken, verified, archived = (
         max(node.metrics.sum(f"backup_{what}_timestamp_seconds") for node in snapshot.nodes)
         for what in ("last_success", "last_verified", "log_archived")
@@ -93,6 +95,20 @@ def backup_findings(snapshot: ClusterSnapshot) -> Iterator[Finding]:
         yield Finding(
             "ok", "backup", f"{message}, the last verified backup is {format_duration(ages[1])} old"
         )
+
+
+def _missed_restore(snapshot: ClusterSnapshot) -> Iterator[Finding]:
+    """Report the signs of a cluster that runs without the data of its backups."""
+    if any(node.metrics.sum("backup_restore_skipped") for node in snapshot.nodes):
+        message = "`restore.backup` is set, but nothing was restored, because the cluster had data"
+        yield Finding("fault", "restore", message, "follow docs/runbooks/RestoreSkipped.md")
+    if count := max(node.metrics.sum("backup_foreign_backups") for node in snapshot.nodes):
+        message = (
+            f"the location has {pluralize(int(count), 'backup')} of another cluster with the "
+            "same name, whose data this cluster does not have"
+        )
+        hint = "restore or move them; see docs/runbooks/BackupsOfAnotherCluster.md"
+        yield Finding("fault", "backup", message, hint)
 
 
 def _backup_settings(snapshot: ClusterSnapshot) -> Iterator[Finding]:

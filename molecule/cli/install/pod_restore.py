@@ -16,9 +16,8 @@ from molecule.cli.client.failures import Failure
 from molecule.cli.client.polling import PollTimeout, poll_until
 from molecule.cli.install import offline_commands
 from molecule.cli.local import serve
+from molecule.support import restore_receipt
 
-_RECEIPT: Final = "restored-from"
-"""Names the completed restore, so that a restarted pod can tell its data from older data."""
 _WAIT_S: Final = 3600.0
 _CONNECT_S: Final = 3.0
 
@@ -33,19 +32,22 @@ def restore(
     cluster_exists: serve.ClusterExists = False,
 ) -> None:
     """Restore a backup on the first voter of a new installation, unless that has been done."""
-    if cluster_exists:
-        output.print_status("the cluster already exists, so nothing is restored")
-        return
     node = serve.load_config(config, dict(os.environ))
+    request = f"{backup} {until}".strip()
+    if restore_receipt.read(Path(node.data)) == request:
+        output.print_status(f"this volume was already restored from {request}, and is kept")
+        return
+    if cluster_exists:
+        output.print_status(
+            "warning: the cluster already exists, so nothing is restored; to replace its data, "
+            "uninstall the release, delete its volume claims and install it again"
+        )
+        return
     if node.id != on:
         address = next((peer.rpc for peer in node.peers if peer.id == on), None)
         if address is None:
             raise Failure(f"--on {on} is not among the peers in {config}")
         asyncio.run(_wait_until_listening(on, address))
-        return
-    receipt, request = Path(node.data) / _RECEIPT, f"{backup} {until}".strip()
-    if receipt.is_file() and receipt.read_text(encoding="utf-8") == request:
-        output.print_status(f"this volume was already restored from {request}, and is kept")
         return
     if {path.name for path in Path(node.data).iterdir()} - {"lock", "lost+found"}:
         raise Failure(
@@ -69,9 +71,7 @@ def restore(
         latest=until_ms is None,
         allow_missing_ledger=allow_missing_ledger,
     )
-    with receipt.open("w", encoding="utf-8") as stream:
-        print(request, end="", file=stream, flush=True)
-        os.fsync(stream.fileno())
+    restore_receipt.write(Path(node.data), request)
     output.print_status("once the pods are ready, list the held work with: molecule cluster held")
 
 

@@ -56,7 +56,7 @@ def create(
         elif name in _run_offline("list-backups", config)["backups"]:
             raise Failure(
                 f"{config.backup.to} already has backups of a cluster named {name}",
-                why="a new cluster with that name would delete them over time",
+                why="a new cluster would start empty, without the data in those backups",
                 hint="use `molecule server join` or `restore`, or another name or `backup.to`",
             )
         return config

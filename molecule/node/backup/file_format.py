@@ -72,6 +72,8 @@ async def encode_backup(
         "cluster": manifest.cluster,
         "made_at_ms": manifest.made_at_ms,
         "index": manifest.index,
+        "generation": manifest.generation,
+        "members": manifest.members,
     }
     sealer = FileEncryptor(header, master_key)
     yield sealer.head
@@ -151,7 +153,18 @@ def read_records(file: IO[bytes], keys: Sequence[MasterKey]) -> Iterator[tuple[b
 
     Raises `DamagedData` or `CredentialUnavailable`.
     """
-    opener = FileDecryptor.from_header(file.readline(HEAD_BYTES_MAX), keys)
+    yield from _decrypt_records(file.readline(HEAD_BYTES_MAX), file, keys)
+
+
+def read_manifest(head: bytes, file: IO[bytes], keys: Sequence[MasterKey]) -> dict[str, Any]:
+    """Return the manifest of a backup or a log segment whose header line has been read."""
+    return dict(json.loads(next(_decrypt_records(head, file, keys))[1]))
+
+
+def _decrypt_records(
+    head: bytes, file: IO[bytes], keys: Sequence[MasterKey]
+) -> Iterator[tuple[bytes, bytes]]:
+    opener = FileDecryptor.from_header(head, keys)
     is_last = False
     while not is_last:
         size = int.from_bytes(file.read(SIZE_BYTES), "big")

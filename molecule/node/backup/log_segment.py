@@ -65,6 +65,11 @@ def format_timestamp(at_ms: int) -> str:
     return f"{datetime.fromtimestamp(at_ms / 1000, UTC):%Y%m%dT%H%M%SZ}"
 
 
+def parse_timestamp(text: str) -> int:
+    """Return the time in a file name, in milliseconds."""
+    return int(datetime.fromisoformat(text).timestamp()) * 1000
+
+
 @dataclass(frozen=True, slots=True)
 class LogManifest:
     """The metadata at the start of a segment."""
@@ -89,7 +94,12 @@ async def encode_segment(
     master_key: MasterKey,
 ) -> AsyncGenerator[bytes]:
     """Yield the encrypted bytes of a segment."""
-    header = {"cluster": manifest.cluster, "above": manifest.above, "index": manifest.index}
+    header: dict[str, object] = {
+        "cluster": manifest.cluster,
+        "above": manifest.above,
+        "index": manifest.index,
+    }
+    header |= {"generation": manifest.generation, "members": manifest.members}
     sealer = FileEncryptor(header, master_key)
     yield sealer.head
     yield sealer.encrypt(_MANIFEST + json.dumps(asdict(manifest)).encode())

@@ -15,6 +15,7 @@ import threading
 import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack, aclosing
+from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import IO, Final
 
@@ -33,7 +34,13 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.ids import Digest
 from molecule.model.settings.backup_settings import BackupSettings
-from molecule.node.backup import destinations, file_format, log_segment, writer_and_key_selection
+from molecule.node.backup import (
+    destinations,
+    file_format,
+    log_segment,
+    ownership,
+    writer_and_key_selection,
+)
 from molecule.node.backup.destinations import SUFFIX, Destination
 from molecule.node.backup.file_format import Manifest
 from molecule.node.backup.ledger_writer import LedgerWriter
@@ -90,6 +97,7 @@ class BackupRunner:
         self._forwarder, self._metrics = forwarder, metrics
         self.archive, self.ledger = archive, ledger
         self._members: tuple[tuple[str, str], ...] = ()
+        self._backup_origins, self._log_origins = ownership.OriginReader(), ownership.OriginReader()
         self._requested = asyncio.Event()
         self.is_running = False
         self._due_since_s = time.monotonic()
@@ -107,6 +115,10 @@ class BackupRunner:
         )
         self.archive.members = self._members
         self.ledger.members_changed(configuration)
+
+    def identity(self) -> ownership.FileOrigin:
+        """Return the origin of the files that this cluster writes now."""
+        return ownership.FileOrigin.of(self._members, self._state().generation.number)
 
     async def run(self) -> None:
         """Write each backup that is due on this node or is requested, until cancelled."""
@@ -348,22 +360,33 @@ class BackupRunner:
             stop.set()
 
     async def _prune(self, destination: Destination, keep: int, *, newest: str) -> None:
-        # Known limit: backup files identify their cluster only by name, so clusters that share a
-        # name and a location prune each other's backups.
-        matches = await find_backups(destination, self._config.cluster)
+        """Delete this cluster's obsolete files, but never those of another with the same name."""
+        keys = await writer_and_key_selection.encryption_keys(self._config)
+        named = {match[0]: match for match in await find_backups(destination, self._config.cluster)}
+        origins = await self._backup_origins.read(destination, named, keys)
+        own = ownership.history_of(self.identity(), origins)
+        matches = [named[name] for name in own]
+        if not matches:
+            return
         # Treat the backup just written as the newest, even if some node's clock is wrong.
         matches.sort(key=lambda match: (match[0] == newest, match["at"], int(match["index"])))
         for match in matches[:-keep]:
             await destination.remove(match[0])
         oldest = min(matches[-keep:], key=lambda match: (match["at"], int(match["index"])))
-        generation = self._state().generation.number
-        for name in await destination.list_names(log_segment.SUFFIX):
-            segment = SegmentName.parse(name)
-            if segment is None or segment.cluster != self._config.cluster:
-                continue
-            index = int(oldest["index"])
-            if is_segment_obsolete(segment, at=oldest["at"], index=index, generation=generation):
-                await destination.remove(name)
+        at, index, generation = oldest["at"], int(oldest["index"]), self._state().generation.number
+        obsolete = {
+            name: segment
+            for name in await destination.list_names(log_segment.SUFFIX)
+            if (segment := SegmentName.parse(name)) is not None
+            and segment.cluster == self._config.cluster
+            and is_segment_obsolete(segment, at=at, index=index, generation=generation)
+        }
+        segments = {
+            name: replace(origin, made_at_ms=log_segment.parse_timestamp(obsolete[name].at))
+            for name, origin in (await self._log_origins.read(destination, obsolete, keys)).items()
+        }
+        for name in ownership.history_of(self.identity(), segments):
+            await destination.remove(name)
 
 
 async def find_backups(destination: Destination, cluster: str) -> list[re.Match[str]]:

@@ -10,6 +10,7 @@ from molecule.model.errors import Forbidden
 from molecule.model.naming.ids import Digest, NodeId
 from molecule.node.access.peer_access import PeerAccess
 from molecule.node.backup.ledger_writer import LedgerWriter
+from molecule.node.backup.location_monitor import LocationMonitor
 from molecule.node.backup.log_archive import LogArchive
 from molecule.node.backup.runner import BackupRunner
 from molecule.node.documents.payload_store import PayloadStore
@@ -148,6 +149,13 @@ class DocumentComponents:
             ),
         )
         self._driver.on_configuration(self.backups.members_changed)
+        self._backup_location = LocationMonitor(
+            self._config,
+            state=lambda: self._replica.state,
+            age_s=self._driver.age_s,
+            backups=self.backups,
+            metrics=metrics.backups,
+        )
 
     def register(self, server: PeerServer, access: PeerAccess) -> None:
         """Serve other nodes' requests to store documents, fetch them and list missing ones."""
@@ -191,3 +199,4 @@ class DocumentComponents:
             group.create_task(self.backups.run())
             group.create_task(self.backups.archive.run())
             group.create_task(self.backups.ledger.run())
+            group.create_task(self._backup_location.run())

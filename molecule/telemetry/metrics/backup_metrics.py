@@ -39,6 +39,17 @@ class BackupMetrics:
             "1 while this voter cannot write its ledger of revocations and erasures.",
             registry=registry,
         )
+        self.foreign = Gauge(
+            "molecule_backup_foreign_backups",
+            "Backups in this cluster's location that another cluster with the same name has "
+            "written. After a restore, only later ones are counted.",
+            registry=registry,
+        )
+        self.restore_skipped = Gauge(
+            "molecule_backup_restore_skipped",
+            "1 while the Helm values request a restore that was not performed.",
+            registry=registry,
+        )
         self.failed = Counter(
             "molecule_backup_failures",
             "Backups that this node started but failed to complete.",

@@ -1,6 +1,7 @@
 """Build real backups and log archives from a cluster that is a single state machine."""
 
 import base64
+import json
 from collections.abc import AsyncIterator, Sequence
 from contextlib import aclosing
 from pathlib import Path
@@ -21,6 +22,7 @@ from molecule.raft.persistence.archive_buffer import ArchiveBuffer
 from molecule.raft.persistence.journal import Journal
 from molecule.storage.snapshot_stream import SnapshotReader
 from molecule.storage.state_store import StateStore
+from molecule.vault.backup_encryption import FileEncryptor
 from molecule.vault.master_keys import MasterKey
 from tests.unit.cluster.builders import NOW_MS, Replica
 from tests.unit.raft.memory_files import MemoryFiles
@@ -155,3 +157,10 @@ async def write_backup(replica: Replica, folder: Path, documents: Sequence[bytes
         path.write_bytes(b"".join([piece async for piece in sealed]))
     await reader.close()
     return path
+
+
+def write_manifest(path, *, members=MEMBERS, key=KEY, is_old_format=False):
+    """Write the start of a backup or log segment. Release 0.6.0 has no members in the header."""
+    fields = {"members": members, "generation": 0, "made_at_ms": 1}
+    encryptor = FileEncryptor({} if is_old_format else fields, key)
+    path.write_bytes(encryptor.head + encryptor.encrypt(b"M" + json.dumps(fields).encode()))

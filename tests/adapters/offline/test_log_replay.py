@@ -163,7 +163,7 @@ async def test_the_log_of_others_is_not_followed(tmp_path: Path) -> None:
     assert (result["index"], result["log_ends_because"]) == (index, "")
     piece = await archive(replica, file.parent, index, members=(("n1", "another"),))
     result = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)
-    assert (result["index"], "earlier cluster" in result["log_ends_because"]) == (index, True)
+    assert (result["index"], result["log_ends_because"]) == (index, "")
     piece.unlink()
     await archive(replica, file.parent, index - 1, index=index + 9)  # renamed by somebody
     result = await restore.verify(file, [KEY], LIMITS, now_ms=NOW_MS)

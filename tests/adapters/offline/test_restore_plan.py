@@ -10,7 +10,7 @@ from molecule.config import TlsFiles
 from molecule.model.errors import Conflict, CredentialUnavailable, DamagedData, NotFound
 from molecule.offline import restore_plan
 from molecule.vault.master_keys import MasterKey
-from tests.adapters.offline.backups import KEY, KEY_TEXT
+from tests.adapters.offline.backups import KEY, KEY_TEXT, write_manifest
 from tests.adapters.offline.test_ledger import Scene
 
 OLD, NEW = "test-19700101T000010Z-9.backup", "test-19700101T000020Z-12.backup"
@@ -69,6 +69,17 @@ async def test_the_choice_of_the_backup(scene):
     with pytest.raises(NotFound, match="has no absent"):
         await plan(scene, name="absent.backup")
     shutil.copy(scene.backup, Path(scene.settings.to, f"my-{NEW}"))
-    with pytest.raises(Conflict, match="my-test, test"):
+    with pytest.raises(Conflict, match="backups of 2 clusters"):
         await plan(scene)
     assert (await plan(scene, name=OLD))["name"] == OLD
+
+
+@pytest.mark.parametrize("key", [KEY, MasterKey(bytes(32))])
+@pytest.mark.parametrize("is_old_format", [False, True])
+async def test_latest_does_not_choose_between_clusters_of_one_name(scene, key, is_old_format):
+    empty = Path(scene.settings.to, "test-19700101T000030Z-3.backup")
+    write_manifest(empty, members=[("n1", "reinstalled")], key=key, is_old_format=is_old_format)
+    with pytest.raises(Conflict, match="name one backup file") as refusal:
+        await plan(scene)
+    assert [line.split()[0] for line in refusal.value.message.splitlines()[1:]] == [NEW, empty.name]
+    assert (await plan(scene, name=NEW))["name"] == NEW

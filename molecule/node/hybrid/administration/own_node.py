@@ -4,7 +4,6 @@ import asyncio
 import os
 import re
 import signal
-from datetime import datetime
 from pathlib import Path
 from typing import Any, Final
 
@@ -22,7 +21,7 @@ from molecule.model.responses.node_administration import (
     NodeCheckup,
     NodeReadiness,
 )
-from molecule.node.backup import destinations
+from molecule.node.backup import destinations, log_segment
 from molecule.node.backup.runner import find_backups
 from molecule.node.hybrid.feature_interface import HybridContext
 from molecule.support import recent_log
@@ -37,6 +36,7 @@ _METRICS: Final = (
     *("worker_restarts_total", "node_restarts_total", "storage_free_bytes", "storage_level"),
     *("backup_last_success_timestamp_seconds", "backup_last_verified_timestamp_seconds"),
     *("backup_log_archived_timestamp_seconds", "records_unexplained", "pending_oldest_seconds"),
+    *("backup_foreign_backups", "backup_restore_skipped"),
 )
 """The metrics that `doctor` checks. The labels of others may hold addresses or queue names."""
 _SAMPLES: Final = re.compile(rf"^molecule_(?:{'|'.join(_METRICS)})[{{ ].*\n", re.MULTILINE)
@@ -110,7 +110,7 @@ class OwnNode:
         items = [
             {
                 "name": name[0],
-                "made_at_ms": int(datetime.fromisoformat(name["at"]).timestamp()) * 1000,
+                "made_at_ms": log_segment.parse_timestamp(name["at"]),
                 "index": int(name["index"]),
             }
             for name in names

@@ -10,11 +10,12 @@ from molecule.model.errors import Conflict, Unavailable
 from molecule.model.settings.backup_settings import BackupSettings
 from molecule.node.backup import log_archive, writer_and_key_selection
 from molecule.node.backup.destinations import DirectoryDestination
+from molecule.node.backup.location_monitor import LocationMonitor
 from molecule.node.backup.runner import is_due
 from molecule.offline import restore
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.backup.voter import Voter
-from tests.adapters.offline.backups import KEY, LIMITS
+from tests.adapters.offline.backups import KEY, LIMITS, write_manifest
 from tests.unit.cluster.builders import NOW_MS, Replica
 
 SETTINGS = BackupSettings(to="/nowhere", every_ms=60_000, keep=2)
@@ -77,12 +78,41 @@ async def test_only_the_newest_of_this_cluster_are_kept(tmp_path: Path) -> None:
     old = [f"test-2020010{day}T000000Z-7.backup" for day in (1, 2, 3)]
     others = ["test-two-20200101T000000Z-7.backup", "notes.txt"]
     for name in (*old, *others):
-        (to / name).touch()
+        write_manifest(to / name)
     voter = Voter(SETTINGS.model_copy(update={"to": str(to)}), tmp_path)
     async with voter.backups() as backups:
         await backups.request_backup(within_s=120)
     left = {path.name for path in to.iterdir()}
     assert left == {*others, old[-1], voter.replica.state.backup.name}
+
+
+@pytest.mark.parametrize("is_old_format", [False, True])
+async def test_another_cluster_with_the_same_name_is_reported_and_never_pruned(
+    tmp_path, is_old_format
+):
+    to = tmp_path / "to"
+    to.mkdir()
+    own = ["test-20200101T000000Z-1.backup", "test-20200101T000001Z-0-0-1.log"]
+    foreign = ["test-20200102T000000Z-1.backup", "test-20200102T000001Z-0-0-1.log"]
+    for name in own:
+        write_manifest(to / name, is_old_format=is_old_format)
+    for name in foreign:
+        write_manifest(to / name, members=[("n1", "lost")], is_old_format=is_old_format)
+    (to / (damaged := "test-20200103T000000Z-1.backup")).touch()
+    settings = SETTINGS.model_copy(update={"to": str(to), "keep": 1})
+    voter = Voter(settings, tmp_path)
+    async with voter.backups() as backups:
+        await backups.request_backup(within_s=120)
+        await LocationMonitor(
+            voter.config(),
+            state=lambda: voter.replica.state,
+            age_s=lambda: 0,
+            backups=backups,
+            metrics=voter.metrics,
+        ).scan(settings)
+    left = {path.name for path in to.iterdir()}
+    assert left == {*foreign, damaged, voter.replica.state.backup.name}
+    assert voter.metric("molecule_backup_foreign_backups") == 1
 
 
 async def test_the_newest_backup_is_kept_when_the_clock_of_its_node_is_behind(
@@ -92,7 +122,7 @@ async def test_the_newest_backup_is_kept_when_the_clock_of_its_node_is_behind(
     to = tmp_path / "to"
     to.mkdir()
     for day in (1, 2):
-        (to / f"test-2020010{day}T000000Z-7.backup").touch()
+        write_manifest(to / f"test-2020010{day}T000000Z-7.backup")
     monkeypatch.setattr("molecule.node.backup.runner.wall_ms", lambda: 1_000)
     voter = Voter(SETTINGS.model_copy(update={"to": str(to)}), tmp_path)
     async with voter.backups() as backups:

@@ -77,6 +77,7 @@ class Voter:
             return content
 
         metrics, forwarder = BackupMetrics(self.registry), cast("Forwarder", self)
+        self.metrics = metrics
         archive = LogArchive(
             self.config(),
             replica=cast("NodeReplica", self.replica),

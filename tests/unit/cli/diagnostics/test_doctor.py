@@ -1,12 +1,14 @@
 """Each finding of `molecule doctor`: what is wrong, where, and the command that helps."""
 
 from collections.abc import Mapping
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from molecule.cli.client.doctor_finding import Finding
 from molecule.cli.diagnostics import doctor, top_rendering
+from molecule.supervisor.node_supervisor import EXIT_RESTART
 from tests.unit.cli.conftest import Shell
 from tests.unit.cli.healthy_cluster import DAY_MS, GB, NOW_MS, HealthyCluster
 
@@ -356,3 +358,47 @@ def test_a_list_that_could_not_be_read_is_noted() -> None:
     healthy = HealthyCluster()
     del healthy.cluster["triggers"]
     assert [one.about for one in doctor._unread_lists(healthy.snapshot())] == ["triggers"]
+
+
+@pytest.mark.parametrize(
+    ("labels", "draining", "levels"),
+    [
+        ({"short-lived": "yes"}, True, []),
+        ({"short-lived": "yes"}, False, ["note"]),
+        ({}, True, ["fault"]),
+    ],
+)
+def test_a_worker_pod_that_was_scaled_down_is_no_problem(labels, draining, levels):
+    healthy = HealthyCluster()
+    nodes = healthy.cluster["cluster"]["nodes"]
+    gone = {"id": "w1", "up": False, "voter": False, "lost_at_ms": NOW_MS, "incarnation": 1}
+    nodes.append({**nodes[0], **gone, "labels": labels, "draining": draining})
+    assert [one.level for one in findings_by_subject(healthy).values()] == levels
+
+
+def test_the_restart_after_receiving_a_snapshot_is_no_problem():
+    healthy = HealthyCluster()
+    healthy.metrics["n2"] += (
+        f'molecule_node_restarts_total{{reason="exit code {EXIT_RESTART}"}} 1\n'
+    )
+    assert findings_by_subject(healthy) == {}
+
+
+@pytest.mark.parametrize(
+    ("metric", "runbook"),
+    [("foreign_backups", "BackupsOfAnotherCluster"), ("restore_skipped", "RestoreSkipped")],
+)
+def test_a_cluster_that_runs_without_the_data_of_its_backups_is_a_fault(metric, runbook):
+    healthy = HealthyCluster()
+    healthy.metrics["n2"] += f"molecule_backup_{metric} 1.0\n"
+    one = only_finding(healthy)
+    assert (one.level, runbook in one.then) == ("fault", True)
+
+
+def test_a_node_that_is_down_is_not_blamed_for_a_target():
+    healthy = HealthyCluster()
+    healthy.cluster["cluster"]["nodes"].append({"id": "w1", "up": False})
+    healthy.cluster["connections"] = {"items": [{"environment": "prod", "connection": "shop"}]}
+    items = [*WELL["prod/shop"], {"node": "w1", "result": "unavailable", "error": "no contact"}]
+    client = SimpleNamespace(request=lambda _: SimpleNamespace(value={"items": items}))
+    assert doctor._test_connections(client, healthy.snapshot()) == WELL
