@@ -284,6 +284,32 @@ groups:
       first: Create a backup manually, then find out why the last one failed.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/BackupTooOld.md'
+  - alert: BackupsOfAnotherCluster
+    expr: max without (instance, pod) (molecule_backup_foreign_backups) > 0
+    for: 60s
+    keep_firing_for: 60s
+    labels:
+      severity: ticket
+      owner: platform
+      product: molecule
+    annotations:
+      summary: The backup location has another cluster's backups, so this one may have started empty.
+      first: Restore those backups if this cluster should have their data. Otherwise, move them away.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/BackupsOfAnotherCluster.md'
+  - alert: RestoreSkipped
+    expr: max without (instance, pod) (molecule_backup_restore_skipped) > 0
+    for: 60s
+    keep_firing_for: 60s
+    labels:
+      severity: page
+      owner: platform
+      product: molecule
+    annotations:
+      summary: A restore was requested, but nothing was restored, because the cluster already had data.
+      first: Install the release again on empty volumes, or remove the value `restore.backup`.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/RestoreSkipped.md'
   - alert: LedgerNotWritten
     expr: max without (pod) (molecule_backup_ledger_failing) > 0
     for: 300s
