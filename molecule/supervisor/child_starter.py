@@ -46,7 +46,7 @@ class Child(Protocol):
     def kill(self) -> None:
         """Send SIGKILL. Raises `ProcessLookupError` if the child has exited."""
 
-    def send_signal(self, number: int, /) -> None:
+    def send_signal(self, number: signal.Signals, /) -> None:
         """Send a signal. Raises `ProcessLookupError` if the child has exited."""
 
 
@@ -72,7 +72,7 @@ class ForkedChild:
         """Send SIGKILL. Raises `ProcessLookupError` if the child has exited."""
         self.send_signal(signal.SIGKILL)
 
-    def send_signal(self, number: int, /) -> None:
+    def send_signal(self, number: signal.Signals, /) -> None:
         """Send a signal. Raises `ProcessLookupError` if the child has exited."""
         if self._ended.done():
             raise ProcessLookupError
