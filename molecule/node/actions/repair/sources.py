@@ -11,7 +11,7 @@ from pydantic import TypeAdapter
 from molecule.cluster.rules.executions import repairs
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.engine.protocol.failures import APPLIED_CODES, is_refusal
-from molecule.model.effect import PARTIAL_CODES, ErrorClass
+from molecule.model.effect import PARTIAL_CODES
 from molecule.model.encoding.dead_letter_origin import decode_origin
 from molecule.model.errors import (
     Conflict,
