@@ -206,6 +206,8 @@ class _LimitedHttpProtocol(HttpToolsProtocol):
     is_draining = False
     last_closed_s = float("-inf")
 
+    cycle: Any
+    """The latest request. Uvicorn's annotation omits that it is None before the first one."""
     _opened_s = 0.0
     _proxy: tuple[str, int] | None = None
     """The peer of this connection, if it is a trusted proxy."""
