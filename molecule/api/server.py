@@ -293,9 +293,10 @@ class _LimitedHttpProtocol(HttpToolsProtocol):
         """Return whether a request is open, is arriving, or is expected on a new connection."""
         if self.transport.is_closing():
             return False
-        if self.cycle is None:
-            return self._is_in_head or self.loop.time() - self._opened_s < _FIRST_REQUEST_S
-        return self._is_in_head or not self.cycle.response_complete
+        if self._is_in_head:
+            return True
+        is_new = self.loop.time() - self._opened_s < _FIRST_REQUEST_S
+        return is_new if self.cycle is None else not self.cycle.response_complete
 
     def shutdown(self) -> None:
         if self.transport.is_closing():
