@@ -59,6 +59,66 @@ def test_the_update_plan_picks_the_next_voters_to_replace(states: str, replaced:
     assert [int(each.name) for each in SCRIPT["plan_update"](voters, 5).voters] == replaced
 
 
+class NeverFormed(SCRIPT["Kubernetes"]):
+    """One machine, on which the first voter runs and the others cannot be scheduled."""
+
+    def __init__(self, *, generation, revisions, state=None):
+        self.generation, self.revisions, self.state = generation, revisions, state or {}
+        self.restarts = 0
+
+    def _request(self, method, api, path, body=None):
+        kind, name = path.split("/")
+        if kind == "configmaps":
+            return {"data": self.state}
+        if kind == "statefulsets":
+            return {
+                "metadata": {
+                    "generation": self.generation,
+                    "annotations": {"molecule/release": "r"},
+                },
+                "spec": {"replicas": len(self.revisions)},
+                "status": {"observedGeneration": self.generation, "updateRevision": "new"},
+            }
+        is_first = name == "m-0"
+        labels = {"controller-revision-hash": self.revisions[int(name[-1])]}
+        status = {
+            "conditions": [{"type": "PodScheduled", "status": str(is_first)}],
+            "containerStatuses": [{"name": "node", "started": is_first}],
+        }
+        return {"metadata": {"uid": f"{name}.{self.restarts}", "labels": labels}, "status": status}
+
+    def replaced(self):
+        return [each.name for each in self.plan("m", "r").voters]
+
+
+def test_a_first_install_on_one_machine_names_the_fix_and_restarts_nothing():
+    plan = NeverFormed(generation=1, revisions=["new"] * 3).plan("m", "r")
+
+    assert plan.voters == ()
+    assert "no machine can run m-1, m-2" in plan.reason
+    assert "voters.antiAffinity=soft" in plan.reason
+
+
+def test_a_running_founder_that_repels_the_new_pods_is_replaced():
+    assert NeverFormed(generation=2, revisions=["old", "new", "new"]).replaced() == ["m-0"]
+
+
+def test_a_founder_that_waits_for_removed_founders_is_replaced_once():
+    cluster = NeverFormed(generation=2, revisions=["new"])
+    assert cluster.replaced() == ["m-0"]
+
+    cluster.restarts += 1
+
+    assert cluster.replaced() == []
+
+
+@pytest.mark.parametrize("revisions", [["old", "new", "new"], ["new"]])
+def test_the_last_running_voter_of_an_existing_cluster_is_kept(revisions):
+    cluster = NeverFormed(generation=2, revisions=revisions, state={"formed": "true"})
+
+    assert cluster.replaced() == []
+
+
 class Release:
     """The pods of the installed chart."""
 

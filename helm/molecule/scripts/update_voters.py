@@ -24,7 +24,7 @@ import time
 import urllib.error
 import urllib.request
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -32,6 +32,8 @@ _POLL_S: Final = 1.0
 _TIMEOUT_S: Final = 10.0
 _NO_QUORUM_S: Final = 60.0
 """How long no voter must be ready before that counts as an outage rather than an election."""
+_NEVER_FORMED_S: Final = 20.0
+"""The same for a cluster that no updater has seen ready, which has no work to protect."""
 
 _log = logging.getLogger("updater")
 
@@ -45,6 +47,7 @@ class Voter:
     is_outdated: bool = False
     is_started: bool = False
     is_ready: bool = False
+    is_unschedulable: bool = False
 
 
 @dataclass(frozen=True)
@@ -60,7 +63,7 @@ class Plan:
 COMPLETE: Final = Plan("all voters are up to date and ready")
 
 
-def plan_update(voters: Sequence[Voter], min_ready_s: float) -> Plan:
+def plan_update(voters: Sequence[Voter], min_ready_s: float, *, has_formed: bool = True) -> Plan:
     """Decide which pods to replace next.
 
     Invariant: while the cluster has a quorum, a started voter is replaced only if all others are
@@ -74,6 +77,10 @@ def plan_update(voters: Sequence[Voter], min_ready_s: float) -> Plan:
         return Plan("all other voters are ready", (outdated[-1],), min_ready_s)
     if len(unready) == 1 and unready[0].is_outdated:
         return Plan("all other voters are ready", (unready[0],), min_ready_s)
+    # An outdated founder can block the others, for example through its anti-affinity rule.
+    if outdated and not has_formed and len(unready) == len(voters):
+        reason = "the cluster has never formed"
+        return Plan(reason, tuple(outdated), _NEVER_FORMED_S, respects_budget=False)
 
     # Voters that are already down are replaced together, because none may become ready alone. If
     # the new revision has failed to start, they have a better chance on the old one.
@@ -83,7 +90,14 @@ def plan_update(voters: Sequence[Voter], min_ready_s: float) -> Plan:
             return Plan("not running", stopped, min_ready_s, respects_budget=False)
         if outdated and len(unready) == len(voters):
             return Plan("no voter is ready", tuple(outdated), _NO_QUORUM_S, respects_budget=False)
-    return Plan(f"waiting for {', '.join(each.name for each in unready)} to become ready")
+    reason = f"waiting for {', '.join(each.name for each in unready)} to become ready"
+    if unschedulable := [each.name for each in unready if each.is_unschedulable]:
+        reason += (
+            f"; no machine can run {', '.join(unschedulable)}, and `kubectl describe pod` says "
+            "why. By default, each voter needs its own machine. With fewer machines, set "
+            "voters.antiAffinity=soft"
+        )
+    return Plan(reason)
 
 
 def to_voter(name: str, pod: Any, revision: str) -> Voter:
@@ -91,20 +105,28 @@ def to_voter(name: str, pod: Any, revision: str) -> Voter:
     if pod is None or "deletionTimestamp" in pod["metadata"]:
         return Voter(name)
     status = pod["status"]
-    is_ready = any(
-        each["type"] == "Ready" and each["status"] == "True"
-        for each in status.get("conditions", ())
-    )
+    conditions = {each["type"]: each["status"] for each in status.get("conditions", ())}
+    is_ready = conditions.get("Ready") == "True"
     is_started = any(
         each["name"] == "node" and each.get("started")
         for each in status.get("containerStatuses", ())
     )
     is_outdated = pod["metadata"]["labels"]["controller-revision-hash"] != revision
-    return Voter(name, pod["metadata"]["uid"], is_outdated, is_started or is_ready, is_ready)
+    return Voter(
+        name,
+        pod["metadata"]["uid"],
+        is_outdated,
+        is_started or is_ready,
+        is_ready,
+        is_unschedulable=conditions.get("PodScheduled") == "False",
+    )
 
 
 class Kubernetes:
     """A client for one namespace that uses the pod's service account."""
+
+    _earlier_founders: frozenset[str] | None = None
+    """The UIDs of the pods that were already running when the release's values changed."""
 
     def __init__(self, account: Path, namespace: str) -> None:
         host, port = os.environ["KUBERNETES_SERVICE_HOST"], os.environ["KUBERNETES_SERVICE_PORT"]
@@ -132,18 +154,30 @@ class Kubernetes:
             to_voter(pod, self._request("GET", "api/v1", f"pods/{pod}"), revision)
             for pod in (f"{name}-{ordinal}" for ordinal in range(owner["spec"]["replicas"]))
         ]
-        if any(voter.is_ready for voter in voters):
-            self._record_formation(name)
-        return plan_update(voters, owner["spec"].get("minReadySeconds", 0))
+        has_formed = self._record_formation(name, is_ready=any(each.is_ready for each in voters))
+        if self._earlier_founders is None:
+            was_changed = owner["metadata"]["generation"] > 1
+            running = (each.uid for each in voters if each.is_started and was_changed)
+            self._earlier_founders = frozenset(running)
+        if not has_formed:
+            # The revision ignores the list of founders, so that adding voters restarts no pod.
+            voters = [
+                replace(each, is_outdated=True) if each.uid in self._earlier_founders else each
+                for each in voters
+            ]
+        return plan_update(voters, owner["spec"].get("minReadySeconds", 0), has_formed=has_formed)
 
-    def _record_formation(self, name: str) -> None:
+    def _record_formation(self, name: str, *, is_ready: bool) -> bool:
+        """Record that the cluster exists if a voter is ready, and return whether it does."""
         path = f"configmaps/{name}-state"
         state = self._request("GET", "api/v1", path)
         if state is None:
             raise OSError(f"the ConfigMap {name}-state is missing; run `helm upgrade` to create it")
-        if "formed" not in state.get("data", {}):
+        is_recorded = "formed" in state.get("data", {})
+        if is_ready and not is_recorded:
             self._request("PATCH", "api/v1", path, {"data": {"formed": "true"}})
             _log.info("recorded that the cluster exists")
+        return is_recorded or is_ready
 
     def remove(self, voter: Voter, *, respects_budget: bool) -> None:
         """Delete a pod. An eviction also waits for other disruptions, such as a node drain."""
@@ -181,7 +215,7 @@ class Kubernetes:
 
 
 def run(kubernetes: Kubernetes, name: str, release: str, ready_file: Path) -> None:
-    """Keep the voters up to date, and create `ready_file` once they first are."""
+    """Keep the voters up to date. `ready_file` exists while no update is in progress."""
     previous, since_s = None, 0.0
     while True:
         try:
@@ -192,6 +226,8 @@ def run(kubernetes: Kubernetes, name: str, release: str, ready_file: Path) -> No
                     _log.info(plan.reason)
             if plan == COMPLETE:
                 ready_file.touch()
+            elif plan.voters:
+                ready_file.unlink(missing_ok=True)
             if time.monotonic() - since_s >= plan.wait_s:
                 for voter in plan.voters:
                     _log.info("replacing %s: %s", voter.name, plan.reason)

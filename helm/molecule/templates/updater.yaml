@@ -81,10 +81,12 @@ spec:
             - --statefulset={{ $name }}
             - --release={{ include "molecule.release" . }}
             - --ready-file=/tmp/complete
-          # Ready once all voters are updated, so that `helm upgrade --wait` waits for them.
+          # Ready while all voters are updated, so that `helm upgrade --wait` waits for them.
           readinessProbe:
             exec: {command: [test, -e, /tmp/complete]}
-            periodSeconds: 5
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 1
           securityContext: {{- include "molecule.container.security" . | nindent 12 }}
           resources:
             requests: {cpu: 10m, memory: 32Mi}

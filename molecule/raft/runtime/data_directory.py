@@ -187,8 +187,11 @@ def _load_or_create_identity(
     if (path / identity_file.FILE).exists():
         node_identity = Identity.load(path)
         formation = node_identity.formation
-        if node not in voters and not (formation.births or formation.is_formed):
-            # A founding voter that has made no promise yet may still join an existing cluster.
+        may_change = node not in voters or node in node_identity.voters
+        is_unbound = not (formation.births or formation.is_formed)
+        if may_change and is_unbound and voters != node_identity.voters:
+            # No cluster can have formed with a founding voter that has made no promise. It may
+            # therefore still join an existing cluster, or found one with other voters.
             node_identity = replace(node_identity, voters=voters)
             node_identity.save(path)
         node_identity.check_matches(path, cluster=cluster, node=node, voters=voters)

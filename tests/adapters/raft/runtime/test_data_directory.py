@@ -98,7 +98,6 @@ def test_a_start_that_was_broken_off_is_finished(tmp_path: Path) -> None:
             "belongs to cluster 'test', but this node is configured with cluster",
         ),
         ({"node": "b"}, "belongs to node 'a', but this node is configured with node 'b'"),
-        ({"voters": ("a", "b", "d")}, "belongs to voters a, b, c, but"),
     ],
 )
 def test_a_folder_of_somebody_else_is_refused(
@@ -119,13 +118,23 @@ def test_a_founder_that_promised_nothing_may_join_a_cluster_instead(tmp_path: Pa
     opened(tmp_path, voters=("b", "c")).close()
 
 
-def test_a_founder_that_gave_its_promise_stays_one(tmp_path: Path) -> None:
+def test_a_founder_that_promised_nothing_may_found_a_smaller_cluster(tmp_path: Path) -> None:
+    closed(tmp_path)
+
+    alone = opened(tmp_path, voters=("a",))
+
+    assert alone.identity.voters == ("a",)
+    alone.close()
+
+
+@pytest.mark.parametrize("voters", [("b", "c"), ("a",), ("a", "b", "d")])
+def test_a_founder_that_gave_its_promise_stays_one(tmp_path: Path, voters) -> None:
     folder = opened(tmp_path)
     folder.save_formation(FormationRecord({name: f"{name}1" for name in VOTERS}, is_formed=False))
     folder.close()
 
     with pytest.raises(DamagedData, match="belongs to voters a, b, c, but"):
-        opened(tmp_path, voters=("b", "c"))
+        opened(tmp_path, voters=voters)
 
 
 def test_the_order_of_voters_does_not_matter(tmp_path: Path) -> None:
