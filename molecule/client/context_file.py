@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, Final
 from urllib.parse import urlsplit
 
+from molecule.client import kubernetes_release
 from molecule.client.errors import ContextError
 from molecule.support import tls_client
 
@@ -173,7 +174,14 @@ def fits_header(token: str) -> bool:
 
 
 def load(path: Path) -> Context:
-    """Load a context file, resolving relative paths against the file's folder."""
+    """Load a context file, resolving relative paths against the file's folder.
+
+    `kubernetes:NAMESPACE` instead connects to the Helm release in that namespace.
+    """
+    if (source := path.as_posix()).startswith(kubernetes_release.SCHEME):
+        release, token = kubernetes_release.connect(source), _environment_token()
+        bearer = release.token if token is None else token
+        return Context(source, release.urls, release.ca, None, bearer=bearer)
     try:
         content = json.loads(path.read_bytes())
     except OSError as error:

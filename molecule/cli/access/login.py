@@ -113,7 +113,7 @@ def _select_context(urls: tuple[str, ...], ca: Path | None, named: Path | None) 
         if not Path(context.source).is_file():
             raise Failure(
                 f"a session cannot be stored for {context.source}",
-                hint=f"unset them and pass --url and --ca, or set {TOKEN_VARIABLE}",
+                hint=f"sign in with --url and --ca instead, or set {TOKEN_VARIABLE}",
                 code=ExitCode.WRONG_USAGE,
             )
         return context

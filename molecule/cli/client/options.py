@@ -30,7 +30,7 @@ class CommonOptions:
     output: Annotated[OutputFormat, Parameter(name=["--output", "-o"])] = "table"
     """Output format: table (default), json or yaml."""
     context: Path | None = None
-    """Context file. Default: MOLECULE_CONTEXT, or else the nearest .molecule/context.json."""
+    """Context file or kubernetes:NAMESPACE. Default: MOLECULE_CONTEXT or .molecule/context.json."""
     reason: Annotated[str, Parameter(show=False)] = ""
     """The reason for a change. A command's own `reason` parameter takes the option instead."""
     site: str | None = None

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import errno
 import os
+import signal
 import subprocess
 import sys
 from collections.abc import Callable
@@ -36,8 +37,8 @@ def console(
         Path | None,
         Parameter(
             help=(
-                "Context file. Default: MOLECULE_CONTEXT, or else the nearest "
-                ".molecule/context.json."
+                "Context file, or kubernetes:NAMESPACE. Default: MOLECULE_CONTEXT, or else the "
+                "nearest .molecule/context.json."
             )
         ),
     ] = None,
@@ -51,6 +52,8 @@ def console(
         request = routes.GET_CALLER.request("open the console")
         name = cluster.request(request).value["name"]
     build_if_needed()
+    # Exit normally, which also ends the port forwards of a Kubernetes context.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         with contextlib.suppress(KeyboardInterrupt):
             asyncio.run(_serve(load_context, name, port=port, print_url=print_url))
