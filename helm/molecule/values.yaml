@@ -139,7 +139,7 @@ workers:
   podLabels: {}
 
 # Environment variables for all nodes, such as `{name: SHOP_PASSWORD, valueFrom: {secretKeyRef:
-# {...}}}`. `MOLECULE_*` names are rejected; use `settings` instead.
+# {...}}}`. `MOLECULE_*` names other than `MOLECULE_PROGRAMS` are rejected; use `settings` instead.
 env: []
 # Secrets and ConfigMaps to expose as environment variables on all nodes.
 envFrom: []
@@ -200,6 +200,9 @@ certificates:
   # Validity in days of the certificates that a pod receives at start. They are renewed after two
   # thirds of that time.
   days: 365
+  # Further host names and IP addresses for the certificates from the cluster CA, such as those of
+  # a load balancer. The Service's names and the host of `httpRoute` or `ingress` are always included.
+  extraNames: []
   # Secret with the `tls.crt` and `tls.key` for HTTPS, issued by a CA that clients trust. Default: a
   # certificate from the cluster CA.
   gatewaySecret: ""
@@ -216,6 +219,9 @@ adminToken:
   existingSecret: ""
   # SHA-256 digest of the admin token (64 hex digits), as an alternative to a Secret.
   sha256: ""
+  # Mount the Secret's `token` in the voters, so that `kubectl exec POD -- molecule ...` works
+  # without `MOLECULE_TOKEN`. Anyone who may exec into a voter can then act as an administrator.
+  onVoters: true
 oidc:
   # Issuer URL of the OpenID Connect provider. Setting it enables [single
   # sign-on](../../docs/access/single-sign-on.md).

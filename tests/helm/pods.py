@@ -136,6 +136,10 @@ class Pod:
         self.mount()
 
     def _content(self, volume: Manifest) -> Mapping[str, bytes]:
+        if "projected" in volume:
+            secrets = [each["secret"] for each in volume["projected"]["sources"]]
+            sources = [{"secret": {"secretName": each["name"], **each}} for each in secrets]
+            return {path: data for each in sources for path, data in self._content(each).items()}
         if "secret" in volume:
             secret = self.pods.secrets[volume["secret"]["secretName"]]
             items = volume["secret"].get("items") or [{"key": key, "path": key} for key in secret]

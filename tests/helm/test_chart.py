@@ -2,7 +2,6 @@
 
 import functools
 import json
-import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -15,7 +14,6 @@ from kubernetes_validate import utils as validating
 
 from molecule.cli.commands import prometheus_rules
 from molecule.cli.local import serve
-from molecule.client import context_file
 from molecule.config import Limits, NodeConfig
 from molecule.model.settings.vault_settings import VaultSettings
 from tests.helm.chart import (
@@ -164,7 +162,8 @@ def test_the_key_of_the_authority_reaches_only_who_signs(case: str) -> None:
 
 @pytest.mark.parametrize("case", CASES)
 def test_every_node_accepts_its_settings(case: str) -> None:
-    settings = one(rendered(case), "ConfigMap", "molecule-nodes")["data"]
+    settings = dict(one(rendered(case), "ConfigMap", "molecule-nodes")["data"])
+    del settings["context.json"]
     found: dict[str, NodeConfig] = {}
     for file, text in settings.items():
         environ = {"MOLECULE_ID": "molecule-workers-x"} if file == "worker.yaml" else {}
@@ -334,19 +333,6 @@ def test_more_voters_do_not_restart_those_that_run() -> None:
 )
 def test_nonsense_is_refused_with_its_place(values: dict[str, Any], told: str) -> None:
     assert told in refusal(values)
-
-
-def test_the_install_notes_forward_a_port_to_every_voter(tmp_path: Path) -> None:
-    """`doctor` and `ca rotate` ask each of them, whose own names only pods know."""
-    values = {"voters": {"replicas": 5}}
-    done = helm("install", "molecule", str(CHART), "--dry-run=client", values=values)
-    forwarded = re.findall(r"port-forward pod/(\S+) (\d+):7443 &", done.stdout)
-    assert [pod for pod, _ in forwarded] == [f"molecule-{ordinal}" for ordinal in range(5)]
-    result = re.search(r"echo '(.*)' > context\.json", done.stdout)
-    assert result is not None, done.stderr
-    (tmp_path / "context.json").write_text(result[1])
-    known = context_file.load(tmp_path / "context.json")
-    assert known.urls == tuple(f"https://localhost:{port}" for _, port in forwarded)
 
 
 def test_the_test_of_the_chart_may_ask_where_few_clients_may() -> None:

@@ -136,6 +136,7 @@ async def test_a_stopped_pod_is_empty_before_it_ends_and_nothing_is_lost(folder:
             assert await victim.probe("startupProbe", client)
             assert await victim.probe("livenessProbe", client)
             await registered(worker.name, client)
+            await asyncio.to_thread(other.execute, "molecule cluster status")
             await ready([worker], client)
             assert await worker.probe("startupProbe", client)
             assert await worker.probe("livenessProbe", client)

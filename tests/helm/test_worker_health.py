@@ -56,5 +56,6 @@ def test_the_example_values_make_every_node_regulated():
     configs = [
         serve.node_config({"id": "w", **yaml.safe_load(text)}, {}, source=name)
         for name, text in files.items()
+        if name.endswith(".yaml")
     ]
     assert [config.security.is_regulated for config in configs] == [True] * 4

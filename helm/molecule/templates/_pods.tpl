@@ -92,12 +92,15 @@ image's working directory. */}}
     - --config=/etc/molecule/{{ .file }}.yaml
     - --authority=/etc/molecule-authority
     - --days={{ .root.Values.certificates.days }}
-    - --address={{ include "molecule.name" .root }}.{{ .root.Release.Namespace }}.svc
+    {{- $service := printf "%s.%s" (include "molecule.name" .root) .root.Release.Namespace }}
+    - --address={{ $service }}.svc.{{ .root.Values.clusterDomain }}
+    - --address={{ $service }}.svc
+    - --address={{ $service }}
     - --address={{ include "molecule.name" .root }}
     {{- if .root.Values.voters.domain }}
     - --address=$(POD_NAME).{{ include "molecule.name" .root }}-members.{{ .root.Release.Namespace }}.svc.{{ .root.Values.clusterDomain }}
     {{- end }}
-    {{- range compact (uniq (list .root.Values.ingress.host (.root.Values.httpRoute).host)) }}
+    {{- range compact (uniq (concat (list .root.Values.ingress.host (.root.Values.httpRoute).host) (.root.Values.certificates.extraNames | default list))) }}
     - --address={{ . }}
     {{- end }}
   env: {{- include .env .root | nindent 4 }}
@@ -162,6 +165,25 @@ image's working directory. */}}
 {{- end }}
 {{- end }}
 
+{{/* The digest of the admin token. Arguments: `root`, and `withToken` for the token itself, which a
+node hides from its processes because it is stored beside the digest. */}}
+{{- define "molecule.volume.adminToken" -}}
+{{- $secret := include "molecule.secret.adminToken" .root -}}
+- name: admin-token
+  projected:
+    defaultMode: 0440
+    sources:
+      - secret: {name: {{ $secret }}, items: [{key: token.sha256, path: token.sha256}]}
+      {{- if .withToken }}
+      - secret: {name: {{ $secret }}, items: [{key: token, path: token}], optional: true}
+      {{- end }}
+{{- end }}
+
+{{/* Not empty if commands in a voter's pod use the admin token. */}}
+{{- define "molecule.adminToken.onVoters" -}}
+{{- if and (ne (toString .Values.adminToken.onVoters) "false") (not .Values.adminToken.sha256) }}true{{ end -}}
+{{- end }}
+
 {{- define "molecule.volumes" -}}
 - name: settings
   configMap: {name: {{ include "molecule.name" . }}-nodes}
@@ -175,11 +197,6 @@ image's working directory. */}}
     items: [{key: tls.crt, path: ca.pem}]
 - name: master-key
   secret: {secretName: {{ include "molecule.secret.masterKey" . }}, defaultMode: 0440}
-- name: admin-token
-  secret:
-    secretName: {{ include "molecule.secret.adminToken" . }}
-    defaultMode: 0440
-    items: [{key: token.sha256, path: token.sha256}]
 - name: run
   emptyDir: {medium: Memory, sizeLimit: 16Mi}
 - name: tmp
@@ -218,7 +235,11 @@ reject the same settings in a file. */}}
 {{- $name := include "molecule.name" . -}}
 env:
   {{- include "molecule.env" . | nindent 2 }}
+  - {name: MOLECULE_CONTEXT, value: /etc/molecule/context.json}
   - {name: MOLECULE_CLUSTER_EXISTS, valueFrom: {configMapKeyRef: {name: {{ $name }}-state, key: formed, optional: true}}}
+  {{- with include "molecule.restore" . }}
+  - {name: MOLECULE_RESTORE_REQUESTED, value: {{ quote . }}}
+  {{- end }}
   {{- if ne (toString .Values.voters.autoAdmit) "false" }}
   - {name: MOLECULE_AUTO_ADMIT, value: "{{ $name }}-[0-4]{{ with ((.Values.standby).remote).name }},{{ . }}-[0-4]{{ end }}"}
   {{- end }}

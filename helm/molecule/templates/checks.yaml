@@ -22,7 +22,7 @@
 {{- end }}
 {{- end }}
 {{- range .Values.env }}
-{{- if or (hasPrefix "MOLECULE_" .name) (has .name (list "POD_NAME" "XDG_RUNTIME_DIR")) }}
+{{- if or (and (hasPrefix "MOLECULE_" .name) (ne .name "MOLECULE_PROGRAMS")) (has .name (list "POD_NAME" "XDG_RUNTIME_DIR")) }}
 {{- fail (printf "\n\nenv: %s would override a value that the chart sets. Remove it, and use `settings` for node configuration.\n" .name) }}
 {{- end }}
 {{- end }}

@@ -66,10 +66,12 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-secrets}
 subjects: [{kind: ServiceAccount, name: {{ $name }}-secrets, namespace: {{ .Release.Namespace }}}]
 ---
+# The name has a checksum, because a Job's pod template is immutable and `kubectl apply` does not
+# delete a hook.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}-secrets
+  name: {{ $name }}-secrets-{{ include "molecule.release" . | trunc 8 }}
   labels: {{- include "molecule.labels" . | nindent 4 }}
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
@@ -77,6 +79,7 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   backoffLimit: 6
+  ttlSecondsAfterFinished: 86400
   template:
     metadata:
       labels: {{- include "molecule.pod.labels" (dict "root" . "component" "secrets") | nindent 8 }}

@@ -34,6 +34,19 @@ data:
     {{- with include "molecule.remote.peers" $ }}{{ trim . | nindent 6 }}{{ end }}
     {{- end }}
 {{- end }}
+  {{- /* The CLI's context in a voter's pod. A certificate from another CA has only the public name. */}}
+  {{- $urls := list }}
+  {{- range $ordinal := until $voters }}
+  {{- $urls = append $urls (printf "https://%s:7443" (include "molecule.voter.host" (dict "root" $ "ordinal" $ordinal))) }}
+  {{- end }}
+  {{- $context := dict "urls" $urls "ca" "/etc/molecule-secrets/ca/ca.pem" }}
+  {{- if and .Values.certificates.gatewaySecret (include "molecule.publicHost" .) }}
+  {{- $context = dict "urls" (list (printf "https://%s" (include "molecule.publicHost" .))) "ca" "/etc/ssl/certs/ca-certificates.crt" }}
+  {{- end }}
+  {{- if include "molecule.adminToken.onVoters" . }}
+  {{- $_ := set $context "token_file" "/etc/molecule-secrets/admin-token/token" }}
+  {{- end }}
+  context.json: {{ toJson $context | quote }}
   worker.yaml: |
     {{- include "molecule.settings" (dict "root" . "of" .Values.workers) | nindent 4 }}
     {{- include "molecule.settings.worker" . | nindent 4 }}

@@ -25,6 +25,7 @@ spec:
     metadata:
       labels: {{- include "molecule.pod.labels" (dict "root" . "component" "voter" "labels" .Values.voters.podLabels) | nindent 8 }}
       annotations:
+        kubectl.kubernetes.io/default-container: node
         # The checksum excludes the peer list, so that adding voters does not restart running ones.
         molecule/settings: {{ printf "%s%s" (include "molecule.settings" (dict "root" . "of" .Values.voters)) (include "molecule.settings.voter" .) | sha256sum }}
         {{- if (.Values.hub).enabled }}
@@ -38,7 +39,8 @@ spec:
       enableServiceLinks: false
       # Lets the pause container reap the orphaned children of killed workers.
       shareProcessNamespace: true
-      terminationGracePeriodSeconds: {{ add .Values.drainSeconds 45 }}
+      # The hook moves the executions away, and SIGTERM then waits as long for callers.
+      terminationGracePeriodSeconds: {{ add (mul 2 .Values.drainSeconds) 35 }}
       {{- include "molecule.pod.node" (dict "root" . "pod" (omit .Values.voters.pod "affinity")) | nindent 6 }}
       {{- $affinity := merge (dict) (.Values.voters.pod.affinity | default dict) (include "molecule.apart" . | fromYaml) }}
       affinity: {{- toYaml $affinity | nindent 8 }}
@@ -71,6 +73,8 @@ spec:
             {{- if .Values.restore.allowMissingLedger }}
             - --allow-missing-ledger
             {{- end }}
+          # Shows the reason for a failed restore in the pod's status.
+          terminationMessagePolicy: FallbackToLogsOnError
           {{- include "molecule.environment.voter" . | nindent 10 }}
           resources: {{- toYaml .Values.voters.resources | nindent 12 }}
           securityContext: {{- include "molecule.container.security" . | nindent 12 }}
@@ -109,7 +113,8 @@ spec:
             preStop:
               exec:
                 # A shell expands $POD_NAME, because Kubernetes does not expand variables in hooks.
-                command: [sh, -c, "exec molecule pod drain --config=/etc/molecule/$POD_NAME.yaml --within={{ add .Values.drainSeconds 5 }}s"]
+                # The pause lets proxies and load balancers learn that the pod is leaving.
+                command: [sh, -c, "sleep 2; exec molecule pod drain --config=/etc/molecule/$POD_NAME.yaml --within={{ add .Values.drainSeconds 5 }}s"]
           resources: {{- toYaml .Values.voters.resources | nindent 12 }}
           securityContext: {{- include "molecule.container.security" . | nindent 12 }}
           volumeMounts:
@@ -134,6 +139,7 @@ spec:
         {{- end }}
       volumes:
         {{- include "molecule.volumes" . | nindent 8 }}
+        {{- include "molecule.volume.adminToken" (dict "root" . "withToken" (include "molecule.adminToken.onVoters" .)) | nindent 8 }}
         {{- with .Values.voters.pod.volumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

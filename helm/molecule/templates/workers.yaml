@@ -95,6 +95,7 @@ spec:
         {{- end }}
       volumes:
         {{- include "molecule.volumes" . | nindent 8 }}
+        {{- include "molecule.volume.adminToken" (dict "root" .) | nindent 8 }}
         {{- with .Values.workers.pod.volumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
