@@ -31,9 +31,11 @@ COPY --from=console /build/molecule/api/console/dist ./molecule/api/console/dist
 RUN tools/bin/pip wheel --no-deps --no-build-isolation -w wheels . \
     && ls wheels/*.whl > requirements.txt
 # End of the source build.
-RUN python3 -m venv /opt/molecule \
+# With SOURCE_DATE_EPOCH, bytecode is checked against a hash of its source instead of the file's
+# time, which image builders round. pip stays, so that a derived image can add extensions.
+RUN export SOURCE_DATE_EPOCH=315532800 \
+    && python3 -m venv /opt/molecule \
     && /opt/molecule/bin/pip install -q --no-deps --no-index -r requirements.txt \
-    && /opt/molecule/bin/pip uninstall -y pip \
     && /opt/molecule/bin/molecule version
 
 FROM ${BASE}
@@ -42,6 +44,9 @@ RUN dpkg -s libltdl7 libkrb5-3 libgssapi-krb5-2 > /dev/null 2>&1 && exit 0; \
     apt-get update \
     && apt-get install -y --no-install-recommends libltdl7 libkrb5-3 libgssapi-krb5-2 \
     && rm -rf /var/lib/apt/lists/*
+# The official base has no bytecode for the standard library, and a node cannot write any.
+RUN python3 -m compileall -qf --invalidation-mode checked-hash -x '/(tests?|lib2to3|site-packages)/' \
+    "$(python3 -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')"
 # Create the mount points, because named volumes inherit their ownership.
 RUN useradd --uid 10001 --user-group --no-create-home --home-dir /var/lib/molecule molecule \
     && install -d -o molecule -g molecule -m 0700 /var/lib/molecule /cluster
