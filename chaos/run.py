@@ -8,6 +8,7 @@
     ./dev chaos hybrid          a hub and two sites under link, clock and leader faults
     ./dev chaos locations       half-broken nodes, long loads and the loss of a location
     ./dev chaos company         2,000 processes and real servers for 90 minutes, with faults
+    ./dev chaos kubernetes      routine operations on real pods, under traffic
     ./dev chaos report FOLDER   check the history of a run again and render its report
     ./dev chaos record          store the results of full runs for docs/internals/reliability.md
 
@@ -22,6 +23,7 @@ from typing import Final
 from chaos.company import main as company
 from chaos.crashpoints import main as crashpoints
 from chaos.hybrid import main as hybrid
+from chaos.kubernetes import main as kubernetes
 from chaos.locations import main as locations
 from chaos.report import __main__ as report
 from chaos.report import record
@@ -43,6 +45,7 @@ COMMANDS: Final[Mapping[str, Callable[[Sequence[str]], int]]] = {
     "hybrid": hybrid.main,
     "locations": locations.main,
     "company": company.main,
+    "kubernetes": kubernetes.main,
     "report": report.main,
     "record": record.main,
 }

@@ -1,0 +1,1 @@
+"""Routine operations on real Kubernetes pods, under traffic."""
