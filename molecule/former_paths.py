@@ -5,8 +5,9 @@ Every process imports this file, which therefore imports nothing that is slow to
 """
 
 import sys
+from collections.abc import Sequence
 from importlib import import_module
-from importlib.machinery import ModuleSpec
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from types import ModuleType
 
 MOVED: dict[str, str] = {
@@ -158,14 +159,32 @@ MOVED: dict[str, str] = {
 }
 """The current name of each moved module or package, below `molecule`."""
 
+_SPLIT = frozenset(
+    f"molecule.api.{name}"
+    for name in (
+        *("access.environments", "access.oidc", "access.roles", "access.second_factors"),
+        *("access.sessions", "access.tokens", "access.users", "design.connections"),
+        *("design.drafts", "design.live_models", "design.run_models", "design.webhook_captures"),
+        *("http.query_parameters", "hybrid.enrolment", "hybrid.events", "routes.connections"),
+        *("routes.credentials", "routes.execution.executions", "routes.tables"),
+        *("schemas.environment_policies", "schemas.requests", "schemas.versions"),
+    )
+)
+"""The modules that still exist, but have given some of their models to other modules."""
+
 
 class FormerPathImporter:
     """An import hook that finds and loads modules by their former paths."""
 
-    def find_spec(self, name: str, *_arguments: object, **_options: object) -> ModuleSpec | None:
+    def find_spec(
+        self, name: str, path: Sequence[str] | None = None, *_arguments: object, **_options: object
+    ) -> ModuleSpec | None:
         """Return a spec if `name` is a former path."""
         if not name.startswith("molecule."):
             return None
+        if name in _SPLIT and (spec := PathFinder.find_spec(name, path)) and spec.origin:
+            spec.loader = _SplitModuleLoader(name, spec.origin)
+            return spec
         current = current_name(name)
         if current is None:
             return None
@@ -181,7 +200,25 @@ class FormerPathImporter:
 
     def exec_module(self, module: ModuleType) -> None:
         """Replace the placeholder with the current module."""
-        sys.modules[module.__name__] = import_module(module.__dict__["__spec__"].loader_state)
+        current = import_module(module.__dict__["__spec__"].loader_state)
+        if module.__name__.startswith("molecule.api."):
+            _keep_former_names(current)
+        sys.modules[module.__name__] = current
+
+
+class _SplitModuleLoader(SourceFileLoader):
+    def exec_module(self, module: ModuleType) -> None:
+        super().exec_module(module)
+        _keep_former_names(module)
+
+
+def _keep_former_names(module: ModuleType) -> None:
+    def lookup(name: str) -> object:
+        if name.startswith("_"):
+            raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
+        return import_module("molecule.api.former_names").lookup(module.__name__, name)
+
+    vars(module)["__getattr__"] = lookup
 
 
 def current_name(name: str) -> str | None:

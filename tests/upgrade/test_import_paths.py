@@ -1,6 +1,7 @@
 """The modules of a release can be imported by the paths that they had in it."""
 
 import importlib
+import re
 
 import pytest
 
@@ -21,6 +22,18 @@ def test_every_moved_module_of_a_release_is_the_current_module():
         module = importlib.import_module(former)
         assert module is importlib.import_module(current)
         assert module.__spec__.name == current
+
+
+def test_the_models_of_the_api_keep_their_former_modules():
+    source, lost = releases.shared_source("0.6.0"), set()
+    for path in source.glob("molecule/api/**/*.py"):
+        name = ".".join(path.relative_to(source).with_suffix("").parts).removesuffix(".__init__")
+        models = re.findall(r"^(?:class|def) ([A-Z]\w+|router)\b", path.read_text(), re.MULTILINE)
+        lost |= {one for one in models if not hasattr(importlib.import_module(name), one)}
+    assert lost == set()
+    requests = importlib.import_module("molecule.api.schemas.requests")
+    assert requests.LeaveBody.model_validate({"dead": True}).dead
+    assert not hasattr(requests, "AbsentBody")
 
 
 def test_discovery_finds_components_by_their_former_packages():

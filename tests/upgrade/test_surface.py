@@ -13,6 +13,10 @@ from tests.upgrade.scripts import extract_surface
 from tools import sdk_reference
 
 RELEASES = fixtures.releases_with(fixtures.SURFACE)
+CORRECTED = {
+    # This named the schema of another route. The response itself has not changed.
+    "route: POST /api/v1/cluster/preflight: response 200 application/json -> PreflightShape",
+}
 
 
 def released(release: str) -> surface.Surface:
@@ -27,7 +31,11 @@ def test_nothing_that_a_release_offered_has_disappeared(tmp_path: Path) -> None:
     for release in RELEASES:
         offered = released(release)
         assert all(offered.values()), "a category of the recorded surface is empty"
-        lost += [f"{release} {item}" for item in surface.missing(offered, current)]
+        lost += [
+            f"{release} {item}"
+            for item in surface.missing(offered, current)
+            if item not in CORRECTED
+        ]
     assert not lost, "restore these, or keep the old names as aliases:\n" + "\n".join(lost)
 
 

@@ -76,8 +76,15 @@ export function ActionDialog<Value>(props: ActionProps<Value> & { onClose: () =>
   const action = useAction(async () => {
     const value = await props.run(reason.trim());
     const message = typeof done === "string" ? done : done(value);
-    const results = hubFields(value).site_results;
-    toast(results?.length ? `${message} Applied at ${siteList(results)}.` : message);
+    const results = hubFields(value).site_results ?? [];
+    const applied = results.filter(({ outcome }) => outcome === "applied");
+    const others = results.filter(({ outcome }) => outcome !== "applied");
+    const parts = [
+      message,
+      applied.length && `Applied at ${siteList(applied)}.`,
+      others.length && `Not applied at ${siteList(others)}.`,
+    ];
+    toast(parts.filter(Boolean).join(" "));
     onClose();
   });
   return (

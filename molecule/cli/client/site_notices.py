@@ -13,7 +13,10 @@ def site_notices(response: object) -> Iterator[str]:
     if not isinstance(response, Mapping):
         return
     if results := response.get("site_results"):
-        yield f"applied at: {', '.join(result['site'] for result in results)}"
+        applied = [result for result in results if result["outcome"] == "applied"]
+        yield f"applied at: {', '.join(result['site'] for result in applied)}"
+        for result in (one for one in results if one not in applied):
+            yield f"warning: not applied at {result['site']} ({result['error']})"
     if others := response.get("also_runs_at"):
         yield f"warning: this concerns the hub alone; add --site NAME for {', '.join(others)}"
     by_cause = defaultdict(list)

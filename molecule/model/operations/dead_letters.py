@@ -56,6 +56,7 @@ class BulkFilter(TypedDict, total=False):
     """The conditions that select the items of a bulk action."""
 
     environment: Metadata[str]
+    environments: Metadata[str]
     process: Metadata[str]
     execution: Metadata[str]
     state: Metadata[str]
@@ -97,7 +98,8 @@ class BulkArguments(ReasonArguments, total=False):
             dict[str, str],
             FilteredAs(BulkFilter),
             Field(
-                description="Selects the items. Keys: process, environment, state, step, error, "
+                description="Selects the items. Keys: process, environment, environments "
+                "(separated by commas), state, step, error, "
                 "error_code, key, execution, superseded (`true` or `false`), since "
                 "and until (Unix milliseconds)."
             ),

@@ -29,12 +29,12 @@ from molecule.model.responses.sensitivity import (
     Metadata,
 )
 from molecule.model.schemas.cluster.node_diagnostics import CheckupShape
-from molecule.model.schemas.cluster.upgrades import PreflightShape
 from molecule.model.schemas.membership import (
     AdmittedShape,
     AuthorityShape,
     DrainPlanShape,
     JoinedShape,
+    JoinPreflightShape,
     LeftShape,
     TokenShape,
     TransferShape,
@@ -275,8 +275,7 @@ PREFLIGHT_JOIN = ActionOperation(
         "Check a join token without using it, and list the voters that the node must reach.",
         name="preflight",
         body=JsonBody("PreflightBody"),
-        # This is the upgrade check's model, not this response. Releases published the reference.
-        returns=PreflightShape,
+        returns=JoinPreflightShape,
         client_name="CHECK_JOIN",
     ),
     audited=Audited.AS_READ,

@@ -1,6 +1,6 @@
 """The responses about steps, progress, document samples, failures and activity."""
 
-from typing import Annotated, Literal
+from typing import Annotated, Literal, NotRequired
 
 from typing_extensions import TypedDict
 
@@ -151,6 +151,10 @@ class Activity(_Outcomes, Combined):
     bucket_ms: Metadata[int]
     buckets: list[ActivityBucket]
     processes: list[ProcessActivity]
+    unfinished: NotRequired[Metadata[dict[str, int]]]
+    """The executions that have not finished, by state, regardless of the window."""
+    unfinished_omits: NotRequired[Metadata[list[str]]]
+    """The sites whose release does not report `unfinished`."""
 
 
 class RowCounts(TypedDict):

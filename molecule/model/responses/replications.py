@@ -7,6 +7,7 @@ from typing_extensions import TypedDict
 from molecule.model.responses.sensitivity import (
     ErrorText,
     Metadata,
+    SourceName,
     Structure,
 )
 
@@ -14,13 +15,13 @@ from molecule.model.responses.sensitivity import (
 class ReplicatedTableShape(TypedDict):
     """One table. `lag_ms` is the age of the target's data, or null if it is not copied."""
 
-    table: Metadata[str]
+    table: SourceName[str]
     step: Metadata[str]
     state: Metadata[Literal["loading", "replicating", "waiting", "failing", "held", "dropped"]]
     lag_ms: Metadata[int | None]
     rows_set_aside: Metadata[int]
-    held_columns: Metadata[list[str]]
-    note: Metadata[str]
+    held_columns: list[SourceName[str]]
+    note: Structure[str]
     execution: Metadata[str]
     error: ErrorText[str]
 
@@ -38,7 +39,7 @@ class ReplicationShape(TypedDict):
 class ComparedTable(TypedDict):
     """The result for one table and write step. Checksums have a random key, to reveal nothing."""
 
-    table: Metadata[str]
+    table: SourceName[str]
     step: Metadata[str]
     result: Metadata[Literal["match", "different", "missing", "error"]]
     source_rows: Metadata[int | None]
@@ -58,5 +59,5 @@ class ComparisonShape(TypedDict):
     finished: Metadata[bool]
     matches: Metadata[bool]
     tables: list[ComparedTable]
-    skipped_tables: Metadata[list[str]]
+    skipped_tables: list[SourceName[str]]
     error: ErrorText[str]

@@ -62,6 +62,7 @@ ERROR_CODE: Final = Sensitivity(
 )
 QUEUE_NAME: Final = Sensitivity(("business_keys",), is_aliased=True)
 STRUCTURE: Final = Sensitivity(("structure",), needs_payload_read=False)
+SOURCE_NAME: Final = Sensitivity(("structure",), needs_payload_read=False, is_aliased=True)
 SITE_ONLY: Final = Sensitivity(needs_payload_read=False)
 ALERT_LABELS: Final = Sensitivity(needs_payload_read=False)
 
@@ -103,6 +104,8 @@ EffectKey = Annotated[
 ]
 QueueName = Annotated[T, QUEUE_NAME]
 """Metadata if a deployed process spells it out, and otherwise a business key."""
+SourceName = Annotated[T, SOURCE_NAME]
+"""A table or column. It is metadata if its process spells it out, and otherwise structure."""
 SiteOnly = Annotated[T, SITE_ONLY]
 """A detail of a site's own network or hosts, which its hub never sees."""
 AlertLabels = Annotated[T, ALERT_LABELS]

@@ -98,6 +98,26 @@ class JoinedShape(ClosedModel):
     files: dict[str, str] = Field(default={})
 
 
+class VoterAddressesShape(PeerShape):
+    """A voter and its addresses. `http` is empty if the voter has not registered yet."""
+
+    http: str
+
+
+class JoinPreflightShape(ClosedModel):
+    """The voters that a joining node must reach, and the responding node's name and clock.
+
+    `role` is the token's. `settings` is null unless the responding voter has `share_keys`.
+    """
+
+    node: str
+    now_ms: int
+    election_min_ms: int
+    voters: list[VoterAddressesShape]
+    role: str = "voter"
+    settings: dict[str, JsonValue] | None = None
+
+
 class LeftShape(ClosedModel):
     """Confirmation that a node was removed from the cluster."""
 

@@ -37,7 +37,7 @@ from molecule.node.hybrid.events.outbox_api import OutboxQueries
 from molecule.node.hybrid.events.receiver import EventReceiver
 from molecule.node.hybrid.events.recipient_api import RecipientApi
 from molecule.node.hybrid.events.sender import EventSender
-from molecule.node.hybrid.fanout import report_hints
+from molecule.node.hybrid.fanout import opt_ins, report_hints
 from molecule.node.hybrid.fanout.router import SiteRouter
 from molecule.node.hybrid.feature_interface import Feature, HybridContext
 from molecule.node.hybrid.link import hub_ca_and_addresses
@@ -259,6 +259,7 @@ def _build_monitoring(context: HybridContext) -> Feature:
     context.calls.from_voters.serve(READ_SITES, queries.serve)
     hints = partial(report_hints.serve, context, reports)
     context.calls.from_voters.serve(report_hints.READ_HINTS, hints)
+    context.calls.from_voters.serve(opt_ins.READ_OPT_INS, partial(opt_ins.serve, reports))
     return Feature(
         handlers=[SiteQueries(context, queries)],
         on_hub_leader=[reports.run, partial(metrics.export_sites, context, queries)],

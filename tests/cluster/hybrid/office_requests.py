@@ -24,7 +24,7 @@ class Round:
         self.unexpected: list[str] = []
 
     async def run(self) -> "Round":
-        await office.refill(self._site)
+        self._supplies = await office.refill(self._site)
         for part in (self._work, self._data, self._copies, self._design, self._administer):
             await part()
         assert not self.unexpected, "\n".join(self.unexpected)
@@ -55,15 +55,15 @@ class Round:
         send, here = self.send, {"environment": ENVIRONMENT}
         await send("POST executions?wait=60s", process="nightly", input={}, **here)
         await send(f"POST triggers/{ENVIRONMENT}/nightly/fire")
-        await send(f"POST triggers/{ENVIRONMENT}/nightly/rewind", to="2999-01-01", fails=True)
+        await send(f"POST triggers/{ENVIRONMENT}/watcher/rewind", to="beginning")
         approval = (await self._site.read("approvals", **here))["items"][0]
         execution = f"executions/{approval['execution']}"
         await send(f"GET approvals/{approval['id']}")
         await send(f"GET {execution}/timeline")
         await send(f"POST approvals/{approval['id']}/decision", choice="approve")
         await send(f"POST {execution}/signals/go")
-        await send(f"POST {execution}/fail", fails=True)
-        await send("POST processes/review/settle-key", concurrency_key="none", fails=True, **here)
+        await send(f"POST executions/{self._supplies.parked_execution}/fail")
+        await send("POST processes/ordered/settle-key", concurrency_key="plain", **here)
         await send("POST processes/review/log-level", level="debug", for_ms=600_000, **here)
         for action in ("freeze", "stop", "resume"):
             await send(f"POST processes/nightly/{action}", **here)
@@ -98,7 +98,7 @@ class Round:
         await send(f"GET {replica}")
         comparison = await send(f"POST {replica}/compare")
         await self._until_finished(f"GET {replica}/comparison?id={comparison.get('id', 'none')}")
-        await send(f"POST {replica}/approve", table="beds", columns=["id"], fails=True)
+        await send(f"POST {replica}/approve", table="beds", columns=[self._supplies.held_column])
         await send(f"POST {replica}/reload", table="beds")
         for path in ("syncs", sync, f"{sync}/records"):
             await send(f"GET {path}")
@@ -108,9 +108,11 @@ class Round:
                 await send(f"GET executions/{run['execution']}/timeline")
         await send(f"POST {sync}/approve", kinds=["delete"])
         await send(f"POST {sync}/prune")
-        # This answer does not fit the record, which therefore stays undecided for the next round.
-        record = {"record": "people", "side": "source", "id": "2"}
-        await send(f"POST {sync}/resolve", **record, answer="delete", fails=True)
+        # The second answer leaves the record undecided again for the next round.
+        for answer in ("ignore", "retry"):
+            record = {"record": "people", "side": "source", "id": "2", "answer": answer}
+            if run := await send(f"POST {sync}/resolve", **record):
+                await self._until_finished(f"GET {sync}/run?execution={run['execution']}")
         await self._site.quiet("mirror")
 
     async def _design(self) -> None:
@@ -157,8 +159,9 @@ class Round:
         await send("POST cluster/maintenance", mode="off")
         await send("POST nodes/n1/undrain")
         await send("POST upgrade/finalize")
-        # The site has one node and no backups, so these can only fail.
-        for line in ("GET cluster/backup", "GET cluster/backups", "POST cluster/backup"):
-            await send(line, fails=True)
-        for path in ("nodes/n1/drain", "nodes/n9/restart", "cluster/leave/n9", "cluster/transfer"):
+        for line in ("POST cluster/backup", "GET cluster/backup", "GET cluster/backups"):
+            await send(line)
+        await send("POST cluster/transfer", to="n1")
+        # The site has one node, so these can only fail.
+        for path in ("nodes/n1/drain", "nodes/n9/restart", "cluster/leave/n9"):
             await send(f"POST {path}", fails=True)

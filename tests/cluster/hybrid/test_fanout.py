@@ -166,6 +166,39 @@ async def test_failures_of_all_clusters_are_listed_and_repaired(hybrid, bank, cl
     assert (await hub.read("failures", environment="broken"))["failed"] == 0
 
 
+async def test_one_repair_covers_several_environments_of_a_site(hybrid, bank):
+    hub, east, bank.status = hybrid.hub, hybrid.sites["east"], 418
+    own = {"environment": "own", "connections": {"bank": {"base_url": f"{bank.url}/own"}}}
+    await east.deployed(project(bank, "own", extra={"environments/own": own}), "own")
+    for name in ("first", "second"):
+        await deploy(hybrid, bank, name, ["east"])
+    for name in ("first", "second", "own"):
+        await run(east, name, name)
+    bank.status = 200
+    body = {"action": "repair", "filter": {"error_code": "http_418"}}
+    assert (await hub.post(f"{API}/bulk-actions", body)).json()["items"] == 2
+    await until(lambda: bank.payments == ["east"] * 2, "both payments")
+    assert (await east.read("failures", environment="own"))["failed"] == 1
+
+
+async def test_the_unfinished_executions_of_sites_are_counted(hybrid, bank):
+    step = {"id": "wait", "type": "await", "signal": "go"}
+    await deploy(hybrid, bank, "counted", ["hub", "east"], step=step)
+    started = [
+        (one, await one.post(f"{API}/executions", {"process": "counted"}))
+        for one in (hybrid.hub, hybrid.sites["east"])
+    ]
+    await shown(
+        hybrid.hub,
+        "activity",
+        lambda view: view["unfinished"] == {"WAITING": 2},
+        environment="counted",
+    )
+    assert (await hybrid.hub.read("activity"))["unfinished"]["WAITING"] >= 2
+    for site, response in started:
+        await site.post(f"{API}/executions/{response.json()['execution']}/cancel", {})
+
+
 async def test_a_submission_and_a_dead_letter_go_to_one_site(hybrid, bank, cli, tmp_path):
     hub, bank.status = hybrid.hub, 422
     await deploy(hybrid, bank, "single", ["west"], step=PAY | {"on_error": "dead_letter"})

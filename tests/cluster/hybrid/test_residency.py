@@ -99,7 +99,8 @@ async def _relayed_site(hybrid: Hybrid, name: str) -> RelayedSite:
 @pytest_asyncio.fixture(scope="module", loop_scope="session")
 async def sites(tmp_path_factory):
     policy = {"send_to": ["hub"]}
-    specs = {"clinic": Spec(nodes=3, site=policy), "lab": Spec(site=policy)}
+    backups = {"backup": {"to": str(tmp_path_factory.mktemp("backups"))}}
+    specs = {"clinic": Spec(nodes=3, site=policy), "lab": Spec(site=policy, settings=backups)}
     async with Hybrid(tmp_path_factory.mktemp("residency"), specs) as hybrid:
         await hybrid.hub.deployed(markers.HUB_FILES, "central")
         await hybrid.hub.put(f"/api/v1/environments/{ENVIRONMENT}/sites", {"sites": list(specs)})
@@ -404,7 +405,7 @@ async def test_an_allowed_operation_reveals_only_what_is_shared(lab_with_office,
 
     own = office.MARKERS.get(kind, set())
     # A document includes its field names and IDs, and a catalog's documents are names.
-    within_documents = {"table", "column", "syncid"} if kind == "payloads" else set()
+    within_documents = {"table", "wild", "column", "syncid"} if kind == "payloads" else set()
     assert {name: found[name] for name in found.keys() - own - within_documents} == {}
     assert own - found.keys() <= {"rowvalue"}  # Reading a row also needs its key.
     assert found_in(lab.responses) == set()

@@ -2,12 +2,11 @@ import { keepPreviousData } from "@tanstack/react-query";
 import { Workflow } from "lucide-react";
 import { Link } from "wouter";
 import type { Schema } from "@/api/client";
-import { isFromSites } from "@/api/fanout";
 import { useRead } from "@/api/queries";
 import { Card, DataTable, EmptyState, Loaded, Select, Stat, useUrlState } from "@/ui";
 import { formatCount } from "@/ui/format";
 import { ProcessLink } from "@/ui/ProcessLink";
-import type { Cluster } from "../cluster/health";
+import { siteList } from "@/ui/siteNames";
 import { ActivityChart, finished } from "./ActivityChart";
 import styles from "./Overview.module.css";
 
@@ -21,7 +20,7 @@ const WINDOWS = [
 const PROCESSES_MAX = 5;
 
 /** Show the key figures, the chart and the busiest processes of the chosen period. */
-export function Activity({ cluster }: { cluster?: Cluster }) {
+export function Activity() {
   const [chosen, setPeriod] = useUrlState("period", "24h");
   const period = WINDOWS.find(({ value }) => value === chosen) ?? WINDOWS[2]!;
   const query = useRead(
@@ -36,7 +35,7 @@ export function Activity({ cluster }: { cluster?: Cluster }) {
     <Loaded query={query}>
       {(activity) => (
         <>
-          <Figures activity={activity} period={period.label} counts={cluster?.counts} />
+          <Figures activity={activity} period={period.label} />
           <div className={styles.activity}>
             <Card title="Finished executions" actions={select}>
               <ActivityChart activity={activity} />
@@ -54,10 +53,11 @@ export function Activity({ cluster }: { cluster?: Cluster }) {
 interface FiguresProps {
   activity: Schema<"Activity">;
   period: string;
-  counts?: Record<string, number>;
 }
 
-function Figures({ activity, period, counts }: FiguresProps) {
+function Figures({ activity, period }: FiguresProps) {
+  const counts = activity.unfinished;
+  const omitted = (activity.unfinished_omits ?? []).map((site) => ({ site }));
   const judged = activity.completed + activity.failed;
   // Round down, so that a failure never shows as 100%.
   const rate = judged ? `${Math.floor((1000 * activity.completed) / judged) / 10}%` : "–";
@@ -85,7 +85,7 @@ function Figures({ activity, period, counts }: FiguresProps) {
           <Stat
             key={state}
             label={label}
-            note={isFromSites(activity) ? "At the hub, without its sites" : note}
+            note={omitted.length ? `Without ${siteList(omitted)}` : note}
             value={formatCount(counts[state] ?? 0)}
             href={`/executions?state=${state}`}
           />

@@ -20,9 +20,7 @@ export default function OverviewPage() {
       <Suspense>{isEmpty && <FirstSteps />}</Suspense>
       {isLoading ? <Loading /> : <AttentionList sources={sources} isComplete={!failed} />}
       <Suspense>{can({ permission: "site.list", anywhere: true }) && <SitesSummary />}</Suspense>
-      {!isEmpty && can({ permission: "execution.list", anywhere: true }) && (
-        <Activity cluster={sources.cluster} />
-      )}
+      {!isEmpty && can({ permission: "execution.list", anywhere: true }) && <Activity />}
       {sources.cluster && <Nodes cluster={sources.cluster} />}
     </Page>
   );

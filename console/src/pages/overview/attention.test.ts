@@ -45,3 +45,10 @@ test("all is not declared well if a site did not answer", () => {
   expect(found).toMatchObject([{ text: "plant is offline." }]);
   expect(verdict(found, true).tone).toBe("warning");
 });
+
+test("a site that does not list its syncs shows them by their alerts", () => {
+  const labels = { environment: "prod", process: "crm" };
+  const alerts = page([{ name: "SyncPaused", text: "It holds a mass change.", labels }]);
+  expect(list({ alerts }).map(({ title }) => title)).toContain("crm (prod) is out of sync");
+  expect(list({ alerts, syncs: [] }).map(({ kind }) => kind)).toEqual(["alert"]);
+});

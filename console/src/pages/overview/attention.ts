@@ -206,8 +206,20 @@ function* integrations({ alerts, triggers, connections }: Sources): Generator<Co
   }
 }
 
-function* disagreements({ syncs = [] }: Sources): Generator<Concern> {
-  for (const sync of syncs) {
+const SYNC_ALERTS = ["SyncPaused", "SyncNeedsDecision", "SyncRecordsRefused", "SyncDifferences"];
+
+function* disagreements({ syncs, alerts }: Sources): Generator<Concern> {
+  // A site lists its syncs only if it allows `operate`, but it always shows their alerts.
+  const firing = (syncs ? [] : (alerts?.items ?? [])).filter(
+    (each) => SYNC_ALERTS.includes(each.name) && alertStatus(each) === "firing",
+  );
+  for (const { labels, text } of firing) {
+    const sync = { environment: labels.environment ?? "", process: labels.process ?? "" };
+    const title = `${processes([sync])} is out of sync`;
+    const href = processHref(sync);
+    yield { kind: "sync", tone: "warning", title, text, action: "Open process", href };
+  }
+  for (const sync of syncs ?? []) {
     const { records } = sync;
     const undecided = countOf(records, NEEDS_PERSON);
     const reasons = [

@@ -32,7 +32,7 @@ _SPANS: Final = {"s": 1_000, "m": 60_000, "h": 3_600_000}
 _COMMON_FILTERS: Final = ("process", "environment", "key", "since", "until", "error_code")
 _EXECUTION_FILTERS: Final = (*_COMMON_FILTERS, "superseded")
 _DEAD_LETTER_FILTERS: Final = (*_COMMON_FILTERS, "execution", "error_class")
-_LOCAL_FILTERS: Final = ("state", "step", "error")
+_LOCAL_FILTERS: Final = ("state", "step", "error", "environments")
 
 
 @dataclass(slots=True)
@@ -216,6 +216,8 @@ def _state_filter(action: str, requested: str) -> str:
 
 
 def _matches(view: View, filters: Mapping[str, str]) -> bool:
+    if (names := filters.get("environments")) and view["environment"] not in names.split(","):
+        return False
     step, error = filters.get("step", ""), filters.get("error", "").lower()
     if not (step or error):
         return True

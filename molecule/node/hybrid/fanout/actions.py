@@ -4,12 +4,16 @@ from collections.abc import Sequence
 
 from molecule.access import policy
 from molecule.access.grants import Resource
-from molecule.model.errors import NotFound
+from molecule.model.errors import MoleculeError, NotFound
 from molecule.model.hybrid.link_call_types import HUB
+from molecule.model.operations.placement import Reach
+from molecule.model.operations.request_fields import used_fields
 from molecule.node.access.api_call import ApiCall
 from molecule.node.hybrid.fanout import states
 from molecule.node.hybrid.fanout.clusters import Clusters
-from molecule.node.hybrid.fanout.replies import Json
+from molecule.node.hybrid.fanout.opt_ins import READ_OPT_INS, OptInQuery
+from molecule.node.hybrid.fanout.replies import Json, Replies
+from molecule.node.hybrid.routing import CallRouter
 
 
 async def apply_everywhere(
@@ -19,9 +23,10 @@ async def apply_everywhere(
     targets: Sequence[str],
     unconfirmed: Sequence[str],
     *,
+    calls: CallRouter,
     is_standing: bool,
 ) -> Json:
-    """Return the response with each cluster's result. Raises unless all have applied the action."""
+    """Return the response with each cluster's result. Raises if a required cluster has failed."""
     operation = call.operation
     replies = await clusters.act(operation, call.name, dict.fromkeys(targets, call.arguments))
     # These sites were asked only in case they still had the process.
@@ -36,7 +41,9 @@ async def apply_everywhere(
         recorded = await clusters.act(operation, call.name, {HUB: call.arguments})
         replies.errors |= recorded.found().errors
         own = recorded.views.get(HUB)
-    replies.require_applied()
+    exempt = await _exempt_sites(calls, call, resource, replies) if HUB in targets else ()
+    if replies.errors.keys() - set(exempt):
+        replies.require_applied()
     view, results = own or replies.views[targets[0]], replies.results()
     if layout := states.LAYOUTS.get(operation.response):
         view = states.overlay(
@@ -45,3 +52,26 @@ async def apply_everywhere(
     if view.get("removed") is not None:
         view = view | {"removed": sum(one.get("removed") or 0 for one in replies.views.values())}
     return view | {"site_results": results}
+
+
+async def _exempt_sites(
+    calls: CallRouter, call: ApiCall, resource: Resource, replies: Replies
+) -> Sequence[str]:
+    """Return the sites that do not fail an action which a hub has applied to its own work.
+
+    In release 0.6.0, the hub changed only its own queue, table, log level or breaker, and that
+    remains so for a site that has not opted in. A pause, freeze or stop is never exempt, because
+    its success would suggest that the work has ended everywhere.
+    """
+    operation, relay = call.operation, call.operation.relay
+    if not replies.errors or HUB not in replies.views or relay is None:
+        return ()
+    opt_in = relay.opt_in if relay.reach is Reach.EVERY else None
+    fields = used_fields(operation, call.arguments)
+    if not (opt_in := opt_in or next((one.opt_in for one in fields if one.opt_in), None)):
+        return ()
+    query = OptInQuery(opt_in=opt_in, environment=resource.environment, sites=tuple(replies.errors))
+    try:
+        return (await calls.call_leader(READ_OPT_INS, query)).lacking
+    except MoleculeError:
+        return ()  # The leader may run an earlier release.

@@ -1,9 +1,10 @@
 """Run a bulk action, such as a repair, under one ID at every cluster that has matching items."""
 
 import sys
+from collections import defaultdict
 from typing import Final
 
-from molecule.model.errors import Conflict, NotFound
+from molecule.model.errors import Forbidden, MoleculeError, NotFound
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.operations.dead_letters import GET_BULK_ACTION
 from molecule.model.operations.scopes import Scope
@@ -37,9 +38,10 @@ class SiteBulkActions:
         arguments = {site: {**call.arguments, "filter": one} for site, one in filters.items()}
         previews = {site: {**one, "plan": True} for site, one in arguments.items()}
         plans = await clusters.act(call.operation, call.name, previews)
+        required = _required_errors(plans, call.arguments.get("filter") or {})
         if not any(plan.get("items") for plan in plans.views.values()):
             # "Nothing matches" is only true if every site has said so.
-            Replies({}, plans.errors).require_applied()
+            Replies({}, required).require_applied()
         plan = plans.combine(totals.bulk)
         shares = _shares(plans, int(call.arguments.get("max") or sys.maxsize))
         if call.arguments.get("plan"):
@@ -50,8 +52,9 @@ class SiteBulkActions:
         }
         started = (await clusters.act(call.operation, call.name, starts)).found()
         self._remember(name, list(shares))
-        started.errors |= plans.errors
+        started.errors |= required
         started.require_applied(f"bulk action {name}")
+        started.errors |= plans.errors
         if not started.views:
             raise NotFound(f"the filter matches nothing that {plan['action']} applies to")
         return totals.bulk(started.views) | {"site_results": started.results()}
@@ -61,20 +64,16 @@ class SiteBulkActions:
         if execution := given.get("execution"):
             return {await self._owners.find(clusters, Scope.EXECUTION, execution): given}
         topology, named = self._topology, given.get("environment")
-        # The hub may have items from before the environment moved to its sites.
-        filters = {HUB: given}
+        environments: dict[str, list[str]] = defaultdict(list)
         for environment in [named] if named else topology.attached(given.get("process", "")):
-            running = topology.running(environment, given.get("process", ""))
-            for site in running + await topology.unconfirmed(environment, running):
-                if site == HUB:
-                    continue
-                if site in filters:
-                    raise Conflict(
-                        "the filter matches several environments at one site: add "
-                        "`--environment NAME`, or `--site NAME` for one cluster, which may be `hub`"
-                    )
-                filters[site] = {**given, "environment": environment}
-        return filters
+            if environment in given.get("environments", environment).split(","):
+                running = topology.running(environment, given.get("process", ""))
+                for site in running + await topology.unconfirmed(environment, running):
+                    environments[site].append(environment)
+        # The hub may have items from before the environment moved to its sites.
+        return {HUB: given} | {
+            site: _within(given, names) for site, names in environments.items() if site != HUB
+        }
 
     def _remember(self, name: str, holders: list[str]) -> None:
         self._holders[name] = holders
@@ -103,6 +102,27 @@ class SiteBulkActions:
         stopped.errors |= parts.errors
         stopped.require_applied()
         return totals.bulk(stopped.views) | {"site_results": stopped.results()}
+
+
+def _required_errors(plans: Replies, given: Json) -> dict[str, MoleculeError]:
+    """Return the errors that fail the request. The response only reports the others.
+
+    A filter that names nothing at a site selected only the hub's items in release 0.6.0, so a site
+    must not keep the hub from handling those.
+    """
+    is_named = given.keys() & {"environment", "environments", "process", "execution"}
+    if is_named or HUB not in plans.views:
+        return plans.errors
+    if plans.views[HUB].get("items"):
+        return {}
+    return {site: one for site, one in plans.errors.items() if not isinstance(one, Forbidden)}
+
+
+def _within(given: Json, environments: list[str]) -> Json:
+    """Narrow a filter. A site of release 0.6.0 accepts only the key for a single environment."""
+    others = {name: value for name, value in given.items() if name != "environments"}
+    key = "environment" if len(environments) == 1 else "environments"
+    return others | {key: ",".join(environments)}
 
 
 def _shares(plans: Replies, items_max: int) -> dict[str, int]:

@@ -262,7 +262,13 @@ class SiteRouter:
         if reach is Reach.ONE or not targets:
             return await self._at_site(clusters, request, only_site(targets, resource))
         return await actions.apply_everywhere(
-            clusters, call, resource, targets, unconfirmed, is_standing=reach is Reach.STANDING
+            clusters,
+            call,
+            resource,
+            targets,
+            unconfirmed,
+            calls=self._context.calls,
+            is_standing=reach is Reach.STANDING,
         )
 
     async def _require_permission(

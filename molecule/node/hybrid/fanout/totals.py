@@ -34,7 +34,10 @@ def activity(views: Mapping[str, Json]) -> Json:
             name = (str(row["environment"]), str(row["process"]))
             _add(processes.setdefault(name, dict.fromkeys(_OUTCOMES, 0)), row)
     busiest = sorted(processes.items(), key=lambda item: (-sum(item[1].values()), item[0]))
+    unfinished = (Counter[str](view.get("unfinished")) for view in views.values())
     return {
+        "unfinished": dict(sum(unfinished, Counter())),
+        "unfinished_omits": sorted(name for name in views if "unfinished" not in views[name]),
         "bucket_ms": views[HUB]["bucket_ms"],
         "buckets": [{"start_at_ms": at_ms, **counts} for at_ms, counts in buckets.items()],
         "processes": [

@@ -35,6 +35,8 @@ class Disclosure(ResponseFilter):
     alias_key: bytes
     """A secret of the site, so that the hub cannot test guesses against an alias."""
     declared_queues: Container[str] = ()
+    declared_words: Container[str] = ()
+    """The words of a replication's process file, in lower case."""
     withheld: set[Shared] = field(default_factory=set)
     shared_in: Callable[[str], frozenset[Shared]] | None = None
     """Returns what an environment shares, if environments differ in that."""
@@ -56,11 +58,11 @@ class Disclosure(ResponseFilter):
     def text(self, sensitivity: Sensitivity, value: str) -> str:
         """Return a string, its alias or a placeholder."""
         is_declared = sensitivity is s.QUEUE_NAME and value in self.declared_queues
+        is_declared |= sensitivity is s.SOURCE_NAME and value.lower() in self.declared_words
         if is_declared or sensitivity.is_metadata(value):
             return value
-        if self.allows(*sensitivity.opt_ins) and not (
-            sensitivity.is_aliased and self.keeps_aliases
-        ):
+        is_key = sensitivity.is_aliased and "business_keys" in sensitivity.opt_ins
+        if self.allows(*sensitivity.opt_ins) and not (is_key and self.keeps_aliases):
             return value
         return self.alias(value) if sensitivity.is_aliased else placeholder(*sensitivity.opt_ins)
 

@@ -2,14 +2,17 @@
 
 import asyncio
 import base64
+import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
+import orjson
+
 from molecule.data.codec import lossless_json
-from molecule.model.errors import Forbidden, NotFound
+from molecule.model.errors import Forbidden, MoleculeError, NotFound
 from molecule.model.hybrid import policy_refusals
 from molecule.model.hybrid.relay import RelayedOperation, RelayedView
-from molecule.model.naming.ids import ExecutionId
+from molecule.model.naming.ids import ExecutionId, ProcessName
 from molecule.model.operations.base import ActionOperation, Operation
 from molecule.model.operations.request_fields import idempotency_keys
 from molecule.model.operations.tables_queues_triggers import (
@@ -19,6 +22,7 @@ from molecule.model.operations.tables_queues_triggers import (
     PURGE_QUEUE,
     RESUME_QUEUE,
 )
+from molecule.model.responses.replications import ComparisonShape, ReplicationShape
 from molecule.node.access.payloads import redaction
 from molecule.node.access.payloads.reveals import reveals_payloads
 from molecule.node.hybrid.design import site_drafts
@@ -49,9 +53,11 @@ class SiteOperations:
         environment = await self._policy.environment_of(operation.scope, request.name, given)
         is_for_queues = operation in (LIST_QUEUES, *_NAMING_A_QUEUE)
         declared_queues = await self._queues.names() if is_for_queues else ()
+        names_tables = operation.response in (ReplicationShape, ComparisonShape)
+        declared_words = await self._words_of(request.name) if names_tables else ()
         # Nothing is awaited from here to `acting_for`, which notices later changes to the policy.
         disclosure = self._policy.disclosure(environment, operation.scope)
-        disclosure.declared_queues = declared_queues
+        disclosure.declared_queues, disclosure.declared_words = declared_queues, declared_words
         allow_list.check_request(
             operation,
             given,
@@ -100,6 +106,20 @@ class SiteOperations:
         if len(reply.json) > _INLINE_BYTES_MAX:
             return await asyncio.to_thread(_filter, reply, operation, disclosure)
         return _filter(reply, operation, disclosure)
+
+    async def _words_of(self, deployment: str) -> set[str]:
+        """Return the words of a deployed process, which include the tables that it names."""
+        state, (environment, _, process) = self._context.state(), deployment.partition("/")
+        if (active := state.deployments.get((environment, ProcessName(process)))) is None:
+            return set()
+        try:
+            package = await self._context.sources.package(
+                state.versions[active.process, active.version]
+            )
+        except MoleculeError:
+            return set()  # The names stay hidden, and the error would bypass the site's filter.
+        text = "\n".join(orjson.loads(package)["files"].values()).lower()
+        return {*re.findall(r"[\w$]+", text), *re.findall(r"[\w$.-]+", text)}
 
     def _resolve_aliases(
         self,

@@ -12,7 +12,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import InvalidInput
 from molecule.model.operations.executions import GET_ACTIVITY, LIST_FAILURES
 from molecule.model.runtime.bulk_actions import NONE
-from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.node.access import visibility
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.operation_handlers import View, handles_read
@@ -162,6 +162,7 @@ class OutcomeQueries:
                 buckets[start_ms][state.lower()] += count
                 processes[environment, process][state.lower()] += count
         return {
+            "unfinished": await self._unfinished(query, is_selected),
             "bucket_ms": bucket_ms,
             "buckets": [{"start_at_ms": at_ms, **totals} for at_ms, totals in buckets.items()],
             "processes": [
@@ -172,6 +173,21 @@ class OutcomeQueries:
             ],
             **{name: sum(totals[name] for totals in buckets.values()) for name in _no_outcomes()},
         }
+
+    async def _unfinished(
+        self, query: Mapping[str, str], is_selected: Callable[[str, str], bool]
+    ) -> dict[str, int]:
+        state = self._state()
+        if not (query.get("environment") or query.get("process") or visibility.is_limited()):
+            return {k.value: n for k, n in state.counts.items() if n and k not in TERMINAL}
+        groups: Counter[tuple[str, str, ExecutionState]] = Counter()
+        async for one in in_slices(list(state.executions.values())):
+            groups[one.environment, one.process, one.state] += 1
+        counts: Counter[str] = Counter()
+        for (environment, process, name), count in groups.items():
+            if is_selected(environment, process):
+                counts[name.value] += count
+        return dict(counts)
 
     async def _count(
         self, window: str, *, since_ms: int, now_ms: int

@@ -54,10 +54,11 @@ _PROCESSES = {
 _PEOPLE = "create table people (id integer primary key, email text, name text);"
 _DATABASES = {
     "erp": f"""{_PEOPLE} insert into people values (1, 'a', 'Ann');
+        create table log (id integer primary key);
         create table orders (id integer primary key, name text);
         create table stock (id integer primary key); insert into stock values (7);""",
     "shop": f"""{_PEOPLE} create table paid (name text); create table fired (name text);
-        create table watched (name text);""",
+        create table watched (name text); create table log (id integer primary key);""",
 }
 
 

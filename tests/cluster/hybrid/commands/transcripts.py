@@ -2,8 +2,9 @@
 
 `$` runs a command, and `~` repeats one until its expectations hold. `sql DATABASE STATEMENT` is a
 command too. The following lines belong to the command: `<` is a line of standard input, `?` the
-exit code if it is not 0, `=` a regular expression that the output must contain, and `!` one that it
+exit codes if not 0, `=` a regular expression that the output must contain, and `!` one that it
 must not contain. A named group sets a variable, which later lines use as `${name}`.
+`##` starts a section.
 """
 
 import contextlib
@@ -28,30 +29,36 @@ class Row:
     place: str
     command: str
     is_polled: bool
+    section: str = ""
     lines: dict[str, list[str]] = field(default_factory=lambda: {sign: [] for sign in "<?=!"})
 
 
 def read(name: str) -> list[Row]:
     rows: list[Row] = []
+    section = ""
     for number, line in enumerate((FOLDER / f"{name}.txt").read_text().splitlines(), 1):
         sign, _, text = line.strip().partition(" ")
         if sign in ("$", "~"):
-            rows.append(Row(f"{name}.txt:{number}", text, sign == "~"))
+            rows.append(Row(f"{name}.txt:{number}", text, sign == "~", section))
+        elif sign == "##":
+            section = text
         elif sign not in ("", "#"):
             rows[-1].lines[sign].append(text)
     return rows
 
 
-def run(row: Row, variables: dict[str, str], options: str) -> str:
-    """Run a row, and return what was wrong, or an empty string."""
+def run(row: Row, variables: dict[str, str], options: str, own_commands=None) -> str:
+    """Run a row, and return what was wrong, or an empty string. A test may add commands."""
 
     def filled(text: str) -> str:
         return Template(text).safe_substitute(variables)
 
     for _ in range(_POLLS_MAX if row.is_polled else 1):
-        code, output = _call(shlex.split(filled(row.command)), options, row.lines["<"])
+        words = shlex.split(filled(row.command))
+        own = (own_commands or {}).get(words[0])
+        code, output = own(*words[1:]) if own else _call(words, options, row.lines["<"])
         problems = [f"has {text}" for text in row.lines["!"] if re.search(filled(text), output)]
-        if [str(code)] != (row.lines["?"] or ["0"]):
+        if str(code) not in " ".join(row.lines["?"] or ["0"]).split():
             problems.append(f"exits with {code}")
         for text in row.lines["="]:
             if match := re.search(filled(text), output):
