@@ -26,6 +26,8 @@ RELEASED_PARAMETERS = """
     reason repeat retry_of search show since skip sort state step superseded until version
     window window_ms
 """
+NARROWING_PARAMETERS = {"environments"}
+"""These are newer, but select only a part of what the released request selects without them."""
 RELEASED_OPT_INS = {
     "key": "business_keys",
     "track.": "business_keys",
@@ -72,7 +74,7 @@ def test_without_opt_ins_a_site_accepts_exactly_the_released_operations():
 
 @pytest.mark.parametrize("shared", [(), *((kind,) for kind in SHARED), SHARED])
 def test_without_opt_ins_a_site_accepts_exactly_the_released_parameters(shared):
-    expected = set(RELEASED_PARAMETERS.split())
+    expected = set(RELEASED_PARAMETERS.split()) | NARROWING_PARAMETERS
     expected |= {name for name, kind in RELEASED_OPT_INS.items() if kind in shared}
     declared = set()
     for operation in map(allow_list.lookup, RELEASED_OPERATIONS.split()):
