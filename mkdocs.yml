@@ -68,11 +68,7 @@ nav:
       - Writing a connector: extending/*
   - Connectors:
       - connectors/*
-      - Recipes:
-          - connectors/recipes/microsoft-365.md
-          - connectors/recipes/netsuite.md
-          - connectors/recipes/servicenow.md
-          - connectors/recipes/shopify.md
+      - Recipes: connectors/recipes/*
   - Operating:
       - Deployment:
           - operations/servers.md
@@ -95,22 +91,20 @@ nav:
   - Reference:
       - reference/README.md
       - reference/language.md
+      - reference/errors.md
+      - reference/effects.md
+      - reference/process-files.md
       - Steps and triggers:
           - reference/components.md
           - reference/triggers.md
-          - reference/steps/control.md
-          - reference/steps/transform.md
-          - reference/steps/lists.md
-          - reference/steps/state.md
-          - reference/steps/waiting.md
-          - reference/steps/output.md
-          - reference/steps/xml.md
-          - reference/steps/sync.md
+          - reference/steps/*
+      - Sync: reference/sync/*
       - reference/*
   - Upgrading:
       - upgrading/*
       - changelog.md
   - Internals:
+      - internals/architecture.md
       - internals/*
       - reference/performance.md
       - "*"

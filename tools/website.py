@@ -50,7 +50,10 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
     for directory in LISTED_DIRECTORIES:
         page = directory_page(ROOT / "docs" / directory)
         files.append(File.generated(config, f"{directory}.md", content=page))
-    pages = [file.src_uri for file in files.documentation_pages()]
+    by_title = sorted(
+        files.documentation_pages(), key=lambda file: file.content_string.partition("\n")[0].lower()
+    )
+    pages = [file.src_uri for file in by_title]
     config.nav = expand_navigation(config.nav or [], pages)
     return files
 
@@ -73,12 +76,17 @@ def on_page_content(html: str, page: Page, config: MkDocsConfig, files: Files) -
 def expand_navigation(entries: Iterable[Any], pages: Iterable[str]) -> list[Any]:
     """Replace each `directory/*` entry with its pages, and drop sections that are empty.
 
-    `directory/*` matches the pages below the directory that no other entry names, README first.
-    `*` matches the pages directly in docs/.
+    `directory/*` matches the pages below the directory that no other entry names or matches more
+    closely. They keep their order, except that a README is first. `*` matches the pages directly in
+    docs/.
     """
     entries = list(entries)
     named = set(_leaves(entries))
-    unlisted = sorted(set(pages) - named, key=lambda page: (not page.endswith("README.md"), page))
+    unlisted: dict[str, list[str]] = {entry: [] for entry in named if entry.endswith("*")}
+    for page in sorted(pages, key=lambda page: not page.endswith("README.md")):
+        patterns = [pattern for pattern in unlisted if _matches(pattern, page)]
+        if patterns and page not in named:
+            unlisted[max(patterns, key=len)].append(page)
     return _expand(entries, unlisted)
 
 
@@ -90,11 +98,11 @@ def _leaves(entries: Any) -> Iterator[str]:
             yield from _leaves(entry)
 
 
-def _expand(entries: Iterable[Any], unlisted: list[str]) -> list[Any]:
+def _expand(entries: Iterable[Any], unlisted: Mapping[str, list[str]]) -> list[Any]:
     expanded: list[Any] = []
     for entry in entries:
         if isinstance(entry, str):
-            expanded += _matching(entry, unlisted) if entry.endswith("*") else [entry]
+            expanded += unlisted.get(entry, [entry])
             continue
         for title, children in entry.items():
             if isinstance(children, str) and not children.endswith("*"):
@@ -104,11 +112,9 @@ def _expand(entries: Iterable[Any], unlisted: list[str]) -> list[Any]:
     return expanded
 
 
-def _matching(pattern: str, unlisted: list[str]) -> list[str]:
+def _matches(pattern: str, page: str) -> bool:
     directory = pattern.removesuffix("*")
-    return [
-        page for page in unlisted if page.startswith(directory) and (directory or "/" not in page)
-    ]
+    return page.startswith(directory) if directory else "/" not in page
 
 
 def adapt_markdown(markdown: str, site_path: str) -> str:

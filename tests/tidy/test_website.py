@@ -91,6 +91,12 @@ def test_a_new_page_appears_in_the_navigation() -> None:
     assert {"Runbooks": ["runbooks/disk.md"]} in with_runbooks
 
 
+def test_a_page_appears_under_its_closest_entry() -> None:
+    entries = ["a/*", {"B": "a/b/*"}]
+    placed = ["a/two.md", "a/one.md", {"B": ["a/b/x.md"]}]
+    assert website.expand_navigation(entries, ["a/two.md", "a/b/x.md", "a/one.md"]) == placed
+
+
 def test_links_out_of_the_docs_lead_to_pages_of_the_site() -> None:
     chart = website.adapt_markdown(
         "[c](../../helm/molecule/README.md#values)", "operations/kubernetes.md"

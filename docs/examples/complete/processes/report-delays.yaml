@@ -12,7 +12,14 @@ steps:
     type: branch
     paths:
       report:
-        - {id: read, type: file.read, connection: flights, path: "${path}", format: csv, compression: gzip, timeout: 5m, on_error: dead_letter}
+        - id: read
+          type: file.read
+          connection: flights
+          path: "${path}"
+          format: csv
+          compression: gzip
+          timeout: 5m
+          on_error: dead_letter
         - {id: clean, type: map, merge: true, to: {carrier: $uppercase($trim(carrier)), day: 'year & "-" & month & "-" & day'}}
         - id: check
           type: validate
