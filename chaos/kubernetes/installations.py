@@ -9,7 +9,7 @@ import yaml
 
 from chaos.kubernetes.images import ROOT
 from chaos.kubernetes.namespace import CONTAINER_SECURITY, POD_SECURITY, Namespace, expect, wait_for
-from chaos.kubernetes.release import CHART, NAME, TIMEOUT, VOTERS, Release, is_ready
+from chaos.kubernetes.release import NAME, TIMEOUT, VOTERS, Release, is_ready
 
 _COMPOSE_PORTS: Final = (7400, 7443)
 
@@ -25,7 +25,7 @@ async def rescue_with_soft_affinity(release: Release) -> str:
 
 
 async def _rescue(release: Release, change: dict[str, Any]) -> str:
-    await release.apply(await release.new_values(), wait=False)
+    await release.apply(await release.new_values(is_for_one_machine=False), wait=False)
     is_stuck = False
 
     async def has_formed_or_is_stuck() -> bool:
@@ -45,8 +45,7 @@ async def _rescue(release: Release, change: dict[str, Any]) -> str:
 async def first_use(release: Release) -> str:
     """Follow the guide for one machine: install, test, and open the console."""
     namespace = release.namespace
-    await release.apply(await release.new_values(), f"--values={CHART / 'values-local.yaml'}")
-    release.values["voters.antiAffinity"] = "soft"  # for later operations, which omit that file
+    await release.apply(await release.new_values())
     await namespace.helm("test", NAME)
     status = await namespace.kubectl("exec", VOTERS[0], "--", "molecule", "cluster", "status")
     expect(all(name in status.stdout for name in VOTERS), f"a voter is missing: {status.stdout}")

@@ -24,7 +24,7 @@ async def serving(release: Release, *, uses_helm: bool = True) -> None:
     if not release.is_serving or release.uses_helm != uses_helm:
         await release.uninstall()
         release.uses_helm = uses_helm
-        await release.apply({**await release.new_values(), "voters.antiAffinity": "soft"})
+        await release.apply(await release.new_values())
         await release.deploy_shop()
 
 

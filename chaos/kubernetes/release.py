@@ -3,10 +3,12 @@
 import base64
 import copy
 import json
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
+
+import yaml
 
 from chaos.kubernetes.images import Images
 from chaos.kubernetes.namespace import WITHIN_S, Namespace, wait_for
@@ -45,12 +47,14 @@ class Release:
     """Whether the cluster runs, with the shop's processes."""
     _backup_claims: int = 0
 
-    async def new_values(self) -> dict[str, Any]:
-        """Return values for one machine, with a backup location that no cluster has used."""
+    async def new_values(self, *, is_for_one_machine: bool = True) -> dict[str, Any]:
+        """Return the values of a new cluster, with a backup location that none has used."""
         self._backup_claims += 1
         claim = f"backups-{self._backup_claims}"
         await self.namespace.create_shared_claim(claim)
+        local = yaml.safe_load((CHART / "values-local.yaml").read_text(encoding="utf-8"))
         return {
+            **dict(_flattened(local) if is_for_one_machine else ()),
             "image.repository": self.images.repository,
             "image.tag": self.images.current,
             "backup.to": "/backups",
@@ -60,12 +64,12 @@ class Release:
         }
 
     async def apply(
-        self, changes: Mapping[str, Any], *options: str, chart: Path = CHART, wait: bool = True
+        self, changes: Mapping[str, Any], *, chart: Path = CHART, wait: bool = True
     ) -> None:
         """Install or upgrade the release. A value of None removes an earlier one."""
         merged = {**self.values, **copy.deepcopy(dict(changes))}
         self.values = {path: value for path, value in merged.items() if value is not None}
-        words, values = (NAME, str(chart), *options, "--values=-"), _nested(self.values)
+        words, values = (NAME, str(chart), "--values=-"), _nested(self.values)
         if self.uses_helm:
             waiting = ("--wait", TIMEOUT) if wait else ()
             await self.namespace.helm("upgrade", "--install", *words, *waiting, stdin=values)
@@ -124,6 +128,14 @@ class Release:
         path = r"--output=jsonpath={.data.tls\.crt}"
         secret = await self.namespace.kubectl("get", "secret", f"{NAME}-authority", path)
         return base64.b64decode(secret.stdout).decode()
+
+
+def _flattened(tree: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
+    for name, value in tree.items():
+        if isinstance(value, Mapping):
+            yield from _flattened(value, f"{prefix}{name}.")
+        else:
+            yield f"{prefix}{name}", value
 
 
 def _nested(values: Mapping[str, Any]) -> str:

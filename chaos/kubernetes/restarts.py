@@ -107,7 +107,7 @@ async def lose_volume(release: Release) -> str:
 async def scale_workers(release: Release) -> str:
     """Add two worker nodes, and remove them again."""
     namespace = release.namespace
-    await release.apply({"workers.replicas": 2, "workers.resources.requests.cpu": "50m"})
+    await release.apply({"workers.replicas": 2})
     nodes = (await namespace.view("cluster", "status"))["nodes"]
     up = {each["id"] for each in nodes if each["up"]}
     workers = await release.pods("worker")
@@ -120,7 +120,7 @@ async def scale_workers(release: Release) -> str:
 async def install_last_release(release: Release) -> None:
     """Install the last release with its own chart."""
     await nothing_installed(release)
-    values = {"image.tag": release.images.last_release, "voters.antiAffinity": "soft"}
+    values = {"image.tag": release.images.last_release}
     chart = images.last_release_source() / "helm" / "molecule"
     await release.apply({**await release.new_values(), **values}, chart=chart)
     await release.deploy_shop()

@@ -5,8 +5,6 @@ voters:
   antiAffinity: soft
   resources:
     requests: {cpu: 100m, memory: 512Mi}
-  storage:
-    size: 5Gi
 
 workers:
   resources:
