@@ -106,6 +106,7 @@ def test_a_running_founder_that_repels_the_new_pods_is_replaced():
 def test_a_founder_that_waits_for_removed_founders_is_replaced_once():
     cluster = NeverFormed(generation=2, revisions=["new"])
     assert cluster.replaced() == ["m-0"]
+    assert not cluster.plan("m", "r").respects_budget  # which allows no eviction
 
     cluster.restarts += 1
 

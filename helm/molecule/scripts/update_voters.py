@@ -76,7 +76,10 @@ def plan_update(voters: Sequence[Voter], min_ready_s: float, *, has_formed: bool
     if not unready:
         return Plan("all other voters are ready", (outdated[-1],), min_ready_s)
     if len(unready) == 1 and unready[0].is_outdated:
-        return Plan("all other voters are ready", (unready[0],), min_ready_s)
+        # A disruption budget allows no eviction while none of its pods is ready.
+        has_others = len(voters) > 1
+        reason = "all other voters are ready" if has_others else "the only voter is not ready"
+        return Plan(reason, (unready[0],), min_ready_s, respects_budget=has_others)
     # An outdated founder can block the others, for example through its anti-affinity rule.
     if outdated and not has_formed and len(unready) == len(voters):
         reason = "the cluster has never formed"
