@@ -30,7 +30,7 @@ _ADDRESS: Final = re.compile(
     r"(?:https?|s?ftp|postgresql|mysql|mariadb|sqlite|amqps?|mqtts?|nats|rediss?|kafka|smtps?)://"
 )
 _NON_ADDRESS_KEYS: Final = frozenset(
-    {"schema", "input", "returns", "description", "namespace", "namespaces", "system"}
+    {"schema", "input", "returns", "description", "namespace", "namespaces", "system", "scope"}
 )
 """Under these keys, a URL is an identifier or documentation, not an address to connect to."""
 _SECRET_MESSAGE: Final = (

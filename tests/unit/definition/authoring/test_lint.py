@@ -230,6 +230,13 @@ def test_an_address_in_a_process_is_told_and_the_name_of_a_schema_is_not() -> No
     assert result.startswith("5:75 this address is outside environments/")
 
 
+def test_an_oauth2_scope_is_not_an_address() -> None:
+    auth = "{type: oauth2.client_credentials, client: c, scope: 'https://api.example.com/.default'}"
+    files = {"connections/api.yaml": f"connection: api\nconnector: http\nauth: {auth}\n".encode()}
+    found = lint(files, REGISTRY, Limits())
+    assert not [each for each in (*found.errors, *found.warnings) if "address" in each.what]
+
+
 def test_a_file_that_nobody_reads_is_told() -> None:
     files = {"processes/a.yaml": f"{HEAD}steps: [{{id: a, type: stop}}]".encode()}
     (result,) = lint({**files, "tests/a.yml": b""}, REGISTRY, Limits()).warnings
