@@ -234,7 +234,9 @@ def test_an_oauth2_scope_is_not_an_address() -> None:
     auth = "{type: oauth2.client_credentials, client: c, scope: 'https://api.example.com/.default'}"
     files = {"connections/api.yaml": f"connection: api\nconnector: http\nauth: {auth}\n".encode()}
     found = lint(files, REGISTRY, Limits())
-    assert not [each for each in (*found.errors, *found.warnings) if "address" in each.what]
+    assert not [each for each in found.warnings if "address" in each.what]
+    files["connections/api.yaml"] = files["connections/api.yaml"].replace(b"scope", b"client_url")
+    assert [each for each in lint(files, REGISTRY, Limits()).warnings if "address" in each.what]
 
 
 def test_a_file_that_nobody_reads_is_told() -> None:
