@@ -1,0 +1,164 @@
+"""Follow a guide of docs/how-to as its reader would, with only the addresses replaced.
+
+A `yaml` block is saved under the path in its first line, and a `csv` or `xml` block under the last
+file name before it. An `sh` block is run, and a `text` block is the output of the block before it.
+An `http` block lists every write that the mock service must have received.
+"""
+
+import asyncio
+import io
+import json
+import os
+import re
+import shlex
+import sqlite3
+import subprocess
+from contextlib import closing, redirect_stderr, redirect_stdout
+from pathlib import Path
+
+from molecule.cli.client.polling import PollTimeout, poll_until
+from molecule.cli.main import main
+from molecule.model.naming.bearer_secrets import TOKEN_PREFIX
+from tests.tidy.source import ROOT
+
+GUIDES = {
+    path.stem: path.read_text("utf-8")
+    for path in sorted((ROOT / "docs/how-to").glob("*.md"))
+    if path.stem != "README"
+}
+SECRETS = {"crm-token": "crm-4f1c9a7e", "erp-secret": "erp-b83d02c5", "slack-webhook": "/T0/B0/x91"}
+"""The values that the reader enters at the prompt of `credential set`."""
+_BLOCK = re.compile(r"(.*?)```(\w+)\n(.*?)```", re.DOTALL)
+_READS = re.compile(r'cat |ls |sqlite3 \S+ "SELECT ')
+
+
+def molecule(*words, expected=0):
+    """Run the CLI in this process, which saves a second per command. Return its standard output."""
+    output, messages = io.StringIO(), io.StringIO()
+    with redirect_stdout(output), redirect_stderr(messages):
+        code = main(words)
+    assert code == expected, f"{shlex.join(words)}\n{output.getvalue()}{messages.getvalue()}"
+    return output.getvalue()
+
+
+def eventually(read, expected):
+    """Wait until `read()` returns the expected value, and show the last value if it never does."""
+
+    async def matches():
+        return await asyncio.to_thread(read) == expected or None
+
+    try:
+        asyncio.run(poll_until(matches, what="the guide's result", within_s=90, pause_s=0.2))
+    except PollTimeout:
+        last = read()
+        assert last == expected, f"expected {expected}, but got {last}"
+
+
+def commands_in(script):
+    """Split a script into commands, which continue after a backslash or inside quotes."""
+    command = ""
+    for line in script.replace("\\\n", "").splitlines(keepends=True):
+        command += line
+        try:
+            shlex.split(command)
+        except ValueError:
+            continue
+        yield command.strip()
+        command = ""
+
+
+def sqlite(database, statements):
+    """Do what the `sqlite3` program does, so that the test does not need it."""
+    with closing(sqlite3.connect(database, timeout=60)) as connection:
+        if not statements.startswith("SELECT "):
+            connection.executescript(statements)
+            return ""
+        try:
+            rows = connection.execute(statements).fetchall()
+        except sqlite3.OperationalError as error:  # The process may not have created the table yet.
+            return str(error)
+    return "".join("|".join(map(str, row)) + "\n" for row in rows)
+
+
+class Reader:
+    """Follows one guide in the current directory."""
+
+    def __init__(self, guide, service, variables):
+        self.service, self.variables = service, dict(variables)
+        self.scratch = Path.cwd().with_suffix(".tmp")
+        self.scratch.mkdir()
+        page = GUIDES[guide].replace("/tmp/", f"{self.scratch}/")
+        self.page = re.sub(r"https://[\w.]+", service.url, page)
+        self.checks = 0
+        self._output = ""
+
+    def follow(self, on_save=lambda path: None):
+        commands = []
+        for before, language, text in _BLOCK.findall(self.page):
+            if language == "yaml":
+                on_save(self._save(re.match(r"# (\S+)\n", text)[1], text))
+            elif language in ("csv", "xml"):
+                on_save(self._save(re.findall(r"`(\S+\.\w+)`:", before)[-1], text))
+            elif language == "sh":
+                commands = list(commands_in(text))
+                for command in commands:
+                    self._output = self._run(command)
+            elif language == "text":
+                self._check_output(commands, text.splitlines())
+            elif language == "http":
+                self._check_writes(text.splitlines())
+
+    def _save(self, name, text):
+        path = Path(name)
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(text, "utf-8")
+        return path
+
+    def _check_output(self, commands, shown):
+        """Repeat the commands that only read, because a trigger or a repair takes a moment."""
+        self.checks += 1
+        if reads := [command for command in commands if _READS.match(command)]:
+            eventually(lambda: "".join(map(self._run, reads)).splitlines(), shown)
+        else:
+            assert self._output.splitlines() == shown, self._output
+
+    def _check_writes(self, lines):
+        self.checks += 1
+        requests = [line.split(" ", 2) for line in lines]
+        shown = [(method, path, *map(json.loads, body)) for method, path, *body in requests]
+        eventually(lambda: self.service.writes, shown)
+
+    def _run(self, command):
+        program, *words = shlex.split(command, comments=True)
+        if program == "molecule":
+            return self._run_molecule(words, fails=command.endswith("# fails"))
+        if program == "sqlite3":
+            return sqlite(*words)
+        environment = {"PATH": os.environ["PATH"], **self.variables}
+        done = subprocess.run(
+            ["bash", "-c", command], env=environment, capture_output=True, text=True, check=False
+        )
+        assert done.returncode == 0 or _READS.match(command), f"{command}\n{done.stderr}"
+        return done.stdout
+
+    def _run_molecule(self, words, *, fails):
+        if words[0] == "apply":
+            molecule("process", "lint", "--strict")
+        if words[:2] == ["credential", "set"] and "--file" not in words:
+            words += ["--file", str(self._save(self.scratch / "secret", SECRETS[words[2]]))]
+        if "APPROVAL" in words:
+            eventually(lambda: len(_approvals()), 1)
+            assert len(self.service.writes) == 1, "the request did not wait for its approval"
+            self.variables["APPROVAL"] = _approvals()[0]
+        if "--wait" in words:
+            words[words.index("--wait") + 1] = "120s"  # for a busy machine
+        words = [self.variables.get(word, word) for word in words]
+        output = molecule(*words, expected=int(fails))
+        for name, form in (("EXECUTION", r"\be[0-9a-z]{20}\b"), ("TOKEN", rf"{TOKEN_PREFIX}\S+")):
+            if found := re.search(form, output):
+                self.variables[name] = found[0]
+        return output
+
+
+def _approvals():
+    return re.findall(r'"id": ?"([^"]+)"', molecule("approval", "list", "-o", "json"))
