@@ -103,6 +103,18 @@ def test_a_running_founder_that_repels_the_new_pods_is_replaced():
     assert NeverFormed(generation=2, revisions=["old", "new", "new"]).replaced() == ["m-0"]
 
 
+@pytest.mark.parametrize(("pending_since", "replaced"), [("10", ["1"]), ("20", []), ("30", [])])
+def test_a_pod_that_a_replaced_founder_had_repelled_is_scheduled_again(pending_since, replaced):
+    voters = [
+        SCRIPT["Voter"]("0", "uid", created_at="20"),
+        SCRIPT["Voter"]("1", "uid", is_unschedulable=True, created_at=pending_since),
+    ]
+
+    plan = SCRIPT["plan_update"](voters, 5, has_formed=False)
+
+    assert [each.name for each in plan.voters] == replaced
+
+
 def test_a_founder_that_waits_for_removed_founders_is_replaced_once():
     cluster = NeverFormed(generation=2, revisions=["new"])
     assert cluster.replaced() == ["m-0"]

@@ -48,6 +48,7 @@ class Voter:
     is_started: bool = False
     is_ready: bool = False
     is_unschedulable: bool = False
+    created_at: str = ""
 
 
 @dataclass(frozen=True)
@@ -80,10 +81,8 @@ def plan_update(voters: Sequence[Voter], min_ready_s: float, *, has_formed: bool
         has_others = len(voters) > 1
         reason = "all other voters are ready" if has_others else "the only voter is not ready"
         return Plan(reason, (unready[0],), min_ready_s, respects_budget=has_others)
-    # An outdated founder can block the others, for example through its anti-affinity rule.
-    if outdated and not has_formed and len(unready) == len(voters):
-        reason = "the cluster has never formed"
-        return Plan(reason, tuple(outdated), _NEVER_FORMED_S, respects_budget=False)
+    if not has_formed and (plan := _plan_formation(voters, min_ready_s)):
+        return plan
 
     # Voters that are already down are replaced together, because none may become ready alone. If
     # the new revision has failed to start, they have a better chance on the old one.
@@ -101,6 +100,20 @@ def plan_update(voters: Sequence[Voter], min_ready_s: float, *, has_formed: bool
             "voters.antiAffinity=soft"
         )
     return Plan(reason)
+
+
+def _plan_formation(voters: Sequence[Voter], min_ready_s: float) -> Plan | None:
+    """Decide which pods to replace in a cluster that has never had a ready voter."""
+    # An outdated founder can block the others, for example through its anti-affinity rule.
+    if outdated := tuple(each for each in voters if each.is_outdated):
+        return Plan(
+            "the cluster has never formed", outdated, _NEVER_FORMED_S, respects_budget=False
+        )
+    # Once such a founder is gone, the scheduler can take five minutes to reconsider the others.
+    newest = max((each.created_at for each in voters if not each.is_unschedulable), default="")
+    if rejected := tuple(v for v in voters if v.is_unschedulable and v.created_at < newest):
+        return Plan("a machine may have become free", rejected, min_ready_s, respects_budget=False)
+    return None
 
 
 def to_voter(name: str, pod: Any, revision: str) -> Voter:
@@ -122,6 +135,7 @@ def to_voter(name: str, pod: Any, revision: str) -> Voter:
         is_started or is_ready,
         is_ready,
         is_unschedulable=conditions.get("PodScheduled") == "False",
+        created_at=pod["metadata"].get("creationTimestamp", ""),
     )
 
 
