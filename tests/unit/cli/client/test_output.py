@@ -45,7 +45,7 @@ def test_every_instant_of_the_surface_is_printed_as_one() -> None:
     lengths = {"kept_ms", "silent_for_ms", "timeout_ms", "waited_ms", "without_leader_ms"}
     lengths |= {"log_every_ms", "expires_in_ms", "rate_per_ms", "interval_ms"}
     lengths |= {"bucket_ms", "open_ms", "within_ms", "per_ms"}
-    lengths |= {"election_min_ms", "time_left_ms"}
+    lengths |= {"election_min_ms", "time_left_ms", "trigger_period_ms"}
     lengths |= {"age_ms", "changed_ago_ms", "firing_for_ms", "oldest_age_ms", "report_age_ms"}
     lengths |= {"after_ms", "booked_ms", "parked_ms", "permit_ms", "queued_ms", "running_ms"}
     lengths |= {"steps_ms", "total_ms", "waiting_ms", "documents_kept_ms"}
