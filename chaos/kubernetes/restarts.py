@@ -131,7 +131,7 @@ async def upgrade(release: Release) -> str:
     before = await release.voter_uids()
     await release.apply({"image.tag": release.images.current})
     await _expect_replaced(release, before)
-    await release.namespace.molecule("upgrade", "finalize", "--reason=all nodes are upgraded")
+    await release.namespace.molecule("upgrade", "finalize", "--yes", "--reason=test")
     return f"{release.images.last_release} became {__version__}, and was finalized"
 
 
