@@ -4,7 +4,7 @@ The `about` of a submission and of a payment is the order.
 """
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 
 from molecule.chaos.checks.result import Violation
 from molecule.chaos.history.queries import History
@@ -27,9 +27,9 @@ def payment_violations(history: History) -> Iterator[Violation]:
             yield Violation("I1", "an order did not complete", f"{execution} is {state}")
 
 
-def failed_requests(history: History) -> Iterator[Violation]:
-    """Report each request that got no successful response, which no planned operation may cause."""
+def failed_requests(history: History, excused: Container[str] = ()) -> Iterator[Violation]:
+    """Report each request that got no successful response, unless its process is excused."""
     for submit, operation in history.submissions:
-        if not operation.is_ok:
+        if not operation.is_ok and submit.process not in excused:
             detail = f"{submit.about} to {submit.process}: {operation.answered.code}"
             yield Violation("I8", "a request failed", detail, lines=tuple(operation.lines))

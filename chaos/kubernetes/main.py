@@ -55,7 +55,9 @@ OPERATIONS: Final = (
     Operation("kubectl-apply", restarts.add_extension, prepare=serving_without_helm),
     Operation("apply-repeatedly", restarts.apply_repeatedly, prepare=serving_without_helm),
     # Nodes of the last release cut off the callers that wait for them when they stop.
-    Operation("upgrade", restarts.upgrade, Requests.MAY_FAIL, restarts.install_last_release),
+    Operation(
+        "upgrade", restarts.upgrade, Requests.WAITING_MAY_FAIL, restarts.install_last_release
+    ),
 )
 _PROBLEMS_SHOWN: Final = 8
 

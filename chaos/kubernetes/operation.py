@@ -12,6 +12,8 @@ class Requests(Enum):
 
     DURING = auto()
     """They are sent throughout, and none may fail."""
+    WAITING_MAY_FAIL = auto()
+    """They are sent throughout, and only a caller that waits for its payment may get an error."""
     MAY_FAIL = auto()
     """They are sent throughout, and only accepted ones must be paid."""
     AFTERWARDS = auto()

@@ -7,6 +7,7 @@ import time
 from collections import Counter
 from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -25,6 +26,8 @@ from molecule.chaos.history.records import FaultBegan, FaultConfirmed, FaultEnde
 
 _WARM_UP_S: Final = 2.0
 _CALM_S: Final = 4.0
+_EXCUSED: Final = {Requests.WAITING_MAY_FAIL: ("pay-now",), Requests.MAY_FAIL: ("pay-now", "pay")}
+"""The processes whose requests may fail."""
 _POD_SECURITY_LABEL: Final = "pod-security.kubernetes.io/enforce=restricted"
 
 
@@ -119,7 +122,7 @@ async def _perform(
         finally:
             traffic.recorder = HistoryRecorder()
         recorder.close()
-    _check(recorder, result, may_fail=operation.requests is Requests.MAY_FAIL)
+    _check(recorder, result, operation.requests)
     doctor = await release.namespace.molecule("doctor", "--output=json", check=False)
     (folder / "doctor.json").write_text(doctor.stdout, encoding="utf-8")
     if doctor.code:
@@ -130,9 +133,10 @@ async def _perform(
         result.problems += [f"doctor: {fault}" for fault in faults or [doctor.stderr]]
 
 
-def _check(recorder: HistoryRecorder, result: Result, *, may_fail: bool) -> None:
+def _check(recorder: HistoryRecorder, result: Result, requests: Requests) -> None:
     history = recorder.history()
-    extra = [checks.payment_violations, *([] if may_fail else [checks.failed_requests])]
+    failed_requests = partial(checks.failed_requests, excused=_EXCUSED.get(requests, ()))
+    extra = (checks.payment_violations, failed_requests)
     verdict = checker.check_history(history, extra_checks=extra)
     result.sent = len(history.submissions)
     result.failed = sum(not operation.is_ok for _, operation in history.submissions)
