@@ -127,7 +127,7 @@ def _refuse(owner, name, applies):
 
     def checked(*arguments, **options):
         if _is_product(sys._getframe(1)) and applies(*arguments, **options):
-            raise NotImplementedError(f"{owner.__name__}.{name} cannot do this on Windows")
+            raise RuntimeError(f"{owner.__name__}.{name} cannot do this on Windows")
         return original(*arguments, **options)
 
     setattr(owner, name, checked)
