@@ -688,7 +688,7 @@ def _response_headers(response: "HttpResponse") -> dict[str, str]:
 def _upload(content: Any, call: CallContext) -> tuple[Any, dict[str, str]]:
     """Return the body to give to aiohttp and its extra headers. Stored content is streamed."""
     if isinstance(content, bytes) and len(content) > _PIECE_BYTES:
-        from molecule.connectors.support.http_payloads import PiecewisePayload
+        from molecule.connectors.support._http_payloads import PiecewisePayload
 
         return PiecewisePayload(content, call, _PIECE_BYTES), {}
     if not isinstance(content, list):
