@@ -158,12 +158,16 @@ async def _note_pages(
     online = sites[offline:]
     async with asyncio.TaskGroup() as group:
         links = []
-        for site in online:
+        for site in sites:
             site.methods.serve(relay.CALL_OPERATION, _DistantApi(responses).call)
             site.parked = 1
             links.append(group.create_task(site.run()))
             await asyncio.sleep(3.0 / _SITES)
-        await fleet.until_all(online, lambda site: site.deployments > 0, "the deployment")
+        await fleet.until_all(sites, lambda site: site.deployments > 0, "the deployment")
+        # The hub misses a site only if that site has linked before.
+        for link in links[:offline]:
+            link.cancel()
+        await asyncio.wait(links[:offline])
         for page, reads in (("Overview", _OVERVIEW_PAGE), ("Failures", _FAILURES_PAGE)):
             goal = Goal("distant-sites", f"{page} with {len(sites)} sites", "s", 2.0)
             for _ in range(3 if scale.is_quick else 9):
