@@ -79,7 +79,7 @@ async def test_a_sync_from_its_first_plan_to_a_mass_deletion(cluster, tmp_path, 
     desk = Desk(cluster, tmp_path, capsys)
     desk.sql("erp", "insert into people values (1,'a','Ann'), (2,'b','Bob'), (3,'c','Cy')")
     desk.sql("shop", "insert into people values (11,'a','ann'), (12,'b','bob')")
-    for stage in (design, start, resolve, hide_values, approve, promote, prune):
+    for stage in (design, start, resolve, hide_values, approve, promote, rename_a_column, prune):
         await stage(desk)
 
 
@@ -197,6 +197,32 @@ async def promote(desk):
     command = "process promote erp-shop --from synced --to synced-prod"
     assert "`name`" in await desk.run(command, code=1, environment="")
     assert (await desk.run("sync list -o json", environment="synced-prod"))["items"] == []
+
+
+async def rename_a_column(desk):
+    """Neither a rollback nor an approval activates a version whose column is gone by then."""
+    cluster, leader = desk.cluster, await desk.cluster.leader()
+    apply = f"apply -f {desk.folder}"
+    for old, new in (("title", "name"), ("name", "title")):
+        desk.sql("other", f"alter table people rename column {old} to {new}")
+        desk.write("processes/erp-shop", PROCESS.replace("{name: name}", f"{{{new}: {new}}}"))
+        await desk.run(apply, environment="synced-prod")
+    assert "`name`" in await desk.run("process rollback erp-shop", 1, "synced-prod")
+
+    await desk.run("environment promotion synced-prod --approval", environment="")
+    desk.sql("other", "alter table people add column nick text")
+    desk.write("processes/erp-shop", PROCESS.replace("{name: name}", "{nick: nick}"))
+    await desk.run(apply, 1, "synced-prod")
+    (request,) = (await cluster.read("promotions?environment=synced-prod"))["items"]
+    approver = await sign_in(cluster, await create_user(cluster, role="deployer"), leader)
+    approval = f"POST /api/v1/promotions/{request['id']}/approve"
+    desk.sql("other", "alter table people drop column nick")
+    assert "`nick`" in (await send(cluster, approval, approver, at=leader, reason="seen")).text
+    desk.sql("other", "alter table people add column nick text")
+    approved = await send(cluster, approval, approver, at=leader, reason="seen")
+    assert approved.json()["status"] == "deployed"
+    await desk.run("environment promotion synced-prod --no-approval", environment="")
+    await desk.run("process delete erp-shop --yes", environment="synced-prod")
 
 
 async def prune(desk):

@@ -7,7 +7,7 @@ from functools import cached_property
 from types import MappingProxyType
 from typing import Any, Final, Literal, NamedTuple
 
-from molecule.model.sync.links import Values
+from molecule.model.sync.links import Values, WriteKind
 
 _LIMIT: Final = re.compile(r"([0-9]+)|(100|[0-9]{1,2}(?:\.[0-9]+)?)%")
 _DAILY_FACTOR: Final = 3
@@ -88,6 +88,7 @@ class RecordRules:
     max_deletes: Limit = DEFAULT_LIMITS["max_deletes"]
     max_deletes_per_day: Limit | None = None
     max_overwrites: Limit = DEFAULT_LIMITS["max_overwrites"]
+    max_overwrites_per_day: Limit | None = None
     scan_every_ms: int = 3_600_000
     """The time between reads of the whole list of a side that can list its changes."""
     identity: str = ""
@@ -95,9 +96,11 @@ class RecordRules:
     mapping: str = ""
     """A digest of the declaration. If it changes, every record is checked again."""
 
-    @property
-    def daily_deletes(self) -> Limit:
-        """The limit on the deletions of 24 hours, which by default follows `max_deletes`."""
+    def daily_limit(self, kind: WriteKind) -> Limit | None:
+        """Return the limit on the deletions or overwrites of 24 hours, if there is one."""
+        if kind is not WriteKind.DELETE:
+            # No default is safe: stock levels and prices change every record on an ordinary day.
+            return self.max_overwrites_per_day
         records, percent = self.max_deletes
         return self.max_deletes_per_day or Limit(records * _DAILY_FACTOR, percent * _DAILY_FACTOR)
 

@@ -169,16 +169,23 @@ class Status:
     differences: int = 0
     deleted: dict[str, int] = field(default_factory=dict)
     """By the hour since the epoch, the recent deletions that no user has approved."""
+    overwritten: dict[str, int] = field(default_factory=dict)
+    """The same for overwrites, if they have a daily limit."""
 
-    def count_deletion(self, now_ms: int) -> None:
-        """Count a deletion against the daily limit."""
-        hour = str(now_ms // _HOUR_MS)
-        self.deleted[hour] = self.deleted.get(hour, 0) + 1
+    def recent(self, kind: WriteKind) -> dict[str, int]:
+        """Return the hourly counts that the daily limit on deletions or overwrites applies to."""
+        return self.deleted if kind is WriteKind.DELETE else self.overwritten
 
-    def expire_deletions(self, now_ms: int) -> None:
-        """Stop counting the deletions that are a day old."""
-        oldest = (now_ms - _DAY_MS) // _HOUR_MS
-        self.deleted = {hour: n for hour, n in self.deleted.items() if int(hour) > oldest}
+    def count(self, kind: WriteKind, now_ms: int) -> None:
+        """Count a deletion or an overwrite against its daily limit."""
+        counts, hour = self.recent(kind), str(now_ms // _HOUR_MS)
+        counts[hour] = counts.get(hour, 0) + 1
+
+    def expire(self, kind: WriteKind, now_ms: int) -> None:
+        """Stop counting the writes that are a day old."""
+        counts, oldest = self.recent(kind), (now_ms - _DAY_MS) // _HOUR_MS
+        for hour in [hour for hour in counts if int(hour) <= oldest]:
+            del counts[hour]
 
 
 LinkChange = tuple[Link | None, Link | None]

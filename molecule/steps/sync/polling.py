@@ -33,9 +33,10 @@ class Poller:
         """Create or match the new records, and queue those that have changed or are missing."""
         pairing, status, rules = self.pairing, self.status, self.pairing.rules
         start_ms = pairing.now_ms()
-        # Held deletions wait for a user, and must not pass just because a day has gone by.
-        if status.deleted and not (await self._store.counts(self._name)).get(State.HELD_DELETE):
-            status.expire_deletions(start_ms)
+        for kind, held in HELD.items():
+            # Held writes wait for a user, and must not pass just because a day has gone by.
+            if status.recent(kind) and not (await self._store.counts(self._name)).get(held):
+                status.expire(kind, start_ms)
         await self.retry(State.WRITING, State.IN_DOUBT, is_forced=is_full)
         if is_full := is_full or status.mapping != rules.mapping:
             async for links in pairing.queue(*(one for one in State if one is not State.AGREED)):
@@ -138,9 +139,9 @@ class Poller:
         total = sum(counts.values()) - counts.get(State.DELETED, 0)
         spent = self.status.spent
         room = limit.of(total + spent.get(WriteKind.DELETE, 0)) - spent.get(kind, 0)
-        if kind is WriteKind.DELETE:
+        if daily := rules.daily_limit(kind):
             deleted = sum(self.status.deleted.values())
-            room = min(room, rules.daily_deletes.of(total + deleted) - deleted)
+            room = min(room, daily.of(total + deleted) - sum(self.status.recent(kind).values()))
         return max(0, room) - queued
 
     async def check(self, side: int, ids: Sequence[RecordId], *, may_delete: bool) -> None:
@@ -166,8 +167,7 @@ class Poller:
         async for links in self.pairing.queue(HELD[kind]):
             changes = [(one, replace(one, state=_SUSPECTED[kind], approved=kind)) for one in links]
             await self._store.commit(self._name, changes)
-            if kind is WriteKind.DELETE:
-                self.status.deleted = {}
+            self.status.recent(kind).clear()
 
     async def _scan(self, side: int, cursor: object) -> None:
         pairing, present, last = self.pairing, IdSet(), None

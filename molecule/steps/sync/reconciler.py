@@ -205,8 +205,8 @@ class Reconciler:
             return HELD[kind]
         self.allowance[kind] -= 1
         status.spent[kind.value] = status.spent.get(kind, 0) + 1
-        if kind is WriteKind.DELETE:
-            status.count_deletion(self._pairing.now_ms())
+        if self._rules.daily_limit(kind):
+            status.count(kind, self._pairing.now_ms())
         link.approved, link.cycle = kind, status.cycle
         return None
 

@@ -21,6 +21,7 @@ const LIMITS: Record<string, FieldSchema> = {
     description: "A number of records, or a percentage. By default, three times the limit above.",
   },
   max_overwrites: { ...LIMIT, label: "Ask before overwriting more than", default: "50%" },
+  max_overwrites_per_day: { ...LIMIT, label: "Ask before overwriting more in a day than" },
   scan_every: { ...DURATION, label: "Read both whole lists every", default: "1h" },
 };
 const MARKS: Record<string, FieldSchema> = {

@@ -7,7 +7,7 @@ from molecule.component.spec import Field
 from molecule.component.sync.rules import Limit, OnDelete, RecordRules
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
-from molecule.model.sync.links import SIDE_NAMES, SOURCE, TARGET
+from molecule.model.sync.links import SIDE_NAMES, SOURCE, TARGET, WriteKind
 
 _SETTINGS: Final = {
     "direction": Field.choice("The sides that users edit.", ("one_way", "both"), default="one_way"),
@@ -21,6 +21,7 @@ NAMES: Final = (
     "max_deletes",
     "max_deletes_per_day",
     "max_overwrites",
+    "max_overwrites_per_day",
 )
 
 
@@ -38,8 +39,12 @@ def read(reader: ValueReader, name: str, node: YamlNode, where: str) -> RecordRu
         on_delete = _deletes(reader, deletes, f"{where}.deletes", is_two_way=is_two_way)
         rules = replace(rules, on_delete=on_delete)
     if "max_deletes_per_day" in node.items:
-        daily = _limit(reader, node, where, "max_deletes_per_day", rules.daily_deletes)
+        default = rules.daily_limit(WriteKind.DELETE) or rules.max_deletes
+        daily = _limit(reader, node, where, "max_deletes_per_day", default)
         rules = replace(rules, max_deletes_per_day=daily)
+    if "max_overwrites_per_day" in node.items:
+        daily = _limit(reader, node, where, "max_overwrites_per_day", rules.max_overwrites)
+        rules = replace(rules, max_overwrites_per_day=daily)
     return replace(
         rules,
         similar=_similar(reader, node.items.get("similar"), f"{where}.similar"),

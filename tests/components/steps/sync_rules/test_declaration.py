@@ -10,7 +10,7 @@ from molecule.config import Limits
 from molecule.definition.process.parser import parse_process
 from molecule.expression.names import Names
 from molecule.model.errors import StepError
-from molecule.model.sync.links import SOURCE
+from molecule.model.sync.links import SOURCE, WriteKind
 from tests.unit.definition.builders import REGISTRY
 
 PAGE = (Path(__file__).parents[4] / "docs/reference/sync/README.md").read_text()
@@ -83,6 +83,12 @@ def test_the_source_owns_identifiers_and_computed_fields():
 def test_only_a_percentage_has_a_floor(limit, allowed):
     rules = records("deletes: delete", f"max_deletes: {limit}")[1].rules
     assert [rules.max_deletes.of(total) for total in (10, 1000)] == allowed
+
+
+def test_overwrites_have_a_daily_limit_only_if_it_is_set():
+    assert records("deletes: delete", "")[1].rules.daily_limit(WriteKind.UPDATE) is None
+    rules = records("deletes: delete", "max_overwrites_per_day: 80%")[1].rules
+    assert rules.daily_limit(WriteKind.UPDATE).of(1000) == 800
 
 
 def test_parents_come_first():

@@ -143,6 +143,30 @@ async def test_a_slow_mass_deletion_pauses_until_it_is_approved(has_events):
     assert len(target.rows) == len(source.rows) == 8
 
 
+@pytest.mark.parametrize("has_events", [False, True])
+async def test_a_slow_mass_overwrite_pauses_at_its_daily_limit(has_events):
+    sync, source, target = await in_agreement(29, max_overwrites_per_day=Limit(9))
+    for key in range(1, 21):
+        source.edit(key, name="?")
+        if has_events:
+            await sync.event(key)
+        await sync.poll()
+    await sync.poll(3, after_ms=25 * 60 * MINUTE_MS)
+    assert target.column("name").count("?") == 9
+    await (await sync.run()).approve()
+    source.edit(21, name="?")
+    await sync.poll()
+    assert target.column("name").count("?") == 21
+
+
+async def test_the_overwrites_of_earlier_days_do_not_count():
+    sync, source, target = await in_agreement(29, max_overwrites_per_day=Limit(9))
+    for key in range(1, 30):
+        source.edit(key, name="?")
+        await sync.poll(after_ms=4 * 60 * MINUTE_MS)
+    assert target.column("name") == ["?"] * 29
+
+
 async def test_the_deletions_of_earlier_days_do_not_count():
     sync, source, target = await in_agreement(29, on_delete=DELETE)
     for key in range(1, 29):
