@@ -1,4 +1,8 @@
-"""Check a history against all invariants, by adding the harness's checks to the shared checker."""
+"""Check a history against all invariants, by adding the harness's checks to the shared checker.
+
+The harness is stricter than `molecule chaos`: it treats an incomplete history, a missing record or
+a waiting execution as a failure. Those rules would fail a healthy staging cluster.
+"""
 
 from typing import Final
 

@@ -6,6 +6,8 @@ both directions, and nothing sent on one connection can arrive on the next.
 A member that missed a membership change does not know whom to dial. The member with the greater id
 therefore also dials after some time without a link, and peers that do not know it accept.
 
+A silent stream is replaced, because TCP backoff can stall it for minutes after a partition heals.
+
 Invariant: every link is authenticated by certificate, and `link_down` follows every `link_up`.
 """
 

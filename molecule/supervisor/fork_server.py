@@ -2,6 +2,9 @@
 
 The supervisor (`child_starter.py`) starts this process and sends it fork requests over a socket.
 
+Forking cuts start-up from up to a second of CPU time to a few hundredths. Unlike with
+`multiprocessing`, the supervisor sees every exit, and the fork server may die.
+
 Invariant: this process is single-threaded and opens no connection or event loop, because a
 fork copies every lock in its current state. A forked process becomes a child of the supervisor and
 runs only after the supervisor confirms it, so no process runs untracked.

@@ -4,6 +4,9 @@ It receives renewals as datagrams, and publishes the lease in shared memory. Its
 SIGKILL, which also ends a stopped process. The kernel then kills the worker, because the pipe
 between them has closed. This module uses only the standard library.
 
+Only a timer's own process can extend it, and a thread cannot do so while a library holds the
+interpreter. That is why the watchdog is a separate process.
+
 Invariant: the published lease never ends later than the timer.
 """
 

@@ -2,6 +2,9 @@
 
 All encryption uses AES-256-GCM.
 
+With a single key, rotation would re-encrypt every credential. Requiring an external vault would add
+a startup dependency.
+
 Invariant: a ciphertext is bound to one environment, name and version, so a moved or replayed
 envelope fails to decrypt.
 

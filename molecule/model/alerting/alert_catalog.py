@@ -2,6 +2,9 @@
 
 The Prometheus rules, the leader's alert evaluator, the CLI and the table in the docs all use this
 catalog. Each alert has a runbook at `docs/runbooks/NAME.md`.
+
+Conditions are data, because implementing PromQL would be too much code. Only the leader evaluates
+them, because evaluating on each node would duplicate notifications.
 """
 
 from collections.abc import Mapping

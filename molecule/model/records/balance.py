@@ -1,5 +1,9 @@
 """Derive the balance of an execution from its tally.
 
+The tally travels in checkpoints, so a failover neither loses nor doubles it, and it needs no
+tracked key. The price is that `repeated` and `unwritten` are net figures. The lines of the targets
+are exact.
+
 Invariant: `read + redriven + split + repeated` equals the sum of the other totals.
 """
 

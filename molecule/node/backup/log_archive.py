@@ -2,6 +2,9 @@
 
 The voter that writes backups also archives the log, and the next voter steps in if it fails to.
 
+Only committed entries are archived. Raw journal segments contain uncommitted entries, and
+incremental backups could restore only to the moments when they were taken.
+
 Invariant: the range that the state records as archived is stored without gaps. If the log is
 truncated before it was copied, a new archive is started together with a new backup.
 """

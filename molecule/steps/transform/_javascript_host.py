@@ -7,6 +7,9 @@ The response then has as many of their results as a short time allows.
 
 The engine polls its time limit rarely, and never inside some built-in functions. A kernel timer
 therefore ends this process shortly after the limit.
+
+The engine is `quickjs-ng`, because a call takes about 3 µs, against about 330 µs for `quickjs-rs`
+and `mini-racer`.
 """
 
 import json
