@@ -9,7 +9,7 @@ The index is local and derived: snapshots omit it, and older releases ignore it.
 summaries of a block when one of its rows is deleted, whichever release deletes it. The business
 keys and errors of a purged execution therefore never outlive it.
 
-The cost is that a search without matches grows with the history.
+Without a full-text index, the time of a search that finds nothing grows with the history.
 
 Invariant: every history row is in a summary, in a stale block, or after the last summarized block.
 """
