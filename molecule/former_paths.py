@@ -155,7 +155,17 @@ MOVED: dict[str, str] = {
     "triggers.watch": "connectors.file.watch",
     "triggers.brokers": "triggers",
     "triggers.mllp": "connectors.mllp",
-    "extensions": "connectors",
+    "extensions": "sdk_connectors",
+    "connectors.amqp1": "sdk_connectors.amqp1",
+    "connectors.as2": "sdk_connectors.as2",
+    "connectors.delta": "sdk_connectors.delta",
+    "connectors.edi": "sdk_connectors.edi",
+    "connectors.fhir": "sdk_connectors.fhir",
+    "connectors.hubspot": "sdk_connectors.hubspot",
+    "connectors.iceberg": "sdk_connectors.iceberg",
+    "connectors.singer": "sdk_connectors.singer",
+    "connectors.smb": "sdk_connectors.smb",
+    "connectors.snowflake": "sdk_connectors.snowflake",
 }
 """The current name of each moved module or package, below `molecule`."""
 

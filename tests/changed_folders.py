@@ -69,7 +69,8 @@ def _prefixes_for(path: str, files: list[str]) -> Iterator[str]:
     for source, prefixes in ALSO_TESTED_IN.items():
         if path.startswith(source):
             yield from prefixes
-    top, _, inner = path.partition("/")
+    # The tests of both packages of connectors are in tests/connectors.
+    top, _, inner = path.replace("/sdk_connectors/", "/connectors/").partition("/")
     roots = {"molecule": _MIRRORS, "tests": ("tests/",)}.get(top, ())
     for folder in PurePosixPath(inner).parents[:-1]:
         prefixes = tuple(f"{root}{folder}/" for root in roots)

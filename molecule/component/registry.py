@@ -26,7 +26,12 @@ from molecule.expression.engine_factory import create_engine
 from molecule.model.errors import InvalidConfig, UnknownComponent
 from molecule.model.settings import node_software
 
-BUILT_IN: Final = ("molecule.steps", "molecule.connectors", "molecule.triggers")
+BUILT_IN: Final = (
+    "molecule.steps",
+    "molecule.connectors",
+    "molecule.sdk_connectors",
+    "molecule.triggers",
+)
 ENTRY_POINT_GROUP: Final = node_software.ENTRY_POINT_GROUP
 _REQUIRED_MEMBERS: Final = {
     "step": (),
@@ -236,8 +241,11 @@ def discover(
 ) -> Registry:
     """Return a registry of the components in `packages` and, by default, in extensions.
 
-    The package `molecule.triggers` stands for all built-in triggers, including those of connectors.
+    The package `molecule.triggers` stands for all built-in triggers, including those of connectors,
+    and `molecule.connectors` for all built-in connectors.
     """
+    if "molecule.connectors" in packages and "molecule.sdk_connectors" not in packages:
+        packages = (*packages, "molecule.sdk_connectors")
     registry = Registry() if expressions is None else Registry(expressions=expressions)
     scanned = built_in_components() if packages == BUILT_IN else _scan(packages)
     registry.steps.update(scanned.steps)

@@ -7,6 +7,6 @@ Component discovery imports every module here, except those whose name starts wi
 Only such modules may import an optional library at the top. All others import it when a client is
 opened, so that specs can be read without it.
 
-Layer 3: imports `triggers`, `component`, `formats`, `expression` and `model`. The systems that
-`tests/tidy/layers.md` lists in layer 5 import only `molecule.sdk`, as an installed extension would.
+Layer 3: imports `triggers`, `component`, `formats`, `expression` and `model`. The connectors
+that are written on the SDK are in `molecule.sdk_connectors`.
 """

@@ -15,6 +15,7 @@ from tests.tidy.source import Source, sources
 PACKAGES = (
     "molecule/steps",
     "molecule/connectors",
+    "molecule/sdk_connectors",
     "molecule/component",
     "molecule/formats",
     "molecule/engine",

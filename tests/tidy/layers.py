@@ -131,8 +131,8 @@ def _import_violation(
     imported = candidates[-1]
     if not imported.startswith("molecule"):
         return _library_violation(rules, module, imported)
-    if package.startswith("connectors."):  # The page places these above the SDK.
-        public = ["sdk", *(name for name in layer.packages if name.startswith("connectors."))]
+    if package == "sdk_connectors":
+        public = ["sdk", package]
         is_public = f"{_short(candidates[0])}.".startswith(tuple(f"{name}." for name in public))
         return None if is_public else f"{package} may import only molecule.sdk"
     if imported.startswith("molecule.wire") or candidates[0].startswith("molecule.wire"):

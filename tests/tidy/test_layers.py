@@ -13,7 +13,7 @@ PAGE = """
 | 2 | pure | `cluster` `scheduler` | `scheduler` → `cluster` | |
 | 3 | components | `steps` | | `cluster` |
 | 4 | adapters | `raft` `storage` `sdk` | | |
-| 5 | node | `node` `connectors.crm` `connectors.erp` | | |
+| 5 | node | `node` `sdk_connectors` | | |
 | 7 | command line | `cli` | `cli.local.local_cluster` → `raft` | `node` `raft` |
 
 | package | sub-packages |
@@ -61,11 +61,11 @@ def test_the_page_places_every_package_that_exists() -> None:
         ("molecule/cli/main.py", "def start():\n    from molecule.node import process"),
         ("molecule/raft/runtime/driver.py", "import pysyncobj"),
         ("molecule/raft/runtime/driver.py", "from pysyncobj.syncobj import SyncObj"),
-        ("molecule/connectors/crm.py", "from molecule.model.errors import StepError"),
-        ("molecule/connectors/crm.py", "from molecule import config, sdk"),
-        ("molecule/connectors/crm.py", "def load():\n    import molecule.wire.v1.door_pb2"),
-        ("molecule/connectors/crm.py", "from molecule.connectors.http import request"),
-        ("molecule/sdk/http.py", "from molecule.connectors import crm"),
+        ("molecule/sdk_connectors/crm.py", "from molecule.model.errors import StepError"),
+        ("molecule/sdk_connectors/crm.py", "from molecule import config, sdk"),
+        ("molecule/sdk_connectors/crm.py", "def load():\n    import molecule.wire.v1.door_pb2"),
+        ("molecule/sdk_connectors/crm.py", "from molecule.connectors.http import request"),
+        ("molecule/sdk/http.py", "from molecule.sdk_connectors import crm"),
         ("molecule/elsewhere/thing.py", "x = 1"),
         ("molecule/raft/unlisted/thing.py", "x = 1"),
         ("molecule/raft/protocol/replica.py", "from molecule.raft.runtime import driver"),
@@ -84,9 +84,9 @@ def test_the_rule_finds_a_planted_import(path: str, text: str) -> None:
         ),
         ("molecule/cluster/apply.py", "from molecule.cluster import state"),
         ("molecule/cluster/apply.py", "from molecule.wire.v1 import commands_pb2"),
-        ("molecule/connectors/crm.py", "from molecule import sdk"),
-        ("molecule/connectors/crm.py", "from molecule.sdk.http import JsonApi"),
-        ("molecule/connectors/crm.py", "from molecule.connectors.erp import connector"),
+        ("molecule/sdk_connectors/crm.py", "from molecule import sdk"),
+        ("molecule/sdk_connectors/crm.py", "from molecule.sdk.http import JsonApi"),
+        ("molecule/sdk_connectors/crm.py", "from molecule.sdk_connectors.erp import connector"),
         ("molecule/raft/core/pysyncobj_adapter.py", "import pysyncobj"),
         ("molecule/cli/local/local_cluster.py", "from molecule.raft import files"),
         ("molecule/node/leader/service.py", "from molecule.scheduler import plan"),

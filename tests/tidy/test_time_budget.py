@@ -48,7 +48,7 @@ def test_the_listed_paths_exist():
 
 
 def test_each_connected_system_has_a_test_folder_of_its_name():
-    systems = {path.parent.name for path in ROOT.glob("molecule/connectors/*/connector.py")}
+    systems = {path.parent.name for path in ROOT.glob("molecule/*connectors/*/connector.py")}
     assert {"kafka", "amqp1"} <= systems
     assert systems <= {path.parent.name for path in ROOT.glob("tests/connectors/*/test_*.py")}
 

@@ -7,6 +7,7 @@ import pytest
 
 from molecule.component.registry import discover
 from molecule.former_paths import MOVED, current_name
+from molecule.sdk.testing import components_in
 from tests.upgrade import releases
 
 
@@ -39,6 +40,9 @@ def test_the_models_of_the_api_keep_their_former_modules():
 def test_discovery_finds_components_by_their_former_packages():
     assert {"kafka", "http.listen"} <= set(discover(("molecule.triggers",)).triggers)
     assert "as2.send" in discover(("molecule.extensions.as2",)).steps
+    assert "as2.send" in discover(("molecule.connectors.as2",)).steps
+    assert {"as2", "kafka"} <= set(discover(("molecule.connectors",)).connectors)
+    assert "as2.send" in {one.type for one in components_in("molecule.connectors.as2")}
 
 
 def test_no_former_path_hides_a_current_module():
