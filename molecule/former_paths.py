@@ -103,9 +103,7 @@ MOVED: dict[str, str] = {
     "model.encoding.long_results": "data.rows.long_results",
     "engine.lists": "data.lists",
     "component.batches.list_builder": "data.lists.list_builder",
-    "component.batches.external_sort": "data.lists.external_sort",
     "worker.batches.key_partitions": "data.lists.key_partitions",
-    "component.batches": "data.batches",
     "connectors.sql.cursor_values": "connectors.support.cursor_values",
     "component.formats": "formats",
     "component.formats.decompression": "formats.compression.decompression",
@@ -166,6 +164,10 @@ MOVED: dict[str, str] = {
     "connectors.singer": "sdk_connectors.singer",
     "connectors.smb": "sdk_connectors.smb",
     "connectors.snowflake": "sdk_connectors.snowflake",
+    "data.batches": "component.batches",
+    "data.lists.external_sort": "component.batches.external_sort",
+    "data.lists.field_search": "engine.flow.field_search",
+    "data.lists.date_order": "engine.flow.date_order",
 }
 """The current name of each moved module or package, below `molecule`."""
 

@@ -25,6 +25,7 @@ ALSO_TESTED_IN: Final = {
     "molecule/api/": ("tests/adapters/gateway/", "tests/adapters/node/access/"),
     "molecule/cli/": ("tests/adapters/gateway/test_cli.py", "tests/adapters/local/"),
     "molecule/cluster/": _SIMULATED,
+    "molecule/component/batches/": ("tests/generated/", "tests/adapters/worker/"),
     "molecule/data/": ("tests/generated/", "tests/properties/", "tests/adapters/worker/"),
     "molecule/definition/": ("tests/adapters/node/actions/deployments/",),
     "molecule/design/": ("tests/adapters/node/design/",),

@@ -1,7 +1,6 @@
 """The interface with which a component handles a list of any length, one batch at a time."""
 
-from molecule.component.contract import Lineage, RowKeys
-from molecule.data.batches.contract import (
+from molecule.component.batches.contract import (
     BatchOperation,
     LongList,
     RowsOutcome,
@@ -9,8 +8,9 @@ from molecule.data.batches.contract import (
     blame_row,
     refuse_batches,
 )
-from molecule.data.batches.list_step import BatchListStep, reject_rows
-from molecule.data.batches.mapping import evaluate_column
+from molecule.component.batches.list_step import BatchListStep, reject_rows
+from molecule.component.batches.mapping import evaluate_column
+from molecule.component.contract import Lineage, RowKeys
 from molecule.data.lists.list_builder import ListBuilder
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows

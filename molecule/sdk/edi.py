@@ -1,12 +1,12 @@
 """X12 and EDIFACT envelopes and schemas, and the records of exchanges with trading partners."""
 
+from molecule.component.batches.binary_fields import content_of
 from molecule.component.clients.connection_choice import (
     MORE_CONNECTIONS,
     ConnectionChoice,
     chosen_client,
 )
 from molecule.component.contract import ClusterClient, FailedRecord, TableChange
-from molecule.data.batches.binary_fields import content_of
 from molecule.data.types.field_types import shared_fields
 from molecule.formats.edi.envelopes import Defect, Envelope, read_envelopes
 from molecule.formats.edi.layout import parse_edi_layout

@@ -1,9 +1,9 @@
 """Run a third-party program that an operator has installed, and submit the records it prints."""
 
+from molecule.component.batches.contract import JointOperation
 from molecule.component.contract import JointRequests
 from molecule.connectors.support.programs.installed import Program, find_program, is_program_name
 from molecule.connectors.support.programs.running import ProgramRun, run_program
-from molecule.data.batches.contract import JointOperation
 from molecule.data.codec.lossless_json import dumps, loads
 from molecule.data.types.exact_number import ExactNumber
 from molecule.data.types.field_types import Family, FieldTypes, have_form, unnest

@@ -4,8 +4,8 @@ import copy
 from dataclasses import replace
 from typing import Final
 
+from molecule.component.batches.contract import RowsStep
 from molecule.component.registry import built_in_components
-from molecule.data.batches.contract import RowsStep
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.events import StepOutcome
 from molecule.engine.protocol.instructions import RunBatches

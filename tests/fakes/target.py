@@ -5,6 +5,7 @@ from collections.abc import Coroutine
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from molecule.component.batches.contract import refuse_rows
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import Registry, discover, operation, trigger
@@ -12,7 +13,6 @@ from molecule.component.spec import Field, Spec
 from molecule.component.triggering import TriggerContext
 from molecule.component.writes import APPENDS, SENDS, Writes
 from molecule.connectors.sql.bulk.tables import converted_values
-from molecule.data.batches.contract import refuse_rows
 from molecule.data.codec import payload
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
+from molecule.component.batches.mapping import evaluate_column
 from molecule.config import Limits
-from molecule.data.batches.mapping import evaluate_column
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import nest, unnest
 from molecule.data.types.typed_values import untagged

@@ -10,9 +10,9 @@ from dataclasses import replace
 
 import pytest
 
+from molecule.component.batches.mapping import evaluate_column
+from molecule.component.batches.whole_rows import map_whole_rows
 from molecule.config import Limits
-from molecule.data.batches.mapping import evaluate_column
-from molecule.data.batches.whole_rows import map_whole_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_number import ExactNumber
 from molecule.data.types.field_types import item_type, nest, unnest

@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from molecule.component.batches.binary_fields import content_with_types
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -26,7 +27,6 @@ from molecule.connectors.file.connector import File, as_step_error, check_name
 from molecule.connectors.file.directories import PinnedFolder, open_no_follow
 from molecule.connectors.file.outgoing import Outgoing
 from molecule.connectors.file.path_style import PathStyle
-from molecule.data.batches.binary_fields import content_with_types
 from molecule.formats import writing
 from molecule.formats.layouts import CsvLayout, read_layout
 from molecule.formats.records import CHARSETS, FORMATS

@@ -12,14 +12,14 @@ from urllib.parse import urlencode
 
 import orjson
 
-from molecule.component.spec import Field, FieldKind
-from molecule.connectors.http.content_types import ContentType, xml_charset
-from molecule.connectors.http.parameters import flatten
-from molecule.data.batches.binary_fields import (
+from molecule.component.batches.binary_fields import (
     content_of,
     is_binary_media,
     with_bytes,
 )
+from molecule.component.spec import Field, FieldKind
+from molecule.connectors.http.content_types import ContentType, xml_charset
+from molecule.connectors.http.parameters import flatten
 from molecule.data.codec import lossless_json
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names

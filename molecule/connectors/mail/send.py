@@ -7,6 +7,7 @@ can recognize a duplicate.
 import hashlib
 from typing import Any, Final
 
+from molecule.component.batches.binary_fields import with_bytes
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -16,7 +17,6 @@ from molecule.component.writes import APPENDS
 from molecule.connectors.mail import mime
 from molecule.connectors.mail.connector import Envelope, Mail
 from molecule.connectors.mail.mime import Attachment, OutgoingMail, check_addresses
-from molecule.data.batches.binary_fields import with_bytes
 from molecule.expression.expression import data_error
 from molecule.formats.xml.declarations import with_xml_encoding
 from molecule.model.document import Document

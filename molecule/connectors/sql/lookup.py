@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
+from molecule.component.batches.contract import BatchReply, refuse_rows
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
@@ -17,7 +18,6 @@ from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.connectors.sql.transactions import control_statements
-from molecule.data.batches.contract import BatchReply, refuse_rows
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import NO_TYPES, FieldTypes, item_type, nest

@@ -3,13 +3,13 @@
 from collections.abc import Mapping
 from typing import Any, TypeVar
 
+from molecule.component.batches.mapping import evaluate_column, map_rows
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.connectors.sql.bulk import tables
 from molecule.connectors.sql.bulk.request_rows import RequestRows
 from molecule.connectors.sql.dialects.base import check_column_name, is_column_name
 from molecule.connectors.sql.schema import column_names
-from molecule.data.batches.mapping import evaluate_column, map_rows
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import FieldTypes, unnest

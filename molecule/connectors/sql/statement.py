@@ -6,10 +6,10 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
+from molecule.component.batches.mapping import map_rows
 from molecule.component.config import Config
 from molecule.component.contract import Request, StepContext
 from molecule.connectors.sql.encoded_bytes import marked_column, marked_row
-from molecule.data.batches.mapping import map_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import FieldTypes
 from molecule.expression.expression import Expressions, data_error

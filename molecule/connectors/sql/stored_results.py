@@ -10,9 +10,9 @@ from collections.abc import Mapping, Sequence
 from itertools import compress
 from typing import TYPE_CHECKING, Any, Final
 
+from molecule.component.batches.contract import refuse_batches
 from molecule.connectors.sql.bulk.claims import Claims
 from molecule.connectors.sql.dialects.base import ANSWERS_TABLE, Dialect
-from molecule.data.batches.contract import refuse_batches
 from molecule.data.codec.payload import decode_value, encode_value
 from molecule.data.types.field_types import NO_TYPES, Family, FieldTypes, parse
 from molecule.model.effect import ErrorClass

@@ -11,6 +11,14 @@ from dataclasses import replace
 from itertools import compress
 from typing import Final
 
+from molecule.component.batches.contract import (
+    BatchReply,
+    blame_row,
+    refuse_batches,
+    refuse_rows,
+    refused_rows,
+)
+from molecule.component.batches.ordered_writes import OrderedReply, OrderedRequest
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Receipt, Reply, Request, StepContext
@@ -28,14 +36,6 @@ from molecule.connectors.sql.prepared import table_writes
 from molecule.connectors.sql.row_source import RowSource
 from molecule.connectors.sql.stored_results import TypedResult
 from molecule.connectors.sql.time_rules import DateOrderTraits, TimeRules, with_time_rules
-from molecule.data.batches.contract import (
-    BatchReply,
-    blame_row,
-    refuse_batches,
-    refuse_rows,
-    refused_rows,
-)
-from molecule.data.batches.ordered_writes import OrderedReply, OrderedRequest
 from molecule.data.rows.row_batches import Rows
 from molecule.model.errors import StepError
 

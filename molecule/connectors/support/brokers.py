@@ -11,11 +11,11 @@ from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import unquote, urlsplit
 
+from molecule.component.batches.binary_fields import content_with_types
 from molecule.component.config import Config
 from molecule.component.spec import Field
 from molecule.connectors.support import tls
 from molecule.connectors.support.body_writer import BodyWriter
-from molecule.data.batches.binary_fields import content_with_types
 from molecule.data.types.field_types import FieldTypes
 from molecule.expression.names import Names
 from molecule.formats.binary.layout import BINARY_FORMATS

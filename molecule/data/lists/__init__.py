@@ -1,1 +1,1 @@
-"""Build, sort, index and merge lists of any length, in bounded memory."""
+"""Build, index and merge lists of any length, in bounded memory."""

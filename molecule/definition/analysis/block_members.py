@@ -2,8 +2,8 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from molecule.component.batches.block_requests import Member
 from molecule.component.writes import UNDECLARED, Writes
-from molecule.data.batches.block_requests import Member
 from molecule.definition.analysis import rereads, step_roles
 from molecule.definition.process.model import OutputMode, StepNode, WriteOrder
 from molecule.model.effect import WriteKind

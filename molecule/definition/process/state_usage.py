@@ -4,10 +4,10 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import fields, is_dataclass
 from typing import Final, NamedTuple
 
+from molecule.component.batches.block_requests import Member
 from molecule.component.config import Config
 from molecule.component.purposes import Store
 from molecule.component.sort_key import SortKey
-from molecule.data.batches.block_requests import Member
 from molecule.definition.process.model import StepNode
 from molecule.expression import tokenizer
 from molecule.expression.expression import Expression, Expressions

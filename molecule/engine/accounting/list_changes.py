@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain, compress, repeat
 from operator import not_
 
-from molecule.data.batches.mapping import keys_and_errors
+from molecule.component.batches.mapping import keys_and_errors
 from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.row_index import lineage
 from molecule.data.rows.row_batches import Rows

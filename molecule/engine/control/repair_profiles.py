@@ -4,8 +4,8 @@ from collections.abc import Iterator, Mapping
 from itertools import pairwise
 from typing import Final
 
+from molecule.component.batches.contract import BatchOperation, JointOperation
 from molecule.component.contract import Table
-from molecule.data.batches.contract import BatchOperation, JointOperation
 from molecule.definition.analysis import (
     block_members,
     decided_writes,

@@ -7,7 +7,6 @@ checkpoint can fall between any two. An operation's requests are sent by `operat
 
 from functools import partial
 
-from molecule.data.lists import date_order
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import StepNode
 from molecule.engine.accounting import entries, timeline
@@ -20,6 +19,7 @@ from molecule.engine.control import (
 )
 from molecule.engine.flow import (
     block_results,
+    date_order,
     early_return,
     error_catching,
     selection,

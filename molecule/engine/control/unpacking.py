@@ -2,7 +2,7 @@
 
 from itertools import groupby
 
-from molecule.data.batches.contract import LongListStep
+from molecule.component.batches.contract import LongListStep
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OutputMode, StepNode, WhenEmpty
 from molecule.engine.control import streaming

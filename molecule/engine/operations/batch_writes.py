@@ -10,8 +10,13 @@ step.
 
 from typing import Final
 
+from molecule.component.batches.contract import (
+    NO_BATCHES,
+    REFUSED_ROWS_MAX,
+    BatchOperation,
+    BatchReply,
+)
 from molecule.component.contract import Request
-from molecule.data.batches.contract import NO_BATCHES, REFUSED_ROWS_MAX, BatchOperation, BatchReply
 from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.definition.process.model import OutputMode, StepNode, WhenEmpty

@@ -6,7 +6,7 @@ together with those rows, so none counts as written if an operator resolves the 
 Invariant: a row is left out only if its failure cannot fail the step or any other row.
 """
 
-from molecule.data.batches.contract import REFUSED_ROWS_MAX
+from molecule.component.batches.contract import REFUSED_ROWS_MAX
 from molecule.data.lists import merging
 from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.list_writer import store_rows

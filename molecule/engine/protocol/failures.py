@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from molecule.data.batches.contract import refused_rows
+from molecule.component.batches.contract import refused_rows
 from molecule.data.codec import payload
 from molecule.model.effect import PARTIAL_CODES, Blame, ErrorClass, names_of_error
 from molecule.model.errors import StepError

@@ -46,7 +46,7 @@ class Tracer:
     def __init__(self, source: str, engine: Engine) -> None:
         self.source, self.engine = source, engine
         self.column_plan: object = None
-        """Kept here for `data.batches`, which derives it from `analysis`."""
+        """Kept here for `component.batches`, which derives it from `analysis`."""
         self.is_random = False
         self.path = field_usage(source).copied
         self.field: str | None = None

@@ -8,9 +8,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
+from molecule.component.batches.contract import refuse_batches
 from molecule.component.contract import JointRows, Receipt, Reply, Request
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.data.batches.contract import refuse_batches
 from molecule.data.codec import payload
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OutputMode, StepNode

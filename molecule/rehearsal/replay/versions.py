@@ -4,11 +4,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, fields, is_dataclass
 from typing import Any, Final
 
+from molecule.component.batches.contract import BatchOperation
 from molecule.component.config import Config
 from molecule.component.registry import Registry
 from molecule.component.spec import Field, FieldKind
 from molecule.config import Limits
-from molecule.data.batches.contract import BatchOperation
 from molecule.definition import package
 from molecule.definition.analysis import step_roles
 from molecule.definition.process import state_usage

@@ -1,5 +1,6 @@
 """The `dispatch` step: start an execution of another process for each document."""
 
+from molecule.component.batches.binary_fields import content_with_types
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.dispatch_client import Dispatcher, ExecutionStarted
 from molecule.component.config import Config
@@ -7,7 +8,6 @@ from molecule.component.contract import CallContext, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import SENDS
-from molecule.data.batches.binary_fields import content_with_types
 from molecule.data.codec import payload
 from molecule.expression.expression import data_error
 from molecule.model.document import Document

@@ -3,6 +3,8 @@
 from collections.abc import Callable
 from fnmatch import fnmatchcase
 
+from molecule.component.batches.contract import RowsOutcome
+from molecule.component.batches.mapping import keys_and_errors
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
@@ -11,8 +13,6 @@ from molecule.component.field_changes import FieldChanges
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.batches.contract import RowsOutcome
-from molecule.data.batches.mapping import keys_and_errors
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import Expression
 from molecule.model.document import Document

@@ -1,12 +1,12 @@
 """The `stop` step: drop documents, or end the whole execution."""
 
+from molecule.component.batches.contract import RowsOutcome
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emitted, EndExecution, StepContext
 from molecule.component.data_flow import FILTERS
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.batches.contract import RowsOutcome
 from molecule.data.rows.row_batches import Rows
 from molecule.model.document import Document
 

@@ -3,9 +3,9 @@
 from dataclasses import replace
 from typing import Any, Final
 
+from molecule.component.batches.binary_fields import with_bytes
 from molecule.component.contract import Emit
 from molecule.component.spec import Field
-from molecule.data.batches.binary_fields import with_bytes
 from molecule.data.types.field_types import NO_TYPES, unnest
 from molecule.expression.expression import data_error, format_value
 from molecule.model.document import Document, Stored

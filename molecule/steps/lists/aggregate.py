@@ -6,15 +6,15 @@ from itertools import pairwise
 from operator import sub
 from typing import Any
 
+from molecule.component.batches.contract import LongList
+from molecule.component.batches.list_step import BatchListStep
+from molecule.component.batches.mapping import names_for, without_failed
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.data_flow import MERGES
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.batches.contract import LongList
-from molecule.data.batches.list_step import BatchListStep
-from molecule.data.batches.mapping import names_for, without_failed
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import Family, list_type, parse, unnest, widest

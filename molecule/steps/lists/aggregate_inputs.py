@@ -6,10 +6,10 @@ from typing import Any, Final, NamedTuple
 
 import orjson
 
+from molecule.component.batches.contract import LongList
+from molecule.component.batches.list_step import reject_rows
+from molecule.component.batches.mapping import evaluate_columns, without_failed
 from molecule.component.exact_numbers import is_number
-from molecule.data.batches.contract import LongList
-from molecule.data.batches.list_step import reject_rows
-from molecule.data.batches.mapping import evaluate_columns, without_failed
 from molecule.data.codec import lossless_json
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows

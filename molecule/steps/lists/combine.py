@@ -6,15 +6,15 @@ from functools import partial
 from itertools import pairwise
 from typing import Any, Final
 
+from molecule.component.batches.contract import LongList
+from molecule.component.batches.list_step import BatchListStep, reject_rows
+from molecule.component.batches.mapping import keys_and_errors, without_failed
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.data_flow import MERGES
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.batches.contract import LongList
-from molecule.data.batches.list_step import BatchListStep, reject_rows
-from molecule.data.batches.mapping import keys_and_errors, without_failed
 from molecule.data.rows.row_batches import Rows
 from molecule.formats.layouts import read_layout
 from molecule.formats.records import CHARSETS, FORMATS, MEDIA_TYPES

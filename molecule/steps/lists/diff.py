@@ -8,6 +8,10 @@ from functools import partial
 from itertools import chain, compress, islice
 from typing import Any, Final, TypeVar
 
+from molecule.component.batches.contract import LongList
+from molecule.component.batches.external_sort import ExternalSort
+from molecule.component.batches.list_step import reject_rows
+from molecule.component.batches.mapping import evaluate_column, keys_and_errors
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.queue_clients import ComparedList, Comparer
 from molecule.component.config import Config
@@ -16,12 +20,8 @@ from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.batches.contract import LongList
-from molecule.data.batches.list_step import reject_rows
-from molecule.data.batches.mapping import evaluate_column, keys_and_errors
 from molecule.data.codec import payload
 from molecule.data.lists import packed_lists
-from molecule.data.lists.external_sort import ExternalSort
 from molecule.data.lists.list_builder import SHORT_LIST_MAX, InMemory
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import FieldTypes, nest

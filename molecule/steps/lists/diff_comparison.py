@@ -9,7 +9,7 @@ from functools import partial
 from itertools import chain, islice
 from typing import Any
 
-from molecule.data.lists.external_sort import ExternalSort
+from molecule.component.batches.external_sort import ExternalSort
 from molecule.data.lists.list_builder import SHORT_LIST_MAX, Spilled
 from molecule.model.document import DocumentRef
 from molecule.model.encoding import sent_changes

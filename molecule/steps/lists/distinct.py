@@ -4,15 +4,15 @@ from collections.abc import Iterator
 from itertools import groupby
 from operator import itemgetter
 
+from molecule.component.batches.contract import LongList
+from molecule.component.batches.external_sort import ExternalSort
+from molecule.component.batches.list_step import BatchListStep, reject_rows
+from molecule.component.batches.mapping import keys_and_errors
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.data_flow import FILTERS
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.batches.contract import LongList
-from molecule.data.batches.list_step import BatchListStep, reject_rows
-from molecule.data.batches.mapping import keys_and_errors
-from molecule.data.lists.external_sort import ExternalSort
 from molecule.data.rows.row_batches import Rows
 
 

@@ -8,9 +8,9 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import chain
 from typing import Any, Final
 
-from molecule.data.batches.contract import LongList
+from molecule.component.batches import external_sort
+from molecule.component.batches.contract import LongList
 from molecule.data.codec import payload
-from molecule.data.lists import external_sort
 from molecule.data.lists.list_builder import Spilled
 
 _ENTRY_BYTES: Final = 130

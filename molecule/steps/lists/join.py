@@ -5,6 +5,11 @@ from itertools import groupby
 from operator import itemgetter
 from typing import Any, Final
 
+from molecule.component.batches import external_sort
+from molecule.component.batches.contract import LongList
+from molecule.component.batches.external_sort import ExternalSort
+from molecule.component.batches.list_step import BatchListStep, reject_rows
+from molecule.component.batches.mapping import evaluate_column, names_for
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import StepContext, Table
@@ -12,11 +17,6 @@ from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, FieldKind, Spec
-from molecule.data.batches.contract import LongList
-from molecule.data.batches.list_step import BatchListStep, reject_rows
-from molecule.data.batches.mapping import evaluate_column, names_for
-from molecule.data.lists import external_sort
-from molecule.data.lists.external_sort import ExternalSort
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import shared_type, unnest
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value

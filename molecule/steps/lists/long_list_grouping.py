@@ -12,8 +12,8 @@ from dataclasses import dataclass, replace
 from itertools import accumulate, compress, pairwise
 from operator import eq
 
-from molecule.data.batches.contract import LongList
-from molecule.data.lists import external_sort
+from molecule.component.batches import external_sort
+from molecule.component.batches.contract import LongList
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import document_types, nest, shared_type, unnest, value_type

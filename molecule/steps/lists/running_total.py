@@ -5,6 +5,9 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any
 
+from molecule.component.batches.contract import LongList
+from molecule.component.batches.list_step import BatchListStep
+from molecule.component.batches.mapping import evaluate_column, keys_and_errors
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.data_flow import DataFlow, Extent, Records
@@ -12,9 +15,6 @@ from molecule.component.exact_numbers import decimal_of, document_value, exact_s
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.batches.contract import LongList
-from molecule.data.batches.list_step import BatchListStep
-from molecule.data.batches.mapping import evaluate_column, keys_and_errors
 from molecule.data.codec import payload
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows

@@ -6,6 +6,11 @@ from decimal import Decimal
 from itertools import chain, compress
 from typing import Any, Final
 
+from molecule.component.batches import external_sort
+from molecule.component.batches.contract import LongList
+from molecule.component.batches.external_sort import ExternalSort, document_fields
+from molecule.component.batches.list_step import BatchListStep, reject_rows
+from molecule.component.batches.mapping import evaluate_column
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.data_flow import PASSES
@@ -14,11 +19,6 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.sort_key import SortKey
 from molecule.component.spec import Example, Field, FieldKind, Spec
-from molecule.data.batches.contract import LongList
-from molecule.data.batches.list_step import BatchListStep, reject_rows
-from molecule.data.batches.mapping import evaluate_column
-from molecule.data.lists import external_sort
-from molecule.data.lists.external_sort import ExternalSort, document_fields
 from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.data.rows.columns import Kind
 from molecule.data.rows.row_batches import Rows

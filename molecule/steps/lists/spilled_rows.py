@@ -6,8 +6,8 @@ from functools import partial
 from operator import itemgetter
 from typing import Final
 
-from molecule.data.batches.contract import LongList
-from molecule.data.lists import external_sort
+from molecule.component.batches import external_sort
+from molecule.component.batches.contract import LongList
 from molecule.data.lists.list_builder import Spilled
 from molecule.data.rows import row_batches
 from molecule.data.rows.row_batches import Rows

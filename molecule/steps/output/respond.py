@@ -3,6 +3,10 @@
 import re
 from typing import Any, Final
 
+from molecule.component.batches.binary_fields import (
+    content_of,
+    is_binary_media,
+)
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
@@ -11,10 +15,6 @@ from molecule.component.http_response import Answer
 from molecule.component.listener_protocols import HEADER_LENGTH_MAX, HEADER_NAME, RESERVED_HEADERS
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.batches.binary_fields import (
-    content_of,
-    is_binary_media,
-)
 from molecule.data.codec import lossless_json
 from molecule.expression.expression import format_value
 from molecule.formats.xml.declarations import with_xml_encoding

@@ -8,9 +8,9 @@ from collections.abc import Hashable, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
+from molecule.component.batches.column_plans import plan_for
+from molecule.component.batches.result_types import has_regular_inputs, has_typed_inputs
 from molecule.config import Limits
-from molecule.data.batches.column_plans import plan_for
-from molecule.data.batches.result_types import has_regular_inputs, has_typed_inputs
 from molecule.data.codec import payload
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types import typed_objects

@@ -3,16 +3,16 @@
 from collections.abc import Iterator
 from typing import Any
 
+from molecule.component.batches.contract import LongList
+from molecule.component.batches.external_sort import memory_bytes
+from molecule.component.batches.list_step import BatchListStep
+from molecule.component.batches.mapping import names_for
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.batches.contract import LongList
-from molecule.data.batches.list_step import BatchListStep
-from molecule.data.batches.mapping import names_for
-from molecule.data.lists.external_sort import memory_bytes
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import Expression, format_value
 from molecule.formats.reading import MEMORY_LIMIT

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 
+from molecule.component.batches.contract import RowsOutcome
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
@@ -10,7 +11,6 @@ from molecule.component.field_changes import FieldChanges
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.batches.contract import RowsOutcome
 from molecule.data.rows.row_batches import Rows
 from molecule.model.document import Document
 from molecule.model.errors import StepError

@@ -4,6 +4,9 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Any, Final
 
+from molecule.component.batches.contract import RowsOutcome
+from molecule.component.batches.mapping import map_rows, merge_rows, without_failed
+from molecule.component.batches.whole_rows import map_whole_rows
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
@@ -12,9 +15,6 @@ from molecule.component.field_changes import FieldChanges
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.batches.contract import RowsOutcome
-from molecule.data.batches.mapping import map_rows, merge_rows, without_failed
-from molecule.data.batches.whole_rows import map_whole_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import (
     FieldTypes,

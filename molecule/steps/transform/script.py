@@ -5,6 +5,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
+from molecule.component.batches.contract import RowsOutcome
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
@@ -13,7 +14,6 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.config import Limits
-from molecule.data.batches.contract import RowsOutcome
 from molecule.data.codec import lossless_json
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import NO_TYPES, FieldTypes, binary_part

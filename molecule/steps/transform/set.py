@@ -3,6 +3,8 @@
 from dataclasses import replace
 from itertools import repeat
 
+from molecule.component.batches.contract import RowsOutcome
+from molecule.component.batches.mapping import map_rows
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
@@ -12,8 +14,6 @@ from molecule.component.purposes import Purpose, Store
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.data.batches.contract import RowsOutcome
-from molecule.data.batches.mapping import map_rows
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types import typed_objects

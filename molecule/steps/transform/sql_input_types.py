@@ -9,7 +9,7 @@ from decimal import Decimal
 from typing import Any, Final, NamedTuple
 
 from molecule.component import sql_columns
-from molecule.data.batches.binary_fields import with_bytes
+from molecule.component.batches.binary_fields import with_bytes
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import (

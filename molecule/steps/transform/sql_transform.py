@@ -12,6 +12,10 @@ from operator import itemgetter
 from typing import Any, Final
 
 from molecule.component import time_limit
+from molecule.component.batches.contract import LongList
+from molecule.component.batches.external_sort import ExternalSort
+from molecule.component.batches.list_step import BatchListStep, reject_rows
+from molecule.component.batches.mapping import without_failed
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
@@ -28,11 +32,7 @@ from molecule.component.sql_columns import (
     text_columns,
     with_scales,
 )
-from molecule.data.batches.contract import LongList
-from molecule.data.batches.list_step import BatchListStep, reject_rows
-from molecule.data.batches.mapping import without_failed
 from molecule.data.codec.payload import decode_value, encode_value
-from molecule.data.lists.external_sort import ExternalSort
 from molecule.data.lists.list_builder import Spilled
 from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Kind

@@ -3,6 +3,7 @@
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+from molecule.component.batches.contract import RowsOutcome
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
@@ -11,7 +12,6 @@ from molecule.component.field_changes import FieldChanges
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.batches.contract import RowsOutcome
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import Family
 from molecule.data.types.shapes import Shape

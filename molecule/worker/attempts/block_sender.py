@@ -5,9 +5,9 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
+from molecule.component.batches.block_requests import BlockRequest
+from molecule.component.batches.contract import NO_BATCHES
 from molecule.component.contract import CallContext, Reply
-from molecule.data.batches.block_requests import BlockRequest
-from molecule.data.batches.contract import NO_BATCHES
 from molecule.data.types.field_types import FieldTypes
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import BlockInput, PerformRequest

@@ -15,9 +15,9 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
+from molecule.component.batches.contract import NO_BATCHES
+from molecule.component.batches.ordered_writes import Change, OrderedReply, OrderedRequest
 from molecule.component.contract import Receipt, Reply
-from molecule.data.batches.contract import NO_BATCHES
-from molecule.data.batches.ordered_writes import Change, OrderedReply, OrderedRequest
 from molecule.engine.operations import batch_writes
 from molecule.engine.protocol.events import Event, RequestDelayed, RequestFailed, RequestPerformed
 from molecule.engine.protocol.failures import Failure

@@ -6,9 +6,9 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from itertools import groupby
 
+from molecule.component.batches.ordered_writes import Change, WritingStep
 from molecule.component.contract import Reply
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.data.batches.ordered_writes import Change, WritingStep
 from molecule.definition.process.model import StepNode
 from molecule.engine.interpreter import Interpreter
 from molecule.engine.protocol import events, failures, instructions

@@ -10,8 +10,8 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from typing import Any, Final, TypeVar
 
+from molecule.component.batches.contract import NO_BATCHES
 from molecule.component.contract import Reply, StepContext
-from molecule.data.batches.contract import NO_BATCHES
 from molecule.data.lists.document_lists import lineage
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import NO_TYPES, FieldTypes

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from functools import partial
 from typing import Any, Final
 
-from molecule.data.batches.contract import LongList
+from molecule.component.batches.contract import LongList
 from molecule.data.rows.row_batches import Rows
 from molecule.engine.protocol.instructions import RunBatches
 from molecule.model.document import Document

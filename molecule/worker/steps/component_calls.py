@@ -16,6 +16,7 @@ from typing import Any, Final
 
 import structlog
 
+from molecule.component.batches.ordered_writes import OrderedOperation, OrderedRequest
 from molecule.component.contract import (
     CallContext,
     Emit,
@@ -28,7 +29,6 @@ from molecule.component.contract import (
 from molecule.component.extensions.output_types import with_list_types, with_types
 from molecule.component.http_response import Answer
 from molecule.component.paging import perform_all
-from molecule.data.batches.ordered_writes import OrderedOperation, OrderedRequest
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import selection

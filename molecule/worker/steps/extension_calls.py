@@ -4,11 +4,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
+from molecule.component.batches.contract import LongList, RowsOutcome
 from molecule.component.clients.queue_clients import TakenItems
 from molecule.component.contract import Cache, Emit, JointPart, StepContext
 from molecule.component.extensions.output_types import is_built_in
 from molecule.component.extensions.plain_values import PlainValues
-from molecule.data.batches.contract import LongList, RowsOutcome
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import document_types
 from molecule.data.types.typed_values import plain, untagged

@@ -9,9 +9,9 @@ from functools import partial
 from itertools import islice
 from typing import Final
 
-from molecule.data.batches.contract import LongList
-from molecule.data.batches.list_step import reject_rows
-from molecule.data.batches.mapping import keys_and_errors
+from molecule.component.batches.contract import LongList
+from molecule.component.batches.list_step import reject_rows
+from molecule.component.batches.mapping import keys_and_errors
 from molecule.data.lists.key_partitions import Partitions, Record
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import OutputMode, StepNode

@@ -8,10 +8,10 @@ from itertools import groupby
 from operator import is_
 from typing import Final
 
+from molecule.component.batches.contract import FoldingStep, RowsOutcome, RowsStep
+from molecule.component.batches.mapping import takes_own_parents
+from molecule.component.batches.own_parents import OwnParents
 from molecule.component.contract import StepContext
-from molecule.data.batches.contract import FoldingStep, RowsOutcome, RowsStep
-from molecule.data.batches.mapping import takes_own_parents
-from molecule.data.batches.own_parents import OwnParents
 from molecule.data.lists import merging
 from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.list_operations import Lists

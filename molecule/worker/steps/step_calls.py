@@ -8,8 +8,8 @@ from dataclasses import replace
 from itertools import groupby
 from typing import Final
 
+from molecule.component.batches.contract import LongList
 from molecule.component.contract import StepContext
-from molecule.data.batches.contract import LongList
 from molecule.data.lists import merging
 from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.list_operations import Lists

@@ -4,9 +4,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, fields, replace
 from itertools import compress
 
+from molecule.component.batches.contract import refuse_batches, refuse_rows
+from molecule.component.batches.mapping import keys_and_errors
 from molecule.component.contract import Reply, Request, RowKeys
-from molecule.data.batches.contract import refuse_batches, refuse_rows
-from molecule.data.batches.mapping import keys_and_errors
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_equality import is_identical
 from molecule.definition.process.model import StepNode

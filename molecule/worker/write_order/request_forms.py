@@ -6,9 +6,9 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
+from molecule.component.batches.ordered_writes import OrderedReply, OrderedRequest
 from molecule.component.contract import Receipt, Reply, RowKeys, StepContext
 from molecule.component.writes import WrittenRecord
-from molecule.data.batches.ordered_writes import OrderedReply, OrderedRequest
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import OrderedWrite
 from molecule.engine.flow import selection

@@ -7,8 +7,8 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Final, TypeVar
 
+from molecule.component.batches.ordered_writes import OrderedRequest
 from molecule.component.contract import Reply
-from molecule.data.batches.ordered_writes import OrderedRequest
 from molecule.definition.process.model import OrderedWrite, WriteOrder
 from molecule.engine.operations import retries
 from molecule.engine.protocol import failures

@@ -7,11 +7,11 @@ from dataclasses import replace
 import pytest
 import pytest_asyncio
 
+from molecule.component.batches.contract import refused_rows
 from molecule.component.contract import RowKeys
 from molecule.connectors.sql.dialects.postgresql import pipeline
 from molecule.connectors.sql.prepared.session import Session
 from molecule.connectors.support.pools import callers
-from molecule.data.batches.contract import refused_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StaleToken, StepError

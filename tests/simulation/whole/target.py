@@ -11,12 +11,12 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from molecule.component.batches.contract import refuse_rows
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Emit, Reply, Request, StepContext
 from molecule.component.registry import Registry, connector, discover, operation, step
 from molecule.component.spec import ConnectorSpec, Example, Field, Spec
 from molecule.connectors.support.target_errors import no_answer
-from molecule.data.batches.contract import refuse_rows
 from molecule.data.codec import payload
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
+from molecule.component.batches.contract import refuse_rows
 from molecule.connectors.sql.bulk import tables
 from molecule.connectors.sql.bulk.table_rows import TableRows
 from molecule.connectors.sql.bulk.table_writer import Refusals, TableWriter
@@ -13,7 +14,6 @@ from molecule.connectors.sql.dialects.value_conversion import json_text
 from molecule.connectors.sql.encoded_bytes import is_unmarked_base64, marked_column, marked_row
 from molecule.connectors.sql.schema import column_names
 from molecule.connectors.sql.schema.precision import Precision
-from molecule.data.batches.contract import refuse_rows
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import NOT_NULL, Family, FieldTypes, parse

@@ -10,6 +10,13 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
+from molecule.component.batches.contract import blame_row, refuse_batches, refuse_rows, refused_rows
+from molecule.component.batches.ordered_writes import (
+    Change,
+    OrderedReply,
+    OrderedRequest,
+    WritingStep,
+)
 from molecule.component.contract import CallContext, Receipt, Reply, RowKeys
 from molecule.connectors.sql.bulk import effect_ledger, tables, writing
 from molecule.connectors.sql.bulk.fitting import TableWrite
@@ -18,8 +25,6 @@ from molecule.connectors.sql.bulk.target_table import TargetTable
 from molecule.connectors.sql.bulk.write_counts import WriteCounts
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
-from molecule.data.batches.contract import blame_row, refuse_batches, refuse_rows, refused_rows
-from molecule.data.batches.ordered_writes import Change, OrderedReply, OrderedRequest, WritingStep
 from molecule.data.rows.row_batches import Rows
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError

@@ -11,6 +11,7 @@ from decimal import Decimal
 from itertools import chain, islice
 from typing import Any, Final
 
+from molecule.component.batches.contract import NO_BATCHES, REFUSED_ROWS_MAX, refuse_rows
 from molecule.connectors.sql.bulk import row_statements, tables
 from molecule.connectors.sql.bulk.row_statements import Attempts
 from molecule.connectors.sql.bulk.table_rows import TableRows
@@ -23,7 +24,6 @@ from molecule.connectors.sql.schema.precision import Precision
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.sql.stored_results import TypedResult
 from molecule.connectors.sql.typed_rows import described_row
-from molecule.data.batches.contract import NO_BATCHES, REFUSED_ROWS_MAX, refuse_rows
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.model.effect import ErrorClass

@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from molecule.component.batches.contract import refused_rows
 from molecule.component.contract import CallContext, Receipt
 from molecule.component.writes import Writes
 from molecule.connectors.sql.bulk import tables, writing
@@ -28,7 +29,6 @@ from molecule.connectors.sql.removal import outcome, refills, strategies
 from molecule.connectors.sql.removal.references import References, read_references
 from molecule.connectors.sql.removal.strategies import KeyedRemoval, Removal
 from molecule.connectors.sql.schema import column_names
-from molecule.data.batches.contract import refused_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import MoleculeError, StepError

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from molecule.component.batches.contract import blame_row, refused_rows
 from molecule.component.contract import Receipt
 from molecule.connectors.sql.bulk import tables
 from molecule.connectors.sql.bulk.table_rows import TableRows
@@ -20,7 +21,6 @@ from molecule.connectors.sql.schema.precision import Precision
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.sql.stored_results import TypedResult
 from molecule.connectors.sql.typed_rows import described_row
-from molecule.data.batches.contract import blame_row, refused_rows
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.model.errors import StepError

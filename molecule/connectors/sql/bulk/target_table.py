@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from molecule.component.batches.contract import refuse_rows, refused_rows
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.spec import Field
@@ -31,7 +32,6 @@ from molecule.connectors.sql.schema import column_names
 from molecule.connectors.sql.schema.column_types import Guess, combine
 from molecule.connectors.sql.schema.table_editor import TableEditor
 from molecule.connectors.sql.schema.widening import OwnType
-from molecule.data.batches.contract import refuse_rows, refused_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_number import SAFE_INTEGER_MAX
 from molecule.model.effect import ErrorClass

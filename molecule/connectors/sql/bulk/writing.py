@@ -3,12 +3,12 @@
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from molecule.component.batches.contract import refuse_rows, refused_rows
 from molecule.component.contract import Receipt
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.row_locks import LOCK_SLOTS, lock_names
 from molecule.connectors.sql.bulk.table_writer import Refusals
 from molecule.connectors.sql.stored_results import TypedResult
-from molecule.data.batches.contract import refuse_rows, refused_rows
 from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.data.rows.row_batches import Rows
 from molecule.model.errors import StepError

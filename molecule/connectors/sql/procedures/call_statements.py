@@ -5,6 +5,7 @@ from contextlib import asynccontextmanager
 from dataclasses import replace
 from typing import Final
 
+from molecule.component.batches.contract import refuse_batches
 from molecule.component.contract import CallContext
 from molecule.connectors.sql.bulk import effect_ledger
 from molecule.connectors.sql.bulk.table_writer import TableWriter
@@ -19,7 +20,6 @@ from molecule.connectors.sql.dialects.value_conversion import statement_values
 from molecule.connectors.sql.procedures.own_commits import ProcedureRun, must_commit
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.support.pools import callers
-from molecule.data.batches.contract import refuse_batches
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import NO_TYPES
 from molecule.model.errors import StepError

@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, Protocol, TypeVar
 
+from molecule.component.batches.contract import refused_rows
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.spec import Field
@@ -39,7 +40,6 @@ from molecule.connectors.sql.sync.layout import TableLayout, TableSettings
 from molecule.connectors.sql.sync.postgresql_queries import PostgresqlQueries
 from molecule.connectors.sql.sync.queries import Key, TableQueries
 from molecule.connectors.sql.sync.writes import OTHER_KEYS, TableWrites
-from molecule.data.batches.contract import refused_rows
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.sync.links import RecordId, Values, WriteKind

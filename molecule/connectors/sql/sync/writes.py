@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any, Final, NoReturn
 
+from molecule.component.batches.contract import refuse_rows
 from molecule.component.sync.sides import Stale, SyncRecord, SyncWrite, WriteResult, Written
 from molecule.connectors.sql.bulk import tables
 from molecule.connectors.sql.bulk.fitting import TableWrite
@@ -15,7 +16,6 @@ from molecule.connectors.sql.bulk.table_writer import Refusals
 from molecule.connectors.sql.dialects.base import row_error
 from molecule.connectors.sql.sync.cells import CellKind, are_cells, to_cell
 from molecule.connectors.sql.sync.queries import Key, TableQueries
-from molecule.data.batches.contract import refuse_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import NO_TYPES
 from molecule.model.errors import StepError

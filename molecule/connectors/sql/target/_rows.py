@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, Final, NamedTuple
 
+from molecule.component.batches.contract import refuse_rows, refused_rows
 from molecule.connectors.sql.bulk import tables
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.replacement import data_error_of
@@ -23,7 +24,6 @@ from molecule.connectors.sql.removal.references import read_references
 from molecule.connectors.sql.removal.strategies import Removal
 from molecule.connectors.support.warehouses import _verbatim
 from molecule.connectors.support.warehouses.target import omitted_flag, table_error
-from molecule.data.batches.contract import refuse_rows, refused_rows
 from molecule.data.codec import lossless_json
 from molecule.data.rows.arrow_arrays import integers, pc
 from molecule.data.rows.columns import Column

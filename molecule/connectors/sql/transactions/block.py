@@ -9,6 +9,8 @@ from dataclasses import replace
 from itertools import compress
 from typing import TYPE_CHECKING
 
+from molecule.component.batches.block_requests import BlockRequest, Member
+from molecule.component.batches.contract import refuse_batches
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Receipt, Reply, Request, StepContext
@@ -26,8 +28,6 @@ from molecule.connectors.sql.execute import SqlExecute
 from molecule.connectors.sql.stored_results import TypedResult
 from molecule.connectors.sql.transactions.joined_client import JoinedSql
 from molecule.connectors.sql.write_operation import WriteOperation
-from molecule.data.batches.block_requests import BlockRequest, Member
-from molecule.data.batches.contract import refuse_batches
 from molecule.data.rows.row_batches import Rows
 from molecule.model.document import Document
 from molecule.model.effect import Effect

@@ -5,8 +5,8 @@ import random
 
 import pytest
 
+from molecule.component.batches import external_sort
 from molecule.config import Limits
-from molecule.data.lists import external_sort
 from molecule.data.rows import row_batches
 from molecule.formats.delimited import columnar_reading
 from molecule.worker.attempts import runner

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from molecule.data.lists import external_sort
+from molecule.component.batches import external_sort
 from molecule.engine.control import unpacking
 from tests.fakes.loads import Load
 

@@ -5,8 +5,8 @@ import random
 
 import pytest
 
-from molecule.data.lists import external_sort
-from molecule.data.lists.external_sort import ExternalSort
+from molecule.component.batches import external_sort
+from molecule.component.batches.external_sort import ExternalSort
 from molecule.engine.control import unpacking
 from molecule.worker.spilling.spill import Spill
 from tests.fakes.loads import Load, same_with_and_without_batches

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from molecule.data.lists import external_sort
+from molecule.component.batches import external_sort
 from molecule.formats.writers import file_sink
 from molecule.support.call_timeouts import RollingTimeouts
 from tests.fakes.loads import Load, same_with_and_without_batches

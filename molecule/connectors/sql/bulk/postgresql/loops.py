@@ -9,8 +9,8 @@ from typing import Any, Final
 
 import orjson
 
+from molecule.component.batches.contract import REFUSED_ROWS_MAX
 from molecule.connectors.sql.dialects.postgresql.pipeline import Query
-from molecule.data.batches.contract import REFUSED_ROWS_MAX
 
 ROW: Final = '"as sent"'
 """The variable that holds the current row."""

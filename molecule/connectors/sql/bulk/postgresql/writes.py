@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache, partial
 from typing import Any, Final, NamedTuple, cast
 
+from molecule.component.batches.contract import blame_row, refuse_rows
 from molecule.connectors.sql.bulk import tables
 from molecule.connectors.sql.bulk.postgresql import interleaved_loop, loops, statements
 from molecule.connectors.sql.bulk.postgresql.constraints import find_violations
@@ -38,7 +39,6 @@ from molecule.connectors.sql.schema.precision import Precision
 from molecule.connectors.sql.statement import Statement, without_terminator
 from molecule.connectors.sql.stored_results import TypedResult
 from molecule.connectors.sql.typed_rows import typed_row
-from molecule.data.batches.contract import blame_row, refuse_rows
 from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows

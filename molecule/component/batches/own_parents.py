@@ -5,7 +5,7 @@ from dataclasses import dataclass, fields
 from itertools import groupby
 from typing import Any
 
-from molecule.data.batches.result_types import result_column
+from molecule.component.batches.result_types import result_column
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import NOTHING, Expression

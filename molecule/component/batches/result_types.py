@@ -4,8 +4,8 @@ from collections.abc import Mapping
 from operator import eq
 from typing import Any
 
-from molecule.data.batches import shape_groups
-from molecule.data.batches.column_plans import is_field_path, plan_for
+from molecule.component.batches import shape_groups
+from molecule.component.batches.column_plans import is_field_path, plan_for
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import NO_TYPES, admits, unnest

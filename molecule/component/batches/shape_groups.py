@@ -8,7 +8,7 @@ from collections.abc import Hashable
 from itertools import chain
 from typing import Any
 
-from molecule.data.batches.column_plans import Shape
+from molecule.component.batches.column_plans import Shape
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import unnest
 from molecule.expression.compiled.syntax import Path

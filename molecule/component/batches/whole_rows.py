@@ -2,10 +2,10 @@
 
 from typing import Final
 
-from molecule.data.batches.column_plans import ColumnPlan, EachField, plan_for
-from molecule.data.batches.contract import RowsOutcome
-from molecule.data.batches.mapping import evaluate_column, map_rows, merge_rows, without_failed
-from molecule.data.batches.result_types import matched_rows
+from molecule.component.batches.column_plans import ColumnPlan, EachField, plan_for
+from molecule.component.batches.contract import RowsOutcome
+from molecule.component.batches.mapping import evaluate_column, map_rows, merge_rows, without_failed
+from molecule.component.batches.result_types import matched_rows
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import (

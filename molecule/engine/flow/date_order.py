@@ -5,8 +5,8 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, Final
 
-from molecule.data.lists.field_search import Part
 from molecule.data.rows.row_batches import Rows
+from molecule.engine.flow.field_search import Part
 
 _DATE: Final = re.compile(r"\s*(\d\d?)([-/.]) ?(\d\d?)\2 ?\d{4}(?!\d)")
 _SAMPLE_ROWS: Final = 20

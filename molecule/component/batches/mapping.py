@@ -5,9 +5,9 @@ from collections.abc import Collection, Mapping
 from operator import or_
 from typing import Any, Final
 
-from molecule.data.batches.contract import RowsOutcome
-from molecule.data.batches.own_parents import OwnParents
-from molecule.data.batches.result_types import typed_results
+from molecule.component.batches.contract import RowsOutcome
+from molecule.component.batches.own_parents import OwnParents
+from molecule.component.batches.result_types import typed_results
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.field_types import (

@@ -4,9 +4,9 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from molecule.component.batches.contract import LongList
 from molecule.component.capabilities import Capabilities
 from molecule.component.contract import Emit, StepContext
-from molecule.data.batches.contract import LongList
 from molecule.data.lists.list_builder import InMemory
 from molecule.data.rows.row_batches import Rows
 from molecule.data.types.exact_equality import is_identical
