@@ -30,6 +30,8 @@ ALSO_TESTED_IN: Final = {
     "molecule/definition/": ("tests/adapters/node/actions/deployments/",),
     "molecule/design/": ("tests/adapters/node/design/",),
     "molecule/engine/": (*_SIMULATED, "tests/adapters/worker/"),
+    "molecule/model/codec/": ("tests/generated/", "tests/properties/", "tests/adapters/worker/"),
+    "molecule/model/types/": ("tests/generated/", "tests/properties/", "tests/adapters/worker/"),
     "molecule/node/": ("tests/cluster/",),
     "molecule/node/hybrid/": ("tests/cluster/hybrid/",),
     "molecule/raft/": (*_SIMULATED, "tests/cluster/"),

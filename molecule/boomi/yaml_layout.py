@@ -5,7 +5,7 @@ from typing import Any, Final
 
 import yaml
 
-from molecule.data.types.exact_number import ExactNumber
+from molecule.model.types.exact_number import ExactNumber
 
 _WIDTH: Final = 100
 _INDENT: Final = 2

@@ -19,7 +19,7 @@ from molecule.client.errors import (
     Rejected,
     Unreachable,
 )
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 
 if TYPE_CHECKING:  # `typing.TypeVar` accepts a default only from Python 3.13.
     import typing_extensions

@@ -8,7 +8,7 @@ import httpx2
 
 from molecule.client.context_file import Context
 from molecule.client.failover import ApiRequest, ApiResponse, Failover
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.encoding import reason_header
 
 CONNECT_TIMEOUT_S: Final = 3.0

@@ -6,8 +6,8 @@ from decimal import Decimal
 from typing import Any
 
 from molecule.client.errors import ClientError
-from molecule.data.codec import lossless_json
-from molecule.data.types.exact_number import ExactNumber, exact_integer
+from molecule.model.codec import lossless_json
+from molecule.model.types.exact_number import ExactNumber, exact_integer
 
 
 def to_document(value: Any) -> Any:

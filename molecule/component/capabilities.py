@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from molecule.component.clients.queue_clients import EndSubscription
 from molecule.component.listener_protocols import ListenerApi
 from molecule.component.purposes import Purpose, Store, TransactionRole
-from molecule.data.types.shapes import UNKNOWN, Shape
+from molecule.model.types.shapes import UNKNOWN, Shape
 
 if TYPE_CHECKING:
     from molecule.component.sync.sides import SyncSide

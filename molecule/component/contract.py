@@ -16,14 +16,14 @@ from typing import Any, NamedTuple, Protocol, runtime_checkable
 from molecule.component.http_response import Answer
 from molecule.data.lists.list_builder import ListBuilder, Spilled
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import (
-    FieldTypes,
-)
 from molecule.expression.names import Names
 from molecule.model.document import Document, DocumentRef
 from molecule.model.effect import Effect
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
+from molecule.model.types.field_types import (
+    FieldTypes,
+)
 
 
 @dataclass(frozen=True, slots=True)

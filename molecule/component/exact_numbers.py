@@ -12,7 +12,7 @@ from decimal import Context, Decimal, DecimalException, Inexact, InvalidOperatio
 from functools import reduce
 from typing import Any, Final
 
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX, ExactNumber, exact_integer
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX, ExactNumber, exact_integer
 
 _DECIMAL_STRING: Final = re.compile(r"-?[0-9]{1,400}(?:\.[0-9]{1,400})?")
 _EXACT: Final = Context(prec=2_000, traps=[Inexact, InvalidOperation, Overflow])

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from molecule.component.contract import FailedRecord
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 
 BAD_RECORD: Final = "bad_record"
 """The error code of a record that a reader cannot parse."""

@@ -13,9 +13,9 @@ from typing import Any, Final
 import orjson
 import yaml
 
-from molecule.data.codec import lossless_json
-from molecule.data.types.exact_number import exact_integer
+from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.exact_number import exact_integer
 
 DEPTH_MAX: Final = 128
 _ALIASED_VALUES_MAX: Final = 1_000_000

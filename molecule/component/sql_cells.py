@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterable
 from decimal import Decimal
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json
-from molecule.data.types.exact_number import exact_integer
+from molecule.model.codec import lossless_json
+from molecule.model.types.exact_number import exact_integer
 
 _LOSSLESS_TYPES: Final = frozenset(
     {

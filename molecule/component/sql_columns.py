@@ -11,14 +11,14 @@ from decimal import Decimal
 from typing import Any, Final
 
 from molecule.component.exact_numbers import decimal_of
-from molecule.data.codec import lossless_json
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types import type_names
-from molecule.data.types.conversions import cell_converter
-from molecule.data.types.field_types import Family, FieldType, parse
-from molecule.data.types.inference import InferenceTable, Values, infer
 from molecule.expression.expression import data_error, format_value
+from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidConfig
+from molecule.model.types import type_names
+from molecule.model.types.conversions import cell_converter
+from molecule.model.types.field_types import Family, FieldType, parse
+from molecule.model.types.inference import InferenceTable, Values, infer
 
 DUCKDB_NAMES: Final = re.compile(
     r"BOOLEAN|INTEGER|BIGINT|HUGEINT|DOUBLE|VARCHAR|DATE|TIME|TIMESTAMP|TIMESTAMPTZ|UUID|JSON"

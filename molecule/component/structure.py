@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Protocol, runtime_checkable
 
 from molecule.component.contract import Reply
-from molecule.data.types.field_types import NO_TYPES, FieldTypes
+from molecule.model.types.field_types import NO_TYPES, FieldTypes
 
 
 @runtime_checkable

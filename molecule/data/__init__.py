@@ -1,1 +1,1 @@
-"""The data that steps exchange: types, their codec, rows by column, and lists of any length."""
+"""Documents in bulk: rows by column, lists of any length, and the record journal."""

@@ -17,7 +17,6 @@ from molecule.component.purposes import Store
 from molecule.component.registry import Registry
 from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
 from molecule.definition import package as packages
 from molecule.definition import package_marks
 from molecule.definition.imported import packaging
@@ -27,6 +26,7 @@ from molecule.definition.resources import route_checks
 from molecule.definition.resources.build_results import Connection, ParsedRepository
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, load
+from molecule.model.codec import lossless_json
 from molecule.model.effect import Effect
 from molecule.model.errors import Finding, InvalidProcess
 from molecule.model.naming.ids import ProcessName

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Any
 
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 
 
 @dataclass(slots=True)

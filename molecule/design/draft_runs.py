@@ -7,7 +7,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.resources.build_results import ParsedRepository, RunnableProcess
 from molecule.definition.syntax.findings import did_you_mean
@@ -17,6 +16,7 @@ from molecule.design.simulation import TIME_S_MAX
 from molecule.design.step_recorder import StepReached, StepRecorder
 from molecule.design.task_input import TaskInput
 from molecule.engine.protocol.failures import Failure
+from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidInput, StepError
 from molecule.rehearsal import case_files, expectation, suite
 from molecule.rehearsal.case_files import Case

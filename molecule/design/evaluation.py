@@ -7,7 +7,6 @@ from pathlib import PurePosixPath
 from typing import Any, Final
 
 from molecule.component.contract import Emit, StepContext, Table
-from molecule.data.codec import payload
 from molecule.definition.resources.connection_and_environment_files import as_node
 from molecule.definition.resources.lookup_tables import read_table
 from molecule.definition.resources.user_functions import by_precedence, read_functions
@@ -23,6 +22,7 @@ from molecule.expression.state.shared_state import SharedState
 from molecule.expression.table_function import TableFunction
 from molecule.expression.template import compile_text
 from molecule.formats import records_function
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId

@@ -15,7 +15,6 @@ from typing import Any
 import yaml
 
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.data.codec import lossless_json, payload
 from molecule.data.rows.long_results import SUMMARY_MEDIA_TYPE
 from molecule.definition import package, package_marks
 from molecule.definition.process.model import StepNode
@@ -23,6 +22,7 @@ from molecule.definition.resources.build_results import Environment, ParsedRepos
 from molecule.definition.resources.environment_export import PortableDumper
 from molecule.design import simulation
 from molecule.design.task_input import TaskInput
+from molecule.model.codec import lossless_json, payload
 from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidInput, StepError

@@ -4,9 +4,9 @@ import asyncio
 from typing import Any, Final
 
 from molecule.component.registry import Registry
-from molecule.data.codec import payload
 from molecule.design import execution_cases
 from molecule.design.task_input import TaskInput
+from molecule.model.codec import payload
 from molecule.model.document import Stored, count_documents
 from molecule.model.errors import InvalidInput
 from molecule.model.replay_skips import EXPLANATIONS, NotReplayable

@@ -4,8 +4,6 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
-from molecule.data.codec import lossless_json
-from molecule.data.types.shapes import Kind, Shape
 from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.resources.build_results import ParsedRepository
 from molecule.definition.shapes import flow
@@ -14,7 +12,9 @@ from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes, load
 from molecule.design.task_input import TaskInput
 from molecule.formats.schemas import shape_view
+from molecule.model.codec import lossless_json
 from molecule.model.errors import Finding, InvalidConfig
+from molecule.model.types.shapes import Kind, Shape
 
 
 def at_step(task: TaskInput, repository: ParsedRepository, file: str, path: str) -> dict[str, Any]:

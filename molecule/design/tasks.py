@@ -15,7 +15,6 @@ import orjson
 
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
 from molecule.design import (
     catalog,
     draft_runs,
@@ -40,6 +39,7 @@ from molecule.design.live.connections import LiveHandler, LiveServices
 from molecule.design.schemas import handlers as schemas
 from molecule.design.task_input import TaskInput
 from molecule.formats.schemas.json_schema import Schema
+from molecule.model.codec import lossless_json
 from molecule.model.design_tasks import REPLAY_TASKS, Task
 from molecule.rehearsal.replay import pages
 from molecule.wire.v1 import worker_pb2 as w

@@ -12,9 +12,6 @@ from typing import Any, Final, NoReturn
 
 import orjson
 
-from molecule.data.codec import lossless_json
-from molecule.data.types.field_types import NO_TYPES, FieldTypes, list_type, nest
-from molecule.data.types.typed_values import may_hold_types
 from molecule.expression import evaluation
 from molecule.expression.backend import ExpressionError, Program
 from molecule.expression.columns import Columns, Evaluated, rows_at
@@ -27,9 +24,12 @@ from molecule.expression.nothing import NOTHING as NOTHING  # noqa: PLC0414 - pa
 from molecule.expression.state import cache_function
 from molecule.expression.types.tracer import Tracer
 from molecule.expression.types.value_tracer import ValueTracer
+from molecule.model.codec import lossless_json
 from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.types.field_types import NO_TYPES, FieldTypes, list_type, nest
+from molecule.model.types.typed_values import may_hold_types
 
 _PREVIEW_LENGTH: Final = 120
 _TYPED_VARIABLES: Final = frozenset(

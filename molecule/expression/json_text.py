@@ -9,12 +9,12 @@ from typing import Any
 
 import orjson
 
-from molecule.data.codec import lossless_json
-from molecule.data.types.exact_number import ExactNumber
 from molecule.expression.backend import ExpressionError
 from molecule.expression.precision import long_numbers
 from molecule.model import error_text
+from molecule.model.codec import lossless_json
 from molecule.model.document import Stored
+from molecule.model.types.exact_number import ExactNumber
 
 
 def to_text(value: Any) -> str:

@@ -4,11 +4,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from molecule.data.types.field_types import nest
-from molecule.data.types.typed_values import tagged
 from molecule.expression.state.shared_state import SharedState
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.types.field_types import nest
+from molecule.model.types.typed_values import tagged
 
 BOUND: Final = (
     "trigger",

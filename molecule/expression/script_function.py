@@ -8,10 +8,10 @@ from typing import Any, Final, Protocol
 
 import orjson
 
-from molecule.data.codec import lossless_json
 from molecule.expression.backend import Program
 from molecule.expression.custom_function import function_error
 from molecule.expression.precision import long_numbers
+from molecule.model.codec import lossless_json
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 

@@ -10,9 +10,6 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any
 
-from molecule.data.types.exact_number import ExactNumber
-from molecule.data.types.typed_values import list_of, object_of
-from molecule.data.types.value_matching import completed_by_value, of_fields
 from molecule.expression.backend import ExpressionError
 from molecule.expression.engine import Engine
 from molecule.expression.expression import (
@@ -24,6 +21,9 @@ from molecule.expression.expression import (
 )
 from molecule.expression.names import Names
 from molecule.model.document import Document
+from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.typed_values import list_of, object_of
+from molecule.model.types.value_matching import completed_by_value, of_fields
 
 Escape = Callable[[str], str]
 

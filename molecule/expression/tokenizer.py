@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Final
 
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX
 
 _NAME: Final = r"[^\s.\[\]{}()@#;:?+\-*/%|=<>^&!,~`\"']+"
 _TOKEN: Final = re.compile(

@@ -8,9 +8,9 @@ import hashlib
 from functools import partial
 from typing import Any, Final, NoReturn
 
-from molecule.data.codec import lossless_json
 from molecule.expression.custom_function import Function, function_error, string_argument, too_large
 from molecule.expression.precision import long_numbers
+from molecule.model.codec import lossless_json
 
 _LIST: Final = """
 function($value) { $exists($value) ? ($type($value) = "array" ? $value : [$value]) : [] }

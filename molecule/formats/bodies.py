@@ -2,7 +2,6 @@
 
 from typing import Any, Final
 
-from molecule.data.types.field_types import FieldTypes
 from molecule.formats.layouts import XmlLayout, read_layout
 from molecule.formats.reading import read_all
 from molecule.formats.records import BadRecord, ReadOptions, UnreadableInput
@@ -10,6 +9,7 @@ from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.writing import write
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.types.field_types import FieldTypes
 
 _FORMATS: Final = {
     **{name: name for name in ("json", "xml", "csv")},

@@ -7,9 +7,9 @@ type. A declared type is stored as the nearest cell kind, and then converted as 
 from collections.abc import Collection
 from typing import Any, Final
 
-from molecule.data.types import conversions, type_names
-from molecule.data.types.field_types import Family, parse
 from molecule.formats.layout_validation import SettingsReader
+from molecule.model.types import conversions, type_names
+from molecule.model.types.field_types import Family, parse
 
 CELL_KINDS: Final = ("text", "number", "boolean", "date", "date_time")
 FIXED_CELL_KINDS: Final = ("text", "number")

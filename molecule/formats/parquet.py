@@ -14,7 +14,6 @@ from molecule.component.sql_cells import CellReader, UnsupportedValue, cell_read
 from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import FieldTypes, nest
 from molecule.formats.compression.decompression import join_chunks
 from molecule.formats.parquet_database import (
     PATH,
@@ -31,6 +30,7 @@ from molecule.formats.records import (
     RecordBlock,
     UnreadableInput,
 )
+from molecule.model.types.field_types import FieldTypes, nest
 
 _SELECT_ALL: Final = f"SELECT * FROM read_parquet('{PATH}')"  # noqa: S608 - a constant
 _WIDE_DECIMALS: Final = f"SELECT name FROM parquet_schema('{PATH}') WHERE precision > 38"  # noqa: S608 - a constant

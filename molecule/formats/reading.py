@@ -15,8 +15,6 @@ from typing import Any, Final
 from molecule.component import time_limit
 from molecule.component.contract import FailedRecord
 from molecule.component.failed_records import BAD_RECORD
-from molecule.data.codec import lossless_json
-from molecule.data.types.field_types import NO_TYPES
 from molecule.formats.binary.layout import BINARY_FORMATS, BinaryLayout
 from molecule.formats.compression.decompression import decompress
 from molecule.formats.compression.zip_archives import zip_records
@@ -58,6 +56,8 @@ from molecule.formats.text_input import (
     transcode_to_utf8,
 )
 from molecule.formats.xml.reading import xml_records
+from molecule.model.codec import lossless_json
+from molecule.model.types.field_types import NO_TYPES
 
 RECORD_BYTES: Final = 440
 _OBJECT_BYTES: Final = 160

@@ -6,9 +6,9 @@ from dataclasses import dataclass, field, replace
 from typing import IO, Any, Final
 
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import NO_TYPES, FieldTypes
 from molecule.formats.layouts import Layout
 from molecule.formats.schemas.json_schema import Schema
+from molecule.model.types.field_types import NO_TYPES, FieldTypes
 
 FORMATS: Final = (
     "csv", "fixed_width", "x12", "edifact", "hl7", "xml", "excel", "parquet", "json",

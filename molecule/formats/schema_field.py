@@ -4,9 +4,9 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.spec import Field
-from molecule.data.types.shapes import UNKNOWN, Shape
 from molecule.formats.layouts import Layout, XmlLayout, read_layout
 from molecule.formats.schemas.json_schema import Schema
+from molecule.model.types.shapes import UNKNOWN, Shape
 
 SCHEMA: Final = Field.schema(
     "Schema of one record, which gives its fields their types and order. A record that does not "

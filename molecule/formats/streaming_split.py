@@ -8,8 +8,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from molecule.data.types import typed_objects
-from molecule.data.types.field_types import NO_TYPES, FieldTypes
 from molecule.expression.expression import data_error
 from molecule.formats.reading import record_facts
 from molecule.formats.records import (
@@ -23,6 +21,8 @@ from molecule.formats.resumable_reading import ChunksFrom, Mark, ResumableRecord
 from molecule.model.document import Document, Stored
 from molecule.model.naming.ids import DocumentId
 from molecule.model.runtime import error_details
+from molecule.model.types import typed_objects
+from molecule.model.types.field_types import NO_TYPES, FieldTypes
 
 _BATCH_RECORDS: Final = 1_000
 _BATCH_BYTES: Final = 2 * 1024 * 1024

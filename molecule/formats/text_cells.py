@@ -4,10 +4,10 @@ from dataclasses import replace
 from typing import Any
 
 from molecule.component.sql_columns import json_text
-from molecule.data.codec.lossless_json import as_base64
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import Family, parse, unnest
+from molecule.model.codec.lossless_json import as_base64
+from molecule.model.types.field_types import Family, parse, unnest
 
 
 def with_text_cells(rows: Rows, *, is_flat: bool) -> Rows:

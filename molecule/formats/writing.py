@@ -9,10 +9,8 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.data.codec import lossless_json
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import NO_TYPES, Family, FieldType, FieldTypes, nest, parse
 from molecule.expression.expression import data_error
 from molecule.formats.binary.layout import BINARY_FORMATS, BinaryLayout
 from molecule.formats.delimited.writing import format_csv, format_csv_rows
@@ -35,7 +33,9 @@ from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.text_cells import with_text_cells
 from molecule.formats.xml.declarations import with_xml_encoding
 from molecule.formats.xml.writing import format_xml
+from molecule.model.codec import lossless_json
 from molecule.model.document import Stored
+from molecule.model.types.field_types import NO_TYPES, Family, FieldType, FieldTypes, nest, parse
 
 BATCH_FORMATS: Final = (
     "json",

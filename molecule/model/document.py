@@ -9,8 +9,9 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from molecule.data.types import typed_objects
-from molecule.data.types.field_types import (
+from molecule.model.naming.ids import Digest, DocumentId
+from molecule.model.types import typed_objects
+from molecule.model.types.field_types import (
     NO_TYPES,
     FieldTypes,
     merged_types,
@@ -20,9 +21,8 @@ from molecule.data.types.field_types import (
     unnest,
     value_type,
 )
-from molecule.data.types.typed_values import list_of, untagged
-from molecule.data.types.value_matching import inherited_types
-from molecule.model.naming.ids import Digest, DocumentId
+from molecule.model.types.typed_values import list_of, untagged
+from molecule.model.types.value_matching import inherited_types
 
 TYPES_PROPERTY: Final = "$types"
 """Names the binary properties for the API, plug-ins and nodes of release 0.5.0."""

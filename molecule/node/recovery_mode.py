@@ -15,7 +15,7 @@ import structlog
 
 from molecule import __version__
 from molecule.config import NodeConfig
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import Conflict, InvalidConfig, NoLeader, ReadOnly
 from molecule.model.naming.ids import Digest
 from molecule.model.operations.executions import GET_EXECUTION

@@ -10,7 +10,7 @@ import orjson
 
 from molecule.component.registry import discover
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.rehearsal import suite
 
 

@@ -11,7 +11,6 @@ from typing import Any, Final
 
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.resources.build_results import ParsedRepository
 from molecule.definition.resources.connection_and_environment_files import as_node
@@ -19,6 +18,7 @@ from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode, load
 from molecule.definition.syntax.value_reader import ValueReader
 from molecule.model import instants
+from molecule.model.codec import lossless_json
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import Finding
 from molecule.model.naming import queue_names

@@ -17,12 +17,12 @@ import orjson
 from molecule.component.contract import CallContext, Reply
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.data.codec import lossless_json, payload
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest
+from molecule.model.codec import lossless_json, payload
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import (
     CredentialUnavailable,

@@ -8,10 +8,10 @@ from typing import Any, Final
 import orjson
 
 from molecule.component.http_response import Answer
-from molecule.data.codec import lossless_json
-from molecule.data.types.exact_number import ExactNumber
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.instructions import FailedDocument
+from molecule.model.codec import lossless_json
+from molecule.model.types.exact_number import ExactNumber
 from molecule.rehearsal import output_expectation
 from molecule.rehearsal.case_files import EXPECTABLE_STATES, display_name
 from molecule.rehearsal.mock_targets import RecordedEffect, readable

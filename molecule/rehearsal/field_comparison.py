@@ -10,9 +10,9 @@ from itertools import zip_longest
 from os.path import commonprefix
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json
-from molecule.data.types.exact_number import ExactNumber
 from molecule.formats.text_input import marked_charset
+from molecule.model.codec import lossless_json
+from molecule.model.types.exact_number import ExactNumber
 from molecule.rehearsal import text_fields
 
 _ABSENT: Final = object()

@@ -17,8 +17,8 @@ from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.component.contract import TableChange
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
 from molecule.engine.protocol.instructions import Confirmed, PlannedIntent
+from molecule.model.codec import lossless_json
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import EffectKey, ExecutionId, NodeId
 from molecule.model.records.record_keys import Refusal

@@ -17,17 +17,17 @@ import orjson
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
 from molecule.component.contract import CallContext, Reply, Request
-from molecule.data.codec import lossless_json
 from molecule.data.lists.document_lists import lineage
-from molecule.data.types.typed_values import plain
 from molecule.definition.imported import examples, file_writer
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import BlockInput, PerformRequest, PlannedIntent
+from molecule.model.codec import lossless_json
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId, EffectKey
+from molecule.model.types.typed_values import plain
 from molecule.worker.steps import block_steps, component_calls
 
 _VERIFY_FIELDS: Final = {"done", "not_done"}

@@ -17,7 +17,6 @@ from molecule.component.contract import CallContext, StepContext
 from molecule.component.http_response import Answer
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.config import Limits, Timing
-from molecule.data.codec import payload
 from molecule.data.lists import packed_lists
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.checkpoints import positions
@@ -56,6 +55,7 @@ from molecule.engine.protocol.instructions import (
 from molecule.engine.state.run_state import ExecutionFacts, StepObserver
 from molecule.expression.names import Names
 from molecule.expression.state.shared_state import SharedState
+from molecule.model.codec import payload
 from molecule.model.document import Document, is_batch
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import invariant

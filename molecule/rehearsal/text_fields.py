@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any, Final
 from xml.etree import ElementTree as ET
 
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 
 TEXT: Final = "#text"
 _LINE_END: Final = re.compile(r"\r\n|\r|\n")

@@ -64,8 +64,6 @@ from molecule.connectors.support.target_errors import (
 )
 from molecule.connectors.support.tcp_keepalive import enable_keepalive
 from molecule.connectors.support.unreachable import unreachable
-from molecule.data.codec.lossless_json import dumps as to_json
-from molecule.data.codec.payload import encode_value
 from molecule.expression.expression import (
     NOTHING,
     Expression,
@@ -76,6 +74,8 @@ from molecule.expression.expression import (
 from molecule.expression.names import Names
 from molecule.expression.template import StringTemplate, Template, format_scalar
 from molecule.formats.xml.declarations import with_xml_encoding
+from molecule.model.codec.lossless_json import dumps as to_json
+from molecule.model.codec.payload import encode_value
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import Blame, Effect, ErrorClass, WriteKind
 from molecule.model.errors import InvalidConfig, MoleculeError, StaleToken, StepError

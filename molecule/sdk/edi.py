@@ -7,7 +7,6 @@ from molecule.component.clients.connection_choice import (
     chosen_client,
 )
 from molecule.component.contract import ClusterClient, FailedRecord, TableChange
-from molecule.data.types.field_types import shared_fields
 from molecule.formats.edi.envelopes import Defect, Envelope, read_envelopes
 from molecule.formats.edi.layout import parse_edi_layout
 from molecule.formats.edi.messages.model import Problem, Violation, describe_violations
@@ -18,6 +17,7 @@ from molecule.formats.edi.segments import element_value, flatten
 from molecule.formats.edi.writing import format_edi, format_ta1
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.runtime.edi_exchanges import EXCHANGES_TABLE, Exchange, ExchangeState
+from molecule.model.types.field_types import shared_fields
 
 __all__ = [
     "EXCHANGES_TABLE",

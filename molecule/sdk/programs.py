@@ -4,11 +4,11 @@ from molecule.component.batches.contract import JointOperation
 from molecule.component.contract import JointRequests
 from molecule.connectors.support.programs.installed import Program, find_program, is_program_name
 from molecule.connectors.support.programs.running import ProgramRun, run_program
-from molecule.data.codec.lossless_json import dumps, loads
-from molecule.data.types.exact_number import ExactNumber
-from molecule.data.types.field_types import Family, FieldTypes, have_form, unnest
-from molecule.data.types.field_types import parse as parse_type
-from molecule.data.types.inference import Values, classify, infer
+from molecule.model.codec.lossless_json import dumps, loads
+from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.field_types import Family, FieldTypes, have_form, unnest
+from molecule.model.types.field_types import parse as parse_type
+from molecule.model.types.inference import Values, classify, infer
 from molecule.triggers.messages import record_to_dead_letters
 from molecule.triggers.polled_records import submit_records
 from molecule.triggers.progress_store import ProgressStore

@@ -15,7 +15,7 @@ from molecule.connectors.support.warehouses.target import (
     omitted_flag,
 )
 from molecule.connectors.support.warehouses.write import Write
-from molecule.data.types.field_types import Family
+from molecule.model.types.field_types import Family
 
 __all__ = [
     "DELETED",

@@ -5,8 +5,8 @@ from typing import Any, Final
 
 import orjson
 
+from molecule.data.record_journal import journal
 from molecule.model.naming import part_ids
-from molecule.model.records import journal
 from molecule.model.runtime.failed_steps import RESUME_SLOT
 from molecule.model.runtime.storage_cipher import StorageCipher
 from molecule.storage import sql_queries

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 from molecule.component.data_flow import Extent
 from molecule.component.triggering import EXTENT, TRIGGER_PROPERTY, GroupRecord, TriggerSubmission
-from molecule.data.types import typed_objects
 from molecule.model.document import Document
+from molecule.model.types import typed_objects
 
 
 class PartMarker:

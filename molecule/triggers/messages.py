@@ -33,7 +33,6 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
-from molecule.data.codec.payload import encode_value
 from molecule.expression.names import Names
 from molecule.formats import records
 from molecule.formats.binary.layout import BINARY_FORMATS
@@ -45,6 +44,7 @@ from molecule.formats.compression.zip_archives import MEMBERS, members_pattern
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import parse_json, read_all
 from molecule.formats.schema_field import SCHEMA, schema_of
+from molecule.model.codec.payload import encode_value
 from molecule.model.document import Document
 from molecule.model.encoding.trace_context import HEADER
 from molecule.model.errors import StepError

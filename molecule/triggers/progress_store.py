@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from molecule.component.triggering import BadRecord, GroupRecord, TriggerContext, TriggerSubmission
-from molecule.data.codec.payload import decode_value, encode_value
+from molecule.model.codec.payload import decode_value, encode_value
 from molecule.triggers.messages import DEAD_LETTERS_PER_ENTRY
 
 

@@ -21,8 +21,8 @@ import psutil
 
 from molecule.component import registry as registries
 from molecule.config import Limits
-from molecule.data.codec import payload
 from molecule.definition import package
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
 from molecule.wire.v1 import commands_pb2 as c

@@ -9,13 +9,13 @@ import pytest
 
 from molecule.connectors.sql.dialects.typed_parameters import wanted_placeholders
 from molecule.connectors.sql.statement import Statement
-from molecule.data.codec import shared_values
-from molecule.data.types.field_types import list_type, unnest
-from molecule.data.types.typed_values import list_of, object_of, plain, tagged
-from molecule.data.types.value_matching import TypeSource
 from molecule.formats import writing
 from molecule.formats.layouts import read_layout
+from molecule.model.codec import shared_values
 from molecule.model.errors import StepError
+from molecule.model.types.field_types import list_type, unnest
+from molecule.model.types.typed_values import list_of, object_of, plain, tagged
+from molecule.model.types.value_matching import TypeSource
 from molecule.sdk.testing import contract, make_step
 from molecule.sdk.testing.builders import parse_definition, steps_yaml
 from tests.components.builders import REGISTRY, a_context, a_document

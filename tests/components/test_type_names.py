@@ -8,9 +8,6 @@ import pytest
 
 from molecule.config import Limits
 from molecule.connectors.http.listener._parameters import read_parameters
-from molecule.data.types.conversions import converter
-from molecule.data.types.field_types import parse
-from molecule.data.types.type_names import SYNONYMS, TYPE_NAMES, declared_type
 from molecule.definition.resources import new_fields
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read
@@ -18,6 +15,9 @@ from molecule.formats.records import BadRecord, ReadOptions
 from molecule.formats.writers.parquet_arrays import arrow_type
 from molecule.formats.writing import write
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.types.conversions import converter
+from molecule.model.types.field_types import parse
+from molecule.model.types.type_names import SYNONYMS, TYPE_NAMES, declared_type
 from molecule.steps.transform import sql_database, sql_subprocess
 from tests.components.builders import a_context, a_document
 from tests.components.lists import values

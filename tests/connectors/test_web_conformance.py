@@ -8,7 +8,7 @@ from lxml import etree
 
 from molecule.component.contract import Receipt
 from molecule.connectors.odata import multipart
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import StepError
 from molecule.sdk import testing as kit
 from molecule.sdk.testing.triggers import FakeTriggerContext, TriggerIdle

@@ -5,9 +5,9 @@ from typing import Any
 
 from molecule.cluster.state.command_outcome import Applied
 from molecule.cluster.state.entry_changes import EntryResult
-from molecule.data.codec import payload
 from molecule.engine.protocol.events import Started, StoredSignal
 from molecule.engine.protocol.instructions import Awaited
+from molecule.model.codec import payload
 from molecule.model.naming.ids import ExecutionId
 from molecule.node.leader import assignment_messages
 from molecule.storage.row_types import PayloadRow

@@ -5,11 +5,11 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
-from molecule.data.codec import payload
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.protocol.events import Started
 from molecule.engine.protocol.instructions import Finish
 from molecule.engine.state.run_state import ExecutionFacts
+from molecule.model.codec import payload
 from molecule.model.document import Document, DocumentRef
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId

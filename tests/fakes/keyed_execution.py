@@ -4,9 +4,9 @@ import hashlib
 from typing import Any
 
 from molecule.cluster.state.command_outcome import Applied
-from molecule.data.codec import payload
 from molecule.engine.protocol.events import Started
 from molecule.engine.protocol.instructions import Commit, Finish, PerformRequest
+from molecule.model.codec import payload
 from molecule.model.naming.ids import Digest, ExecutionId
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w

@@ -7,9 +7,9 @@ from functools import cache
 
 from molecule.component.registry import discover
 from molecule.config import Limits
-from molecule.data.codec import payload
 from molecule.data.rows import long_results
 from molecule.definition import package
+from molecule.model.codec import payload
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.runtime.opened_process import OpenedProcess

@@ -12,8 +12,8 @@ from dataclasses import dataclass, field
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.data.codec import payload
 from molecule.definition.resources.build_results import RunnableProcess
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.encoding import dead_letter_batches
 from molecule.model.encoding.dead_letter_origin import decode_origin

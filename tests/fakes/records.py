@@ -3,11 +3,11 @@
 from dataclasses import asdict
 from types import SimpleNamespace
 
+from molecule.data.record_journal.journal import key_digest
+from molecule.data.record_journal.journeys import journeys
 from molecule.engine.interpreter import Interpreter
 from molecule.engine.protocol.instructions import Commit, Finish
 from molecule.model.records.balance import balance_of
-from molecule.model.records.journal import key_digest
-from molecule.model.records.journeys import journeys
 
 
 def observe(monkeypatch):

@@ -5,7 +5,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 
 from aiohttp import web
 
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.sdk import testing
 
 

@@ -1,10 +1,10 @@
 """Compare the inferred shapes of a process with the documents that its steps really see."""
 
-from molecule.data.types.field_types import Family
-from molecule.data.types.shapes import UNKNOWN, Kind, list_of, scalar
 from molecule.definition.shapes import flow, inferred
 from molecule.engine.interpreter import Interpreter
 from molecule.model.document import Stored
+from molecule.model.types.field_types import Family
+from molecule.model.types.shapes import UNKNOWN, Kind, list_of, scalar
 
 _CLASSES = {Family.TEXT: str, Family.BOOLEAN: bool, Family.INTEGER: int}
 

@@ -13,9 +13,9 @@ from molecule.component.spec import Field, Spec
 from molecule.component.triggering import TriggerContext
 from molecule.component.writes import APPENDS, SENDS, Writes
 from molecule.connectors.sql.bulk.tables import converted_values
-from molecule.data.codec import payload
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.errors import StepError

@@ -11,8 +11,8 @@ from types import SimpleNamespace
 
 from molecule.cluster.rules.write_order import writers
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.data.codec import payload
 from molecule.design import tasks
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.errors import Overlap
 from molecule.node.documents.package_cache import PackageCache, StoredPackages

@@ -4,9 +4,9 @@ from collections import Counter
 
 import orjson
 
-from molecule.data.codec import payload
+from molecule.data.record_journal.id_lists import descends
 from molecule.definition.analysis import step_roles
-from molecule.model.records.id_lists import descends
+from molecule.model.codec import payload
 from molecule.model.records.tally import Role
 from tests.fakes import records
 from tests.generated.reference.steps import WRITES

@@ -6,7 +6,7 @@ import random
 import traceback
 from dataclasses import dataclass, replace
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from tests.fakes.batched_execution import BATCH_SIZES
 from tests.fakes.executions import a_process
 from tests.generated import accounting

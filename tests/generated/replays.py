@@ -10,10 +10,10 @@ from pathlib import Path
 from unittest import mock
 
 from molecule.config import Limits
-from molecule.data.codec import payload
 from molecule.engine.interpreter import Interpreter
 from molecule.engine.protocol import rejected_records
 from molecule.engine.protocol.instructions import Commit, Finish, PerformRequest
+from molecule.model.codec import payload
 from molecule.worker.runtime.opened_process import OpenedProcess
 from tests.adapters.node.deployment_site import REGISTRY
 from tests.fakes.replaying_node import ReplayingNode

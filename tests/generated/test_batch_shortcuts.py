@@ -9,11 +9,11 @@ import pytest
 from molecule.component.batches.mapping import evaluate_column
 from molecule.config import Limits
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import nest, unnest
-from molecule.data.types.typed_values import untagged
 from molecule.engine.protocol.instructions import RunBatches
 from molecule.expression.expression import NOTHING, Expression
 from molecule.model.document import Document
+from molecule.model.types.field_types import nest, unnest
+from molecule.model.types.typed_values import untagged
 from molecule.sdk.testing.builders import make_context, parse_definition
 from molecule.worker.steps import row_steps
 from tests.fakes import kernels

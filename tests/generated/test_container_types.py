@@ -16,12 +16,12 @@ from molecule.component.contract import Reply, Request
 from molecule.component.registry import operation
 from molecule.component.spec import Spec
 from molecule.component.writes import SENDS
-from molecule.data.codec import lossless_json, payload
-from molecule.data.types.exact_number import ExactNumber
-from molecule.data.types.field_types import item_type, list_type, nest, unnest
-from molecule.data.types.typed_values import tagged, unwrapped
+from molecule.model.codec import lossless_json, payload
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.field_types import item_type, list_type, nest, unnest
+from molecule.model.types.typed_values import tagged, unwrapped
 from molecule.worker.runtime.memory_cache import Caches
 from molecule.worker.steps.extension_calls import adapted_client
 from tests.fakes import target

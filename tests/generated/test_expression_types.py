@@ -14,9 +14,6 @@ from molecule.component.batches.mapping import evaluate_column
 from molecule.component.batches.whole_rows import map_whole_rows
 from molecule.config import Limits
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.exact_number import ExactNumber
-from molecule.data.types.field_types import item_type, nest, unnest
-from molecule.data.types.typed_values import tagged, untagged
 from molecule.expression.custom_function import Function
 from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import compile_one
@@ -25,6 +22,9 @@ from molecule.expression.state.shared_state import SharedState
 from molecule.expression.types import tracer
 from molecule.model.document import Document
 from molecule.model.errors import StepError
+from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.field_types import item_type, nest, unnest
+from molecule.model.types.typed_values import tagged, untagged
 
 ENGINE = create_engine("jlens", Limits(expression_ms_max=10_000)).with_functions(
     [

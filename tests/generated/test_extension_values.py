@@ -8,9 +8,9 @@ import pytest
 from molecule import sdk
 from molecule.component.contract import JointPart
 from molecule.component.extensions import plain_values
-from molecule.data.types.exact_number import ExactNumber
-from molecule.data.types.typed_objects import types_of
-from molecule.data.types.typed_values import tagged
+from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.typed_objects import types_of
+from molecule.model.types.typed_values import tagged
 from molecule.sdk.batches import BatchListStep, Rows, RowsOutcome, evaluate_column
 from molecule.worker.steps.extension_calls import adapted, adapted_parts
 from tests.fakes.executions import never

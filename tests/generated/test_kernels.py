@@ -6,8 +6,8 @@ import pytest
 
 from molecule.data.lists.list_operations import Lists
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.typed_values import untagged
 from molecule.model.document import Document
+from molecule.model.types.typed_values import untagged
 from molecule.sdk.testing.builders import make_context
 from tests.fakes import kernels
 

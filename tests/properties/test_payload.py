@@ -4,7 +4,7 @@ import orjson
 from hypothesis import given
 from hypothesis import strategies as st
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.document import DocumentRef, Stored
 
 _TEXTS = st.sampled_from(["$bytes", "$map", "a", '"$', "\\", "ä"]) | st.text(max_size=3)

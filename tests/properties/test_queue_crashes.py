@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 from molecule.cluster.invariants import state_checks
 from molecule.cluster.state.entry_changes import EntryResult
 from molecule.cluster.state.records.queue_item import QueueName
-from molecule.data.codec import payload
 from molecule.engine.protocol.instructions import Instruction
+from molecule.model.codec import payload
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.fakes.executions import Crashed, a_process, at_points, documents

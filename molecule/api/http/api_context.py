@@ -17,7 +17,7 @@ from molecule.api.http.node_client import Caller, NodeClient, build_act_request,
 from molecule.api.http.raw_request import RawRequest
 from molecule.api.http.retry import RetryTiming
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import (
     DeadlineExceeded,
     LimitExceeded,

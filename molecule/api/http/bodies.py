@@ -14,7 +14,7 @@ from starlette.requests import ClientDisconnect, Request
 
 from molecule.api.http.problem_details import BodyTooSlow, InvalidJson, UnsupportedMediaType
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidInput, LimitExceeded
 
 _JSON = frozenset({"application/json", ""})

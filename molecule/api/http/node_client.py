@@ -7,7 +7,7 @@ Failures are always raised as `MoleculeError`, never as transport errors.
 from collections.abc import Mapping
 from typing import NamedTuple, Protocol
 
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.operations.base import ActionOperation, ArgumentsT, ReadOperation
 from molecule.wire.v1.door_pb2 import (
     ActRequest,

@@ -11,9 +11,9 @@ from itertools import islice
 from operator import itemgetter
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.writing import format_csv
+from molecule.model.codec import lossless_json
 from molecule.model.encoding.rejected_row_cells import COLUMNS, cell_of, column_of, fields_of
 from molecule.model.errors import Unavailable
 from molecule.support.scratch_files import EncryptedFile, FileHandle

@@ -30,9 +30,9 @@ from molecule.api.http.retry import (
     should_retry,
 )
 from molecule.config import Limits
-from molecule.data.codec import payload
 from molecule.definition.syntax import durations
 from molecule.model import instants
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.errors import (
     InvalidInput,

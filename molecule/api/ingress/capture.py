@@ -20,7 +20,7 @@ from molecule.api.http.problem_details import MethodNotAllowed
 from molecule.api.http.raw_request import RawRequest
 from molecule.api.ingress import request_parser
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.errors import LimitExceeded, NotFound
 from molecule.model.naming import http_path
 from molecule.model.naming.bearer_secrets import secret_digest

@@ -36,7 +36,7 @@ from molecule.api.ingress.rate_limit import ListenerRateLimiter
 from molecule.api.ingress.route_table import ListenerRoute, RouteTable, SiteRouteTables
 from molecule.api.middleware.large_body_auth import LargeBodyAuthenticator
 from molecule.component.listener_protocols import CHECKED_AUTHS
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import (
     DeadlineExceeded,
     InvalidInput,

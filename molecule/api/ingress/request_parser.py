@@ -22,8 +22,8 @@ from molecule.api.ingress import multipart
 from molecule.api.middleware.session_cookie import CSRF_HEADER, without_api_cookies
 from molecule.component.hmac_signatures import METHOD, PATH
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.data.codec import payload
 from molecule.formats.text_input import marked_charset
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.errors import InvalidInput
 from molecule.model.naming.ids import DocumentId

@@ -21,7 +21,7 @@ from molecule.api.http.raw_request import TOOL_SCOPE_KEY, RawRequest
 from molecule.api.mcp import json_rpc, oauth_discovery, process_tools, read_tools, revisions
 from molecule.api.mcp.json_rpc import RpcError, as_object
 from molecule.api.middleware.large_body_auth import LargeBodyAuthenticator
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import Forbidden, MoleculeError, Unauthenticated
 from molecule.model.settings.oidc_settings import OidcSettings
 

@@ -13,7 +13,7 @@ from molecule.api.http import submissions
 from molecule.api.http.api_context import ApiContext, request_caller
 from molecule.api.http.node_client import Caller
 from molecule.api.http.submissions import SubmissionTarget
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidInput, MoleculeError
 from molecule.model.operations import mcp
 from molecule.model.runtime.execution_states import ACTIVE, ExecutionState

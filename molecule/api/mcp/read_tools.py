@@ -13,7 +13,7 @@ from molecule.api.design.editing_models import FilesBody
 from molecule.api.http import bodies
 from molecule.api.http.api_context import ApiContext, request_caller, with_definite_errors
 from molecule.api.mcp import process_tools
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.operations import design
 from molecule.model.operations.executions import EXPLAIN_EXECUTION, LIST_EXECUTIONS
 from molecule.model.schemas.base_models import ClosedModel

@@ -10,11 +10,11 @@ from molecule.boomi.export_reader import ExportError
 from molecule.boomi.sql import select_list
 from molecule.boomi.verification.execution_documents import SavedDocument
 from molecule.component.config import Config
-from molecule.data.codec import lossless_json
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.formats.layouts import read_layout
 from molecule.formats.records import ReadOptions
 from molecule.formats.xml.documents import decode_xml
+from molecule.model.codec import lossless_json
 from molecule.model.effect import Effect
 
 TRIGGER: Final = "trigger"

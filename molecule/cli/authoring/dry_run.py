@@ -20,9 +20,9 @@ from molecule.cli.client.options import (
 )
 from molecule.client import routes
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
 from molecule.definition.syntax import safe_yaml
 from molecule.definition.syntax.findings import Findings
+from molecule.model.codec import lossless_json
 from molecule.model.runtime.execution_states import ExecutionState
 
 if TYPE_CHECKING:

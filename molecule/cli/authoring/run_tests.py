@@ -15,7 +15,7 @@ from cyclopts import Parameter
 
 from molecule.cli.client import helper_processes, output, repository_files
 from molecule.cli.client.failures import ExitCode, Failure
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import Finding
 
 _FIX_HINT: Final = "fix the listed errors and try again"

@@ -8,7 +8,7 @@ from typing import Any
 import orjson
 
 from molecule.cli.client.failures import ExitCode, Failure
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 
 
 def read_documents(text: str | None, file: Path | None) -> list[Any]:

@@ -220,7 +220,7 @@ def print_status(text: str) -> None:
 
 def json_line(value: Any) -> str:
     """Serialize a value as single-line JSON."""
-    from molecule.data.codec import lossless_json
+    from molecule.model.codec import lossless_json
 
     return lossless_json.dumps(value).decode()
 
@@ -246,7 +246,7 @@ def console(*, pipe_width: int = _PIPE_WIDTH) -> Any:
 def _print_json(value: Any) -> None:
     import orjson
 
-    from molecule.data.codec import lossless_json
+    from molecule.model.codec import lossless_json
 
     print(_printable_json(lossless_json.dumps(value, option=orjson.OPT_INDENT_2).decode()))
 
@@ -261,7 +261,7 @@ def _printable_json(text: str) -> str:
 def _print_yaml(value: Any) -> None:
     import yaml
 
-    from molecule.data.types.exact_number import ExactNumber
+    from molecule.model.types.exact_number import ExactNumber
 
     def represent_number(dumper: yaml.SafeDumper, number: ExactNumber) -> yaml.Node:
         kind = "int" if number.is_integer else "float"

@@ -4,7 +4,7 @@ import re
 from decimal import Decimal
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.encoding.rejected_row_cells import cell_of
 
 _ESCAPE: Final = re.compile(r"\A'(?=[\t\r\n]| *[-+=@])")

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from molecule.cli.client import saved_sheets
 from molecule.cli.repair import cells
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.encoding.rejected_row_cells import COLUMNS, cell_of, column_of, fields_of
 
 _LAYOUT: Final = saved_sheets.Layout(

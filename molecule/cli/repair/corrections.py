@@ -14,7 +14,7 @@ from molecule.cli.client.polling import pause
 from molecule.cli.repair import correction_sheet
 from molecule.cli.repair.correction_sheet import Correction, Sheet
 from molecule.client import operations, routes
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.runtime.execution_states import PARKED, TERMINAL
 
 if TYPE_CHECKING:

@@ -21,7 +21,7 @@ from molecule.cluster.state.execution import (
     Signal,
 )
 from molecule.cluster.state.records.concurrency_key import KeyName
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.naming import completion_signals, part_ids
 from molecule.model.naming.ids import ExecutionId, SignalId
 from molecule.model.runtime.execution_states import ExecutionState

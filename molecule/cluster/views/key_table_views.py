@@ -7,7 +7,7 @@ from typing import Any, Final
 from molecule.cluster.rules.data import stored_rows
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.key_table import KeyRow, KeyTable, TableName
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 
 View = Mapping[str, Any]
 

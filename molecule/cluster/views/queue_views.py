@@ -7,7 +7,7 @@ from typing import Any
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.queue_item import Item, ItemQueue, QueueName
 from molecule.cluster.views import override_views
-from molecule.data.codec import shared_values
+from molecule.model.codec import shared_values
 
 View = Mapping[str, Any]
 

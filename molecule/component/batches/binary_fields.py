@@ -3,18 +3,18 @@
 import base64
 from typing import Any
 
-from molecule.data.types.field_types import (
+from molecule.expression.expression import data_error
+from molecule.expression.names import Names
+from molecule.expression.template import Template, typed_content
+from molecule.model.document import Document
+from molecule.model.types.field_types import (
     FieldTypes,
     is_binary,
     item_type,
     own_types,
     unnest,
 )
-from molecule.data.types.typed_values import may_hold_types, unwrapped
-from molecule.expression.expression import data_error
-from molecule.expression.names import Names
-from molecule.expression.template import Template, typed_content
-from molecule.model.document import Document
+from molecule.model.types.typed_values import may_hold_types, unwrapped
 
 
 def with_bytes(value: Any, declared: str) -> Any:

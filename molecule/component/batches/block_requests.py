@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from molecule.component.contract import Request
-from molecule.data.types.field_types import FieldTypes
+from molecule.model.types.field_types import FieldTypes
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,13 +12,13 @@ from itertools import chain, islice, repeat, zip_longest
 from operator import is_
 from typing import Any, Final
 
-from molecule.data.codec import payload
 from molecule.data.lists.list_builder import BATCH_BYTES, BATCH_ROWS, Spilled
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.exact_equality import is_identical
-from molecule.data.types.field_types import unnest
 from molecule.expression.expression import NOTHING
+from molecule.model.codec import payload
+from molecule.model.types.exact_equality import is_identical
+from molecule.model.types.field_types import unnest
 
 Record = tuple[Any, ...]
 

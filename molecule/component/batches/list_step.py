@@ -9,9 +9,9 @@ from molecule.component.capabilities import Capabilities
 from molecule.component.contract import Emit, StepContext
 from molecule.data.lists.list_builder import InMemory
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.exact_equality import is_identical
 from molecule.model.document import Document
 from molecule.model.errors import StepError
+from molecule.model.types.exact_equality import is_identical
 
 
 class BatchListStep(Capabilities, ABC):

@@ -10,14 +10,14 @@ from molecule.component.batches.own_parents import OwnParents
 from molecule.component.batches.result_types import typed_results
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import (
-    list_type,
-    merged_types,
-)
 from molecule.expression.expression import NOTHING, Expression, Expressions
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.errors import StepError
+from molecule.model.types.field_types import (
+    list_type,
+    merged_types,
+)
 
 _RANDOM: Final = re.compile(r"\$(?:random|shuffle)\b")
 

@@ -5,8 +5,8 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol
 
 from molecule.component.contract import CallContext, Receipt, Reply, Request
-from molecule.data.types.field_types import FieldTypes
 from molecule.model.naming.ids import EffectKey
+from molecule.model.types.field_types import FieldTypes
 
 
 class OrderedOperation(Protocol):

@@ -8,8 +8,6 @@ from molecule.component.batches import shape_groups
 from molecule.component.batches.column_plans import is_field_path, plan_for
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import NO_TYPES, admits, unnest
-from molecule.data.types.typed_values import may_hold_types
 from molecule.expression.compiled.syntax import DOCUMENT
 from molecule.expression.compiled.values import DECLINED
 from molecule.expression.expression import NOTHING, Expression
@@ -18,6 +16,8 @@ from molecule.expression.types.tracer import Tracer
 from molecule.expression.types.value_tracer import ValueTracer
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
+from molecule.model.types.field_types import NO_TYPES, admits, unnest
+from molecule.model.types.typed_values import may_hold_types
 
 
 def typed_results(expression: Expression, rows: Rows, results: list[Any], names: Names) -> Column:

@@ -10,11 +10,11 @@ from typing import Any
 
 from molecule.component.batches.column_plans import Shape
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import unnest
 from molecule.expression.compiled.syntax import Path
 from molecule.expression.compiled.values import SCALAR, step_column
 from molecule.expression.names import Names
 from molecule.expression.nothing import NOTHING
+from molecule.model.types.field_types import unnest
 
 
 def leaders(shape: Shape, rows: Rows, results: list[Any], names: Names) -> list[int]:

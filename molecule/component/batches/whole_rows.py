@@ -8,16 +8,16 @@ from molecule.component.batches.mapping import evaluate_column, map_rows, merge_
 from molecule.component.batches.result_types import matched_rows
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import (
+from molecule.expression.compiled.values import Reader, Use
+from molecule.expression.expression import NOTHING, Expression, Expressions
+from molecule.expression.names import Names
+from molecule.expression.types.value_tracer import ValueTracer
+from molecule.model.types.field_types import (
     BINARY,
     NO_TYPES,
     admits,
     own_types,
 )
-from molecule.expression.compiled.values import Reader, Use
-from molecule.expression.expression import NOTHING, Expression, Expressions
-from molecule.expression.names import Names
-from molecule.expression.types.value_tracer import ValueTracer
 
 _READER: Final = Reader(length_max=65_536)
 

@@ -6,12 +6,12 @@ from typing import Any, Protocol
 
 from molecule.component.approval_pause import Question
 from molecule.component.contract import Reply
-from molecule.data.types.field_types import FieldTypes
 from molecule.model.document import Document, DocumentRef
 from molecule.model.encoding.sent_changes import Changes
 from molecule.model.naming.ids import EffectKey
 from molecule.model.naming.site_addresses import Target
 from molecule.model.records.record_keys import ChangeMarking
+from molecule.model.types.field_types import FieldTypes
 
 
 @dataclass(frozen=True, slots=True)

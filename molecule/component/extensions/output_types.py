@@ -9,12 +9,12 @@ from dataclasses import replace
 
 from molecule.component.contract import Emit
 from molecule.component.registry import BUILT_IN
-from molecule.data.types.field_types import (
+from molecule.model.document import Document, as_list
+from molecule.model.types.field_types import (
     NO_TYPES,
     FieldTypes,
 )
-from molecule.data.types.value_matching import TypeSource, has_types
-from molecule.model.document import Document, as_list
+from molecule.model.types.value_matching import TypeSource, has_types
 
 
 def with_types(

@@ -10,16 +10,16 @@ from dataclasses import dataclass, field, fields, replace
 from typing import Any, Final
 
 from molecule.config import Limits
-from molecule.data.codec import released_types, type_tags
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types import typed_objects
-from molecule.data.types.field_types import NO_TYPES, FieldTypes, nest, unnest
-from molecule.data.types.typed_values import may_hold_types, plain, tagged, unwrapped
 from molecule.expression.names import Names
 from molecule.expression.state.indexed_cache import Key
 from molecule.expression.state.shared_state import SharedState
+from molecule.model.codec import released_types, type_tags
 from molecule.model.document import TYPES_PROPERTY, Document
+from molecule.model.types import typed_objects
+from molecule.model.types.field_types import NO_TYPES, FieldTypes, nest, unnest
+from molecule.model.types.typed_values import may_hold_types, plain, tagged, unwrapped
 
 _HASHES_MAX: Final = 100_000
 """Beyond this many values of a long list, a property with its usual type is known by name alone."""

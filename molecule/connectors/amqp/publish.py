@@ -12,11 +12,11 @@ from molecule.component.writes import SENDS
 from molecule.connectors.amqp.connector import Amqp, Route
 from molecule.connectors.support import brokers
 from molecule.connectors.support.forwarded_values import ForwardedValues
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX
 
 _SHORT_BYTES_MAX: Final = 255
 """The AMQP short string limit, which applies to routing keys and most properties."""

@@ -35,7 +35,6 @@ from molecule.connectors.file.connector import (
 from molecule.connectors.file.path_style import PathStyle
 from molecule.data.lists.list_builder import ListBuilder
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import nest, shared_type, unnest
 from molecule.expression.expression import data_error
 from molecule.formats.compression.zip_archives import MEMBERS, members_pattern
 from molecule.formats.layouts import read_layout
@@ -59,6 +58,7 @@ from molecule.formats.streaming.long_files import read_guarded, read_long
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.types.field_types import nest, shared_type, unnest
 from molecule.support.abandoned_tasks import discard
 from molecule.support.call_timeouts import time_limit
 from molecule.support.pipelining import packing, pipelined

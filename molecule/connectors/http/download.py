@@ -29,8 +29,8 @@ from molecule.connectors.http.connector import Http, read_at_most
 from molecule.connectors.http.error_responses import ERROR_BYTES_MAX, rejects_password, status_error
 from molecule.connectors.http.json_api import reclassified
 from molecule.connectors.http.messages import REQUEST_HEAD_FIELDS, RequestHead
-from molecule.data.codec.payload import encode_value
 from molecule.expression.expression import data_error
+from molecule.model.codec.payload import encode_value
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError

@@ -13,7 +13,7 @@ from molecule.connectors.http.content_types import ContentType
 from molecule.connectors.http.messages import HttpSender
 from molecule.connectors.http.response_bodies import decode_text, parse_body
 from molecule.connectors.http.simple_requests import SAFE_METHODS
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 

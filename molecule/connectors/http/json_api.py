@@ -16,8 +16,8 @@ from molecule.connectors.http.error_responses import ERROR_BYTES_MAX, client_sta
 from molecule.connectors.http.response_bodies import parse_body_async
 from molecule.connectors.support.target_errors import refused
 from molecule.connectors.support.unreachable import unreachable
-from molecule.data.codec import lossless_json
 from molecule.expression.expression import data_error
+from molecule.model.codec import lossless_json
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey

@@ -39,11 +39,11 @@ from molecule.connectors.http.request_bodies import BodyEncoder
 from molecule.connectors.http.response_bodies import parse_body_async
 from molecule.connectors.support import saved_cursors
 from molecule.connectors.support.cursor_values import NUMBER
-from molecule.data.codec import lossless_json, payload
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.names import Names
 from molecule.formats.schema_field import record_schema, schema_of
 from molecule.formats.schemas.json_schema import Schema
+from molecule.model.codec import lossless_json, payload
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError

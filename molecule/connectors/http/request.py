@@ -27,12 +27,12 @@ from molecule.connectors.http.response_bodies import (
     parse_body,
     parse_body_async,
 )
-from molecule.data.types.field_types import NO_TYPES, nest
-from molecule.data.types.shapes import UNKNOWN
 from molecule.formats.schema_field import schema_of
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.types.field_types import NO_TYPES, nest
+from molecule.model.types.shapes import UNKNOWN
 
 _METHODS: Final = ("GET", "HEAD", "OPTIONS", "PUT", "DELETE", "POST", "PATCH")
 _MULTI_STATUS: Final = 207

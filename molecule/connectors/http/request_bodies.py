@@ -20,7 +20,6 @@ from molecule.component.batches.binary_fields import (
 from molecule.component.spec import Field, FieldKind
 from molecule.connectors.http.content_types import ContentType, xml_charset
 from molecule.connectors.http.parameters import flatten
-from molecule.data.codec import lossless_json
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.expression.template import Template, format_scalar, typed_content
@@ -28,6 +27,7 @@ from molecule.formats import writing
 from molecule.formats.layouts import read_layout
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.xml.declarations import is_markup, with_xml_encoding
+from molecule.model.codec import lossless_json
 from molecule.model.document import Document, Stored
 from molecule.model.errors import InvalidConfig, StepError
 

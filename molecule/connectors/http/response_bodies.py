@@ -7,7 +7,6 @@ from typing import Any, Final
 
 from molecule.connectors.http import web_pages
 from molecule.connectors.http.content_types import ContentType
-from molecule.data.types.field_types import FieldTypes
 from molecule.expression.expression import data_error
 from molecule.formats.bodies import decode_body, format_of
 from molecule.formats.reading import parse_json
@@ -15,6 +14,7 @@ from molecule.formats.records import UnreadableInput
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.text_input import marked_charset
 from molecule.model import error_text
+from molecule.model.types.field_types import FieldTypes
 
 FORMATS: Final = ("auto", "json", "text", "bytes")
 _LARGE_BYTES: Final = 1024 * 1024

@@ -9,13 +9,13 @@ from molecule.component.spec import Field
 from molecule.connectors.kafka.keys import KEY_FIELDS, key_settings
 from molecule.connectors.kafka.registry.client import RegistryClient
 from molecule.connectors.kafka.registry.deserializer import Deserializer
-from molecule.data.codec import lossless_json
-from molecule.data.codec.payload import encode_value
 from molecule.formats.binary.layout import BINARY_FORMATS
 from molecule.formats.binary.messages import BinaryMessages
 from molecule.formats.codecs.errors import Misfit, Undecodable
 from molecule.formats.schema_field import schema_of
 from molecule.formats.schemas.json_schema import Schema
+from molecule.model.codec import lossless_json
+from molecule.model.codec.payload import encode_value
 from molecule.model.errors import InvalidConfig
 from molecule.triggers.messages import Message, TimeSlicer
 

@@ -17,11 +17,11 @@ from molecule.connectors.support.body_writer import BodyWriter
 from molecule.connectors.support.brokers import CONTENT, MESSAGE_ID, Content
 from molecule.connectors.support.forwarded_values import ForwardedValues, header_pairs
 from molecule.connectors.support.target_errors import no_answer
-from molecule.data.types.field_types import NO_TYPES
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.field_types import NO_TYPES
 
 
 @operation(

@@ -30,7 +30,6 @@ from molecule.connectors.mllp.acknowledgements import (
 )
 from molecule.connectors.mllp.send import FRAME_CHARSETS
 from molecule.connectors.mllp.server import Server
-from molecule.data.codec.payload import encode_value
 from molecule.expression.names import Names
 from molecule.formats.hl7.layout import Hl7Layout
 from molecule.formats.hl7.original_formatting import record_frame, without_escapes
@@ -38,6 +37,7 @@ from molecule.formats.hl7.segments import Segment, text_at
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read
 from molecule.formats.records import BadRecord, ReadOptions, UnreadableInput
+from molecule.model.codec.payload import encode_value
 from molecule.model.document import Document
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId

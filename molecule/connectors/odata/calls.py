@@ -25,8 +25,8 @@ from molecule.connectors.odata.resource import (
 from molecule.connectors.odata.responses import read_result
 from molecule.connectors.odata.values import is_v2_list, literal, to_wire
 from molecule.connectors.odata.writes import send_entity, write_reply
-from molecule.data.codec import lossless_json
 from molecule.expression.expression import data_error
+from molecule.model.codec import lossless_json
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 

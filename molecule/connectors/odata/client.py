@@ -18,7 +18,7 @@ from molecule.connectors.odata.responses import (
     not_odata,
     response_error,
 )
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.effect import Blame, ErrorClass
 from molecule.model.errors import StepError
 

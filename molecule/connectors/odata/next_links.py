@@ -10,7 +10,7 @@ from molecule.connectors.http.paginate import relative_path
 from molecule.connectors.odata.client import OData
 from molecule.connectors.odata.responses import read_page
 from molecule.connectors.odata.values import NEXT_LINK, Types, from_wire
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey

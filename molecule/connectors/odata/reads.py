@@ -23,7 +23,7 @@ from molecule.connectors.odata.resource import (
 )
 from molecule.connectors.odata.responses import read_page, read_result
 from molecule.connectors.odata.values import from_wire
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError

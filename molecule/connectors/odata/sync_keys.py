@@ -7,8 +7,8 @@ from typing import Any, Final
 from urllib.parse import unquote
 
 from molecule.connectors.odata import urls
-from molecule.data.codec import lossless_json
 from molecule.expression.expression import data_error
+from molecule.model.codec import lossless_json
 from molecule.model.sync.links import RecordId, Values
 
 _PREDICATE: Final = re.compile(r"\(((?:'[^']*'|[^'()])*)\)$")

@@ -8,10 +8,10 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Final, Protocol
 
 from molecule.component.exact_numbers import decimal_of
-from molecule.data.codec import lossless_json
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
 from molecule.expression.expression import data_error, format_value
 from molecule.expression.template import format_scalar
+from molecule.model.codec import lossless_json
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
 
 ETAG: Final = "_etag"
 NEXT_LINK: Final = "@odata.nextLink"

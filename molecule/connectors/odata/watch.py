@@ -26,7 +26,7 @@ from molecule.connectors.odata.changes import (
     TimestampSource,
     has_expired,
 )
-from molecule.data.codec.payload import encode_value
+from molecule.model.codec.payload import encode_value
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId

@@ -24,8 +24,8 @@ from molecule.connectors.odata.resource import (
 )
 from molecule.connectors.odata.responses import Response, read_result, write_result
 from molecule.connectors.odata.values import Types, has_long_number, quote_numbers, to_wire
-from molecule.data.codec import lossless_json
 from molecule.expression.expression import data_error, format_value
+from molecule.model.codec import lossless_json
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.errors import StepError

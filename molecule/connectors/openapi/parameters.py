@@ -12,10 +12,10 @@ from molecule.component.writes import Writes
 from molecule.connectors.http import declared_writes
 from molecule.connectors.http.messages import RequestHead, sanitize_path, with_query
 from molecule.connectors.http.parameters import flatten, query_pairs, without_nulls
-from molecule.data.codec import lossless_json
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.expression.template import Template, format_scalar
+from molecule.model.codec import lossless_json
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 

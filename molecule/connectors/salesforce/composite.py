@@ -25,8 +25,8 @@ from molecule.connectors.salesforce import soql
 from molecule.connectors.salesforce.client import ERRORS, Salesforce, describe_errors
 from molecule.connectors.salesforce.records import require_field, require_id
 from molecule.connectors.support.target_errors import refused
-from molecule.data.codec.payload import encode_value
 from molecule.expression.expression import data_error
+from molecule.model.codec.payload import encode_value
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError

@@ -24,7 +24,7 @@ from molecule.connectors.salesforce.client import Salesforce, describe_errors
 from molecule.connectors.salesforce.composite import WRITES_MAX
 from molecule.connectors.salesforce.records import collection_body
 from molecule.connectors.support.target_errors import refused
-from molecule.data.codec.payload import encode_value
+from molecule.model.codec.payload import encode_value
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.instants import milliseconds

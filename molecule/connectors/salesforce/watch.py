@@ -33,7 +33,7 @@ from molecule.connectors.salesforce.query import (
     query_path,
 )
 from molecule.connectors.salesforce.records import OBJECT
-from molecule.data.codec.payload import encode_value
+from molecule.model.codec.payload import encode_value
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 from molecule.model.instants import milliseconds

@@ -25,11 +25,11 @@ from molecule.connectors.sql.rows import EXACTLY_ONCE, ROWS, shape_output
 from molecule.connectors.sql.statement import typed_parameters
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
-from molecule.data.types.field_types import merged_types, nest, shared_fields, unnest
 from molecule.expression.expression import Expression, compile_one, data_error
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.types.field_types import merged_types, nest, shared_fields, unnest
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection

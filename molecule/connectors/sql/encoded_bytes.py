@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from molecule.data.rows.columns import Column
-from molecule.data.types.field_types import Family, FieldTypes, is_binary, parse
-from molecule.data.types.typed_values import TypedString, tagged, unwrapped
+from molecule.model.types.field_types import Family, FieldTypes, is_binary, parse
+from molecule.model.types.typed_values import TypedString, tagged, unwrapped
 
 _BASE64: Final = re.compile(r"[A-Za-z0-9+/]{2,}+={1,2}|[A-Za-z0-9+/]{16,}+")
 

@@ -22,9 +22,9 @@ from molecule.connectors.support import saved_cursors
 from molecule.connectors.support.cursor_values import NOT_FINITE, NUMBER, TIME, is_future
 from molecule.connectors.support.saved_cursors import CursorSettings, SavedCursor, cursor_text
 from molecule.data.rows.columns import Column
-from molecule.data.types.exact_number import exact_fraction, exact_integer
-from molecule.data.types.field_types import is_binary
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.exact_number import exact_fraction, exact_integer
+from molecule.model.types.field_types import is_binary
 
 FIELDS: Final = {
     "cursor": Field.text(

@@ -20,11 +20,11 @@ from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.connectors.sql.transactions import control_statements
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import NO_TYPES, FieldTypes, item_type, nest
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.types.field_types import NO_TYPES, FieldTypes, item_type, nest
 
 
 @operation(

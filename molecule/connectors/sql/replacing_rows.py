@@ -13,10 +13,10 @@ from molecule.connectors.sql.row_source import Row, RowSource
 from molecule.connectors.sql.schema import column_names
 from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import FieldTypes
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.types.field_types import FieldTypes
 
 Refuse = Callable[[int, StepError], None]
 """Sets aside the document at a position, or raises."""

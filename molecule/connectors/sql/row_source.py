@@ -12,10 +12,10 @@ from molecule.connectors.sql.dialects.base import check_column_name, is_column_n
 from molecule.connectors.sql.schema import column_names
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import FieldTypes, unnest
 from molecule.expression.expression import Expressions, data_error
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.field_types import FieldTypes, unnest
 
 Row = dict[str, Any]
 _Cell = TypeVar("_Cell")

@@ -11,10 +11,10 @@ from molecule.component.config import Config
 from molecule.component.contract import Request, StepContext
 from molecule.connectors.sql.encoded_bytes import marked_column, marked_row
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import FieldTypes
 from molecule.expression.expression import Expressions, data_error
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.field_types import FieldTypes
 
 _QUOTED: Final = re.compile(
     r"'(?:[^']|'')*'|\"(?:[^\"]|\"\")*\"|`[^`]*`|--[^\n]*|/\*.*?\*/", re.DOTALL

@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING, Any, Final
 from molecule.component.batches.contract import refuse_batches
 from molecule.connectors.sql.bulk.claims import Claims
 from molecule.connectors.sql.dialects.base import ANSWERS_TABLE, Dialect
-from molecule.data.codec.payload import decode_value, encode_value
-from molecule.data.types.field_types import NO_TYPES, Family, FieldTypes, parse
+from molecule.model.codec.payload import decode_value, encode_value
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.types.field_types import NO_TYPES, Family, FieldTypes, parse
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection

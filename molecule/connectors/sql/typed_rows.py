@@ -7,7 +7,7 @@ from molecule.connectors.sql.dialects.base import Dialect
 from molecule.connectors.sql.dialects.first_rows import FirstRows, Result
 from molecule.connectors.sql.rows import read_rows
 from molecule.data.rows import json_nulls
-from molecule.data.types.field_types import NO_TYPES, FieldTypes, shared_fields
+from molecule.model.types.field_types import NO_TYPES, FieldTypes, shared_fields
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection

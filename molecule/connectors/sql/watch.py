@@ -31,10 +31,10 @@ from molecule.connectors.sql.watched_rows import (
     last_rows,
     stored_names,
 )
-from molecule.data.types import typed_objects
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming.ids import DocumentId
+from molecule.model.types import typed_objects
 from molecule.triggers.messages import key_of, record_to_dead_letters, with_default_order
 from molecule.triggers.polled_records import submit_records
 from molecule.triggers.progress_store import ProgressStore

@@ -25,12 +25,12 @@ from molecule.connectors.sql.rows import table_clause
 from molecule.connectors.sql.schema import column_names
 from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
 from molecule.connectors.support.cursor_values import is_future
-from molecule.data.codec.payload import encode_value
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX
-from molecule.data.types.field_types import NO_TYPES, FieldTypes
+from molecule.model.codec.payload import encode_value
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX
+from molecule.model.types.field_types import NO_TYPES, FieldTypes
 
 if TYPE_CHECKING:
     from sqlalchemy import ColumnElement, TableClause

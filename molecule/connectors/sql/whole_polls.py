@@ -5,7 +5,7 @@ from typing import Final
 
 from molecule.component.data_flow import Extent
 from molecule.connectors.sql.watched_rows import Row, RowSource
-from molecule.data.codec.payload import encode_value
+from molecule.model.codec.payload import encode_value
 from molecule.triggers.batching import BYTES_MAX
 from molecule.triggers.progress_store import ProgressStore
 

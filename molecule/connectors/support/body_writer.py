@@ -2,12 +2,12 @@
 
 from typing import Any
 
-from molecule.data.types.field_types import FieldTypes
 from molecule.formats import writing
 from molecule.formats.binary.layout import BINARY_FORMATS
 from molecule.formats.binary.messages import BinaryMessages
 from molecule.formats.layouts import read_layout
 from molecule.formats.schemas.json_schema import Schema
+from molecule.model.types.field_types import FieldTypes
 
 
 class BodyWriter:

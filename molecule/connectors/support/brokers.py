@@ -16,13 +16,13 @@ from molecule.component.config import Config
 from molecule.component.spec import Field
 from molecule.connectors.support import tls
 from molecule.connectors.support.body_writer import BodyWriter
-from molecule.data.types.field_types import FieldTypes
 from molecule.expression.names import Names
 from molecule.formats.binary.layout import BINARY_FORMATS
 from molecule.formats.records import CHARSETS, FORMATS, MEDIA_TYPES
 from molecule.formats.schema_field import SCHEMA, schema_of
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.field_types import FieldTypes
 
 ADDRESS: Final = {
     "password": Field.credential("Password to log in with."),

@@ -16,8 +16,8 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.spec import Field
 from molecule.connectors.support.cursor_values import NUMBER, TIME
-from molecule.data.codec import payload
 from molecule.definition.syntax import durations
+from molecule.model.codec import payload
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import EffectKey
 

@@ -10,9 +10,9 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain, pairwise
 from typing import Final
 
-from molecule.data.codec import payload
 from molecule.data.lists.row_index import ABSENT, RowIndex
 from molecule.data.lists.row_index import lineage as lineage  # noqa: PLC0414 - part of this API
+from molecule.model.codec import payload
 from molecule.model.document import Batch, Document, DocumentRef, Stored, is_batch
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import Digest, DocumentId

@@ -7,12 +7,12 @@ from typing import Any, Final, Protocol
 from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import NO_TYPES, NOT_NULL, FieldTypes, document_types
-from molecule.data.types.typed_values import Typed, untagged
 from molecule.model.document import Batch
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE, BatchSize
+from molecule.model.types.field_types import NO_TYPES, NOT_NULL, FieldTypes, document_types
+from molecule.model.types.typed_values import Typed, untagged
 
 SHORT_LIST_MAX: Final = DEFAULT_BATCH_SIZE.short_list_max
 BATCH_ROWS: Final = DEFAULT_BATCH_SIZE.rows

@@ -7,12 +7,12 @@ single document whose value is the whole packed list.
 from collections.abc import Iterable
 from typing import Any
 
-from molecule.data.codec import released_types
-from molecule.data.types.field_types import (
-    NO_TYPES,
-)
+from molecule.model.codec import released_types
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
+from molecule.model.types.field_types import (
+    NO_TYPES,
+)
 
 
 def pack_documents(documents: Iterable[Document]) -> list[dict[str, Any]]:

@@ -13,7 +13,7 @@ import orjson
 from molecule.data.rows import arrow_arrays
 from molecule.data.rows.arrow_arrays import Array, pa
 from molecule.data.rows.columns import Column, Kind, Selection
-from molecule.data.types.field_types import nest
+from molecule.model.types.field_types import nest
 
 
 class ArrowColumn(Column):

@@ -12,15 +12,15 @@ from typing import Any, ClassVar, Final
 
 import orjson
 
-from molecule.data.codec import payload
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX
-from molecule.data.types.field_types import (
+from molecule.model.codec import payload
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX
+from molecule.model.types.field_types import (
     is_binary,
     shared_type,
     unnest,
 )
-from molecule.data.types.inference import Values, classify
-from molecule.data.types.typed_values import TypedString, may_hold_types
+from molecule.model.types.inference import Values, classify
+from molecule.model.types.typed_values import TypedString, may_hold_types
 
 _TEXT_TYPES: Final = frozenset({str, type(None)})
 _INTEGER_TYPES: Final = frozenset({int, type(None)})

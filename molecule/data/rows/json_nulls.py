@@ -9,9 +9,9 @@ from collections.abc import Callable, Iterable, Sequence
 from enum import Enum
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json
 from molecule.data.rows.columns import Column
-from molecule.data.types.field_types import NOT_NULL, FieldTypes, not_null
+from molecule.model.codec import lossless_json
+from molecule.model.types.field_types import NOT_NULL, FieldTypes, not_null
 
 
 class _Null(Enum):

@@ -8,8 +8,8 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from functools import partial
 from typing import Final
 
-from molecule.data.codec import payload
 from molecule.data.rows import row_batches
+from molecule.model.codec import payload
 from molecule.model.document import Batch, Document, DocumentRef, count_documents, is_batch
 from molecule.model.naming.ids import DocumentId
 

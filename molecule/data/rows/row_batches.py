@@ -14,19 +14,19 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.data.codec import released_types
 from molecule.data.rows.columns import Column, Kind, Selection
-from molecule.data.types.exact_equality import is_identical
-from molecule.data.types.field_types import (
+from molecule.model.codec import released_types
+from molecule.model.document import Batch, Document
+from molecule.model.errors import DamagedData
+from molecule.model.naming.ids import DocumentId
+from molecule.model.types.exact_equality import is_identical
+from molecule.model.types.field_types import (
     NO_TYPES,
     FieldTypes,
     nest,
     unnest,
 )
-from molecule.data.types.value_matching import has_types, inherited_types
-from molecule.model.document import Batch, Document
-from molecule.model.errors import DamagedData
-from molecule.model.naming.ids import DocumentId
+from molecule.model.types.value_matching import has_types, inherited_types
 
 ARROW_RULES: Final = 9
 """The first rules version in which every node can read batches with Arrow columns."""

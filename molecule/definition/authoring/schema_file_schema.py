@@ -2,9 +2,9 @@
 
 from typing import Any, Final
 
-from molecule.data.types.type_names import TYPE_NAMES
 from molecule.formats.schemas import field_lists
 from molecule.formats.schemas.sources import SOURCES
+from molecule.model.types.type_names import TYPE_NAMES
 
 _JSON_TYPES: Final = {str: "string", bool: "boolean", int: "integer", dict: "object", list: "array"}
 _DESCRIPTIONS: Final = {

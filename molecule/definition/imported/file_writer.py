@@ -9,8 +9,8 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.data.codec import lossless_json
 from molecule.definition.imported.connector_file import ConnectorFile
+from molecule.model.codec import lossless_json
 
 _HEADER: Final = """\
 # Written by `molecule connector import`. A re-import keeps only `source` and `overrides`.

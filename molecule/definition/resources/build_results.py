@@ -13,6 +13,7 @@ from molecule.component.registry import Component
 from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.component.triggering import TRIGGER_PROPERTY, DefaultOrder, Stamp
 from molecule.config import Limits
+from molecule.data.record_journal.journal import key_digest
 from molecule.definition.analysis import own_source, shared_baselines, stored_progress, write_order
 from molecule.definition.analysis.rereads import repeated_removals
 from molecule.definition.process.model import Options, ProcessDefinition, StepNode
@@ -25,7 +26,6 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import Finding, StepError
 from molecule.model.naming.ids import ProcessName, VersionId
-from molecule.model.records.journal import key_digest
 from molecule.model.runtime import version_traits
 from molecule.model.settings.connection_gate_policy import NO_GATE, GatePolicy
 

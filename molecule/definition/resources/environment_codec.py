@@ -12,7 +12,6 @@ import orjson
 
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
 from molecule.definition.resources.build_results import Connection, Environment
 from molecule.definition.resources.connection_and_environment_files import (
     as_node,
@@ -21,6 +20,7 @@ from molecule.definition.resources.connection_and_environment_files import (
 )
 from molecule.definition.syntax.findings import Findings
 from molecule.model.alerting.notification_routes import Route, routes_from_settings
+from molecule.model.codec import lossless_json
 from molecule.model.errors import DamagedData, InvalidProcess, NotFound
 
 

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import yaml
 
-from molecule.data.types.exact_number import ExactNumber
+from molecule.model.types.exact_number import ExactNumber
 
 FLAGS: Final = ("draft_writes", "require_replay")
 """The settings that are only on or off. They are stored only while they are on."""

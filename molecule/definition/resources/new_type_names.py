@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from typing import Final
 
 from molecule.component.sql_columns import DUCKDB_NAMES
-from molecule.data.types import field_types, type_names
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.formats.column_kinds import CELL_KINDS, FIXED_CELL_KINDS
+from molecule.model.types import field_types, type_names
 
 RULES: Final = 10
 WORDS: Final = (b"kind", b"columns", b"date_time")

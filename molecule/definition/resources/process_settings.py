@@ -8,9 +8,9 @@ import hashlib
 from collections.abc import Iterable
 from pathlib import PurePosixPath
 
-from molecule.data.codec import lossless_json
 from molecule.definition.resources import environment_codec
 from molecule.definition.resources.build_results import Environment
+from molecule.model.codec import lossless_json
 
 
 class ProcessSettings:

@@ -7,11 +7,11 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
 from molecule.definition.resources.environment_export import FLAGS, format_environment
 from molecule.definition.syntax import misread_numbers
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, load
+from molecule.model.codec import lossless_json
 
 Tree = dict[str, Any]
 KeyPath = tuple[str, ...]

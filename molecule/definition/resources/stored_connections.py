@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 
 RULES: Final = 8
 """The first rules version whose nodes keep these files when they apply a repository."""

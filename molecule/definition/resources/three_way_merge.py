@@ -16,11 +16,11 @@ from typing import Any, Final, NamedTuple
 import orjson
 
 from molecule.component.contract import Table
-from molecule.data.codec import lossless_json
 from molecule.definition.resources import settings_tree
 from molecule.definition.resources.lookup_tables import read_table
 from molecule.definition.resources.settings_tree import KeyPath, Tree
 from molecule.definition.syntax.findings import Findings
+from molecule.model.codec import lossless_json
 from molecule.model.encoding import unified_diff
 from molecule.model.operations.deployments import Side
 

@@ -9,11 +9,11 @@ from typing import Any, Protocol, runtime_checkable
 from molecule.component.config import Config
 from molecule.component.purposes import Purpose
 from molecule.component.spec import ValueSchema
-from molecule.data.types.shapes import UNKNOWN, Shape
 from molecule.definition.process.model import StepNode, TriggerNode
 from molecule.formats.schema_field import record_shape
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.json_schema_reader import from_json_schema
+from molecule.model.types.shapes import UNKNOWN, Shape
 
 
 def schema_of(config: Config, field: str = "schema") -> Schema | None:

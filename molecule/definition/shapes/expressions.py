@@ -3,8 +3,6 @@
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
-from molecule.data.types.field_types import Family
-from molecule.data.types.shapes import UNKNOWN, Kind, Shape, list_of, scalar
 from molecule.definition.shapes import inferred, problems
 from molecule.definition.shapes.inferred import (
     BOOLEAN,
@@ -21,6 +19,8 @@ from molecule.definition.shapes.inferred import (
 from molecule.definition.shapes.problems import Excerpt
 from molecule.expression import source_tree
 from molecule.expression.source_tree import Form, Term
+from molecule.model.types.field_types import Family
+from molecule.model.types.shapes import UNKNOWN, Kind, Shape, list_of, scalar
 
 Report = Callable[[str, str, Excerpt], None]
 """Receives a mistake, a hint and the piece of the expression."""

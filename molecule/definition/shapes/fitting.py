@@ -3,15 +3,15 @@
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from molecule.data.types import field_types
-from molecule.data.types.field_types import Family
-from molecule.data.types.shapes import Kind, Shape
 from molecule.definition.shapes import problems
 from molecule.definition.shapes.inferred import Mark, is_many, item_of
 from molecule.formats.schemas import scalars
 from molecule.formats.schemas.conforming import Conformer
 from molecule.formats.schemas.field_lists import type_name
 from molecule.formats.schemas.mismatch import show
+from molecule.model.types import field_types
+from molecule.model.types.field_types import Family
+from molecule.model.types.shapes import Kind, Shape
 
 _DEPTH_MAX: Final = 32
 _FLOAT_DIGITS: Final = 15

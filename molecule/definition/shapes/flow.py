@@ -7,7 +7,6 @@ from typing import Final
 
 from molecule.component.contract import Table
 from molecule.component.purposes import Purpose, Store
-from molecule.data.types.shapes import UNKNOWN, Shape, list_of
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import (
     OnError,
@@ -23,6 +22,7 @@ from molecule.definition.shapes.inferred import record, with_field, with_fields
 from molecule.definition.shapes.problems import Problem
 from molecule.definition.shapes.settings import Documents, Settings
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.shapes import UNKNOWN, Shape, list_of
 
 _REGROUPING: Final = (Purpose.UNPACK, Purpose.MATCH, Purpose.SUMMARISE, Purpose.PACK)
 _OK: Final = 200

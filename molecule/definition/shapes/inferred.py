@@ -9,9 +9,9 @@ from enum import StrEnum
 from functools import reduce
 from typing import Any, Final
 
-from molecule.data.types import field_types
-from molecule.data.types.field_types import Family
-from molecule.data.types.shapes import UNKNOWN, Kind, Shape, list_of, object_of, scalar
+from molecule.model.types import field_types
+from molecule.model.types.field_types import Family
+from molecule.model.types.shapes import UNKNOWN, Kind, Shape, list_of, object_of, scalar
 
 _UNION_DEPTH_MAX: Final = 16
 _NARROWED_DEPTH_MAX: Final = 6

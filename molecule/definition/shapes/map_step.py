@@ -3,12 +3,12 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from molecule.data.types.shapes import UNKNOWN, Kind, Shape
 from molecule.definition.shapes import declared, inferred, problems
 from molecule.definition.shapes.inferred import Mark
 from molecule.definition.shapes.problems import Keys
 from molecule.definition.shapes.settings import Settings
 from molecule.expression.expression import Expressions, Nested
+from molecule.model.types.shapes import UNKNOWN, Kind, Shape
 
 
 def output(settings: Settings, types: Mapping[str, Shape]) -> Shape:

@@ -7,7 +7,6 @@ from typing import Any, NamedTuple
 
 from molecule.component.config import Config
 from molecule.component.sort_key import SortKey
-from molecule.data.types.shapes import UNKNOWN, Kind, Shape, list_of
 from molecule.definition.process.model import SourceLocation
 from molecule.definition.shapes import expressions, fitting, inferred
 from molecule.definition.shapes.problems import (
@@ -20,6 +19,7 @@ from molecule.definition.shapes.problems import (
 )
 from molecule.expression.expression import Expression, Expressions, Nested
 from molecule.expression.template import StringTemplate, Template
+from molecule.model.types.shapes import UNKNOWN, Kind, Shape, list_of
 
 
 class Documents(NamedTuple):

@@ -10,7 +10,6 @@ from typing import Final
 
 from molecule.component.data_flow import Records
 from molecule.component.purposes import Purpose
-from molecule.data.types.shapes import UNKNOWN
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.field_checks import FieldCheck, FieldRead, FieldSource, SourceKind
 from molecule.definition.process.model import (
@@ -26,6 +25,7 @@ from molecule.definition.shapes import flow
 from molecule.expression.compiled.syntax import DOCUMENT
 from molecule.expression.field_paths import FieldPath, Need, paths_read
 from molecule.model.records.tally import Role
+from molecule.model.types.shapes import UNKNOWN
 
 _TABLE_FORMATS: Final = ("csv", "excel", "parquet")
 

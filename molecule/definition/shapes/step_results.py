@@ -5,8 +5,6 @@ from typing import Final
 
 from molecule.component.contract import Table
 from molecule.component.purposes import Purpose
-from molecule.data.types.field_types import Family
-from molecule.data.types.shapes import UNKNOWN, Kind, Shape, list_of
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import StepNode
 from molecule.definition.shapes import declared, inferred, map_step
@@ -15,6 +13,8 @@ from molecule.definition.shapes.problems import Keys
 from molecule.definition.shapes.settings import Settings
 from molecule.expression.template import StringTemplate
 from molecule.formats.schemas import field_lists
+from molecule.model.types.field_types import Family
+from molecule.model.types.shapes import UNKNOWN, Kind, Shape, list_of
 
 _CONTENT_FIELDS: Final = ("content", "body")
 

@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from decimal import Decimal
 from typing import Final
 
-from molecule.data.types.exact_number import ExactNumber, exact_fraction
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
+from molecule.model.types.exact_number import ExactNumber, exact_fraction
 
 _CODE: Final = re.compile(r"\+[0-9]+|-?0[0-9]+")
 _PLAIN_FRACTION: Final = re.compile(r"-?(?:0|[1-9][0-9]*)\.[0-9]+")

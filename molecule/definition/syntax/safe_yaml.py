@@ -17,8 +17,8 @@ from typing import Any, Final, Literal
 import yaml
 
 from molecule.config import Limits
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX, exact_integer
 from molecule.definition.syntax.findings import Findings
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX, exact_integer
 
 Kind = Literal["map", "list", "scalar"]
 

@@ -13,18 +13,18 @@ import orjson
 
 from molecule.component.contract import CallContext, Reply
 from molecule.component.structure import StructuredRead
-from molecule.data.codec import lossless_json
 from molecule.data.lists.list_builder import ListBuilder
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import (
-    NO_TYPES,
-    FieldTypes,
-)
 from molecule.design.live.connections import DraftConnections
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest
+from molecule.model.codec import lossless_json
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.types.field_types import (
+    NO_TYPES,
+    FieldTypes,
+)
 from molecule.rehearsal.mock_targets import REPEAT_LAST, readable
 
 DOCUMENTS_MAX: Final = 100

@@ -10,10 +10,10 @@ from dataclasses import dataclass
 from typing import Any, Final, Self
 
 from molecule.component.config import Config
-from molecule.data.codec import lossless_json, payload
 from molecule.definition.resources import destinations
 from molecule.definition.resources.build_results import Connection
 from molecule.engine.protocol.instructions import PerformRequest
+from molecule.model.codec import lossless_json, payload
 from molecule.model.errors import InvalidInput
 from molecule.rehearsal.mock_targets import readable
 

@@ -7,14 +7,14 @@ from typing import Any, Final
 from molecule.boomi import export_reader, profiles
 from molecule.boomi.profile_model import Node, Profile
 from molecule.boomi.translation import UntranslatableError
-from molecule.data.types import shapes
-from molecule.data.types.field_types import Family
-from molecule.data.types.shapes import Shape
 from molecule.definition.imported import file_writer
 from molecule.design.schemas.inputs import ImportRequest, Translation, choose
 from molecule.formats.schemas import field_lists
 from molecule.formats.schemas.sources import FOLDER
 from molecule.model.errors import InvalidConfig
+from molecule.model.types import shapes
+from molecule.model.types.field_types import Family
+from molecule.model.types.shapes import Shape
 
 _DATES: Final = {"yyyy-MM-dd": Family.DATE, "yyyy-MM-dd'T'HH:mm:ss": Family.TIMESTAMP}
 _XML_NAMESPACE: Final = "http://www.w3.org/XML/1998/namespace"

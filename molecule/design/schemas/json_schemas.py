@@ -10,12 +10,12 @@ import orjson
 
 from molecule.component.imported_api import Description
 from molecule.connectors.openapi.documents import Documents, Node
-from molecule.data.codec import lossless_json
 from molecule.design.schemas.inputs import ImportRequest, Translation, choose
 from molecule.formats.schemas import shape_limits
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.json_schema_reader import from_json_schema
 from molecule.formats.schemas.sources import FOLDER
+from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidConfig
 
 _SCHEMA_MAPS: Final = ("properties", "patternProperties", "dependentSchemas", "dependencies")

@@ -6,10 +6,6 @@ from collections.abc import Sequence
 from itertools import islice
 from typing import Any, Final
 
-from molecule.data.types import shapes
-from molecule.data.types.field_types import Family, have_form
-from molecule.data.types.inference import InferenceTable, Values, classify, infer
-from molecule.data.types.shapes import Shape
 from molecule.design.schemas.inputs import ImportRequest, Translation
 from molecule.design.schemas.xml_samples import shape_of_xml
 from molecule.formats.preview import Preview, Settings, Source, read_values
@@ -18,6 +14,10 @@ from molecule.formats.schemas import field_lists, shape_limits
 from molecule.formats.schemas.mismatch import show
 from molecule.formats.schemas.sources import FOLDER
 from molecule.model.errors import InvalidConfig
+from molecule.model.types import shapes
+from molecule.model.types.field_types import Family, have_form
+from molecule.model.types.inference import InferenceTable, Values, classify, infer
+from molecule.model.types.shapes import Shape
 
 _RECORDS_MAX: Final = 5_000
 _MAJORITY: Final = 2 / 3

@@ -5,12 +5,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
-from molecule.data.types import field_types, shapes
-from molecule.data.types.field_types import Family
-from molecule.data.types.shapes import Shape
 from molecule.design.schemas.inputs import Translation
 from molecule.formats.schemas import field_lists
 from molecule.model.errors import InvalidConfig
+from molecule.model.types import field_types, shapes
+from molecule.model.types.field_types import Family
+from molecule.model.types.shapes import Shape
 
 _VENDOR_TYPES: Final = {
     Family.TEXT: r"n?(var)?char2?|(n|tiny|medium|long|ci)text|n?clob|enum|xml",

@@ -6,12 +6,12 @@ from dataclasses import dataclass, replace
 from graphlib import CycleError, TopologicalSorter
 from typing import Any
 
-from molecule.data.types.shapes import Shape, list_of, object_of
 from molecule.formats.schemas import shape_limits
 from molecule.formats.xml.documents import InvalidXml, decode_xml, parse_xml
 from molecule.formats.xml.names import TEXT, import_etree
 from molecule.formats.xml.xsd.model import XSI, local_name, namespace_of
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.shapes import Shape, list_of, object_of
 
 InferScalar = Callable[[Sequence[str], tuple[str, ...]], Shape]
 """Returns the shape of the texts at a path."""

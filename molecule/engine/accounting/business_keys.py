@@ -13,6 +13,8 @@ from itertools import groupby
 from typing import Any
 
 from molecule.component.triggering import TRIGGER_PROPERTY
+from molecule.data.record_journal.id_lists import IdList
+from molecule.data.record_journal.journal import ALL_RECORDS, Heading, Kind, Mark, key_digests
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import StepFlow
 from molecule.engine.accounting import entries
@@ -22,8 +24,6 @@ from molecule.expression.field_usage import field_usage
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.errors import StepError
-from molecule.model.records.id_lists import IdList
-from molecule.model.records.journal import ALL_RECORDS, Heading, Kind, Mark, key_digests
 from molecule.model.records.tally import Role
 
 Key = Expression | str

@@ -4,12 +4,12 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
 from typing import Final
 
+from molecule.data.record_journal.id_lists import IdList
+from molecule.data.record_journal.journal import Heading, Kind, Mark
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import StepFlow
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, is_batch
-from molecule.model.records.id_lists import IdList
-from molecule.model.records.journal import Heading, Kind, Mark
 from molecule.model.records.tally import Role
 
 _PLAIN_DOCUMENTS_MAX: Final = 2_000

@@ -3,12 +3,12 @@
 from collections.abc import Sequence as SequenceOf
 
 from molecule.component.failed_records import RecordBlock
+from molecule.data.record_journal.journal import Kind, Mark
 from molecule.definition.process.model import StepNode
 from molecule.engine.accounting import business_keys, entries
 from molecule.engine.state.frames import Effects, Scope, Sequence, Try
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, count_documents
-from molecule.model.records.journal import Kind, Mark
 
 
 def on_error(run: Run, sequence: Sequence, document: Document, kind: Kind, code: str) -> None:

@@ -10,6 +10,8 @@ from operator import not_
 from molecule.component.batches.mapping import keys_and_errors
 from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.row_index import lineage
+from molecule.data.record_journal.id_lists import IdList
+from molecule.data.record_journal.journal import Heading, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import StepFlow, StepNode
 from molecule.engine.accounting import entries
@@ -18,8 +20,6 @@ from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId
-from molecule.model.records.id_lists import IdList
-from molecule.model.records.journal import Heading, Kind
 
 
 def record_missing(

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import takewhile
 
+from molecule.data.record_journal.journal import Heading, Kind, Mark, key_digests
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import StepFlow, StepNode
@@ -12,7 +13,6 @@ from molecule.engine.accounting.business_keys import Key
 from molecule.engine.state.run_state import Run
 from molecule.expression.field_usage import field_usage
 from molecule.model.document import Document, count_documents
-from molecule.model.records.journal import Heading, Kind, Mark, key_digests
 from molecule.model.records.tally import Role
 
 

@@ -2,11 +2,11 @@
 
 import hashlib
 
-from molecule.data.codec import payload
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import StepNote
 from molecule.engine.state.frames import Effects, Paused, Running, Streamed
 from molecule.engine.state.run_state import Run
+from molecule.model.codec import payload
 from molecule.model.document import Stored
 
 

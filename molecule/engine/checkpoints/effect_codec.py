@@ -10,18 +10,18 @@ from dataclasses import replace
 from typing import Any
 
 from molecule.component.contract import Request
-from molecule.data.codec import payload, type_tags
 from molecule.data.lists.document_lists import Block, DocumentList, block_of
-from molecule.data.types.field_types import nest, unnest
-from molecule.data.types.typed_values import may_hold_types
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.outage_waits import LoginPause, OutageWait
 from molecule.engine.state.frames import Batching, Effects, Joint, Pages, Sequence
+from molecule.model.codec import payload, type_tags
 from molecule.model.document import is_batch
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.execution_states import WaitReason
+from molecule.model.types.field_types import nest, unnest
+from molecule.model.types.typed_values import may_hold_types
 
 
 def encode(

@@ -8,7 +8,6 @@ from collections.abc import Mapping
 from typing import Any
 
 from molecule.component.contract import Request
-from molecule.data.codec import lossless_json, payload
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import StepNode
 from molecule.engine.checkpoints import effect_codec, paused_codec, running_codec, stream_codec
@@ -31,6 +30,7 @@ from molecule.engine.state.frames import (
 )
 from molecule.engine.state.parents import Parents
 from molecule.engine.state.run_state import Run
+from molecule.model.codec import lossless_json, payload
 from molecule.model.document import Document
 from molecule.model.errors import DamagedData
 from molecule.model.naming.ids import Digest, DocumentId

@@ -14,7 +14,6 @@ from typing import Any, Final
 import orjson
 
 from molecule.component.contract import Request
-from molecule.data.codec import lossless_json
 from molecule.data.lists.document_lists import Block, DocumentList
 from molecule.engine.checkpoints import effect_codec, paused_codec, running_codec, stream_codec
 from molecule.engine.checkpoints.frame_decoder import FrameDecoder
@@ -44,6 +43,7 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.parents import Parents
 from molecule.engine.state.run_state import Run
 from molecule.engine.state.written_files import WrittenFiles
+from molecule.model.codec import lossless_json
 from molecule.model.document import Document, DocumentRef
 from molecule.model.encoding import delayed_requests, load_progress, quoted_secrets
 from molecule.model.encoding.delayed_requests import DelayedRequest

@@ -9,14 +9,14 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from molecule.data.lists.document_lists import DocumentList
-from molecule.data.types import typed_objects
-from molecule.data.types.typed_values import tagged
 from molecule.engine.state.execution_variables import ExecutionVariables, Phase
 from molecule.engine.state.frames import NO_DOCUMENT, Effects, Running, Sequence
 from molecule.expression.nothing import NOTHING
 from molecule.expression.state.indexed_cache import CacheLog, IndexedCache
 from molecule.expression.state.shared_state import UNKNOWN, SharedState
 from molecule.model.document import Document
+from molecule.model.types import typed_objects
+from molecule.model.types.typed_values import tagged
 
 
 class VariableEncoder:

@@ -15,6 +15,7 @@ from molecule.data.lists.document_lists import (
     lineage,
 )
 from molecule.data.lists.list_operations import are_same_batches
+from molecule.data.record_journal.journal import Kind
 from molecule.definition.process.model import OnError, OutputMode, StepNode
 from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
@@ -53,7 +54,6 @@ from molecule.engine.state.run_state import Run
 from molecule.engine.windowing import windows
 from molecule.engine.windowing.continuations import must_defer
 from molecule.model.document import count_documents
-from molecule.model.records.journal import Kind
 
 
 def start(

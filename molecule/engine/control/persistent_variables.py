@@ -9,8 +9,6 @@ Invariant: saving starts only when the execution would otherwise complete.
 from collections.abc import Iterable
 
 from molecule.data.lists.document_lists import DocumentList
-from molecule.data.types import typed_objects
-from molecule.data.types.typed_values import unwrapped
 from molecule.engine.flow import compensation, redriven_variables, undelivered_rows
 from molecule.engine.state.execution_variables import ExecutionVariables, Phase
 from molecule.engine.state.frames import Sequence
@@ -18,6 +16,8 @@ from molecule.engine.state.parents import Parents
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
+from molecule.model.types import typed_objects
+from molecule.model.types.typed_values import unwrapped
 
 
 def start_loading(run: Run) -> bool:

@@ -8,13 +8,13 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from molecule.data.lists.document_lists import DocumentList, ancestor
-from molecule.data.types.typed_values import object_of
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Try
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, as_result
 from molecule.model.effect import ErrorClass
+from molecule.model.types.typed_values import object_of
 
 
 def into_field(node: StepNode) -> str:

@@ -15,9 +15,6 @@ from itertools import islice
 from typing import Any, Final, TypeGuard
 
 from molecule.data.lists.document_lists import DocumentList, lineage
-from molecule.data.types.exact_equality import is_identical
-from molecule.data.types.field_types import NO_TYPES, FieldTypes
-from molecule.data.types.typed_values import as_one, tagged
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import (
@@ -39,6 +36,9 @@ from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.records.record_keys import Ending, RecordOutcome
+from molecule.model.types.exact_equality import is_identical
+from molecule.model.types.field_types import NO_TYPES, FieldTypes
+from molecule.model.types.typed_values import as_one, tagged
 
 _OPEN: Final = (Stage.PERFORMING, Stage.VERIFYING, Stage.IN_DOUBT)
 

@@ -3,12 +3,12 @@
 from collections.abc import Iterable
 from typing import Final
 
-from molecule.data.codec import payload
 from molecule.engine.flow import redriven_variables, step_contexts
 from molecule.engine.state.execution_variables import DEAD_LETTER_PROPERTY
 from molecule.engine.state.frames import Sequence
 from molecule.engine.state.run_state import Run
 from molecule.expression.names import NOT_KEPT
+from molecule.model.codec import payload
 from molecule.model.document import Document, Stored
 from molecule.model.effect import RENEWAL_PROPERTY
 from molecule.model.naming.ids import DocumentId

@@ -5,13 +5,13 @@ from functools import partial
 from itertools import count
 
 from molecule.component.failed_records import BAD_RECORD
-from molecule.data.types import typed_objects
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.failures import Failure, encode_response
 from molecule.engine.state.run_state import Run
 from molecule.formats.reported_rows import ROW_PROPERTY, UNREAD_PROPERTY, FileRows
 from molecule.model.document import Document, is_batch
 from molecule.model.effect import ErrorClass
+from molecule.model.types import typed_objects
 
 
 def locate(parent: Document, valid: Iterator[Document], rows: FileRows) -> Iterator[Document]:

@@ -2,6 +2,7 @@
 
 from molecule.data.lists import packed_lists
 from molecule.data.lists.document_lists import DocumentList
+from molecule.data.record_journal.journal import Kind, Mark
 from molecule.definition.process.model import StepFlow, StepNode
 from molecule.engine.accounting import business_keys, entries, list_changes, removals
 from molecule.engine.flow import selection, step_contexts
@@ -10,7 +11,6 @@ from molecule.engine.state.run_state import Run
 from molecule.formats.streaming_split import Parts
 from molecule.model.document import Document, count_documents
 from molecule.model.records import field_counts
-from molecule.model.records.journal import Kind, Mark
 from molecule.model.records.tally import Role
 
 _COUNTED_BY_REQUEST = (Role.SOURCE, Role.TARGET, Role.UNDO)

@@ -12,13 +12,7 @@ from molecule.component import failed_records
 from molecule.component.contract import FailedRecord, Reply
 from molecule.component.http_response import Answer
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.data.types import typed_objects
-from molecule.data.types.field_types import (
-    NO_TYPES,
-    FieldTypes,
-)
-from molecule.data.types.typed_values import Typed, as_one
-from molecule.data.types.value_matching import stored_type
+from molecule.data.record_journal.journal import Kind
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.flow import (
@@ -41,7 +35,13 @@ from molecule.formats.streaming_split import Parts
 from molecule.model.document import Batch, Document, Stored, as_result
 from molecule.model.effect import ErrorClass
 from molecule.model.naming.ids import DocumentId
-from molecule.model.records.journal import Kind
+from molecule.model.types import typed_objects
+from molecule.model.types.field_types import (
+    NO_TYPES,
+    FieldTypes,
+)
+from molecule.model.types.typed_values import Typed, as_one
+from molecule.model.types.value_matching import stored_type
 
 ANSWERED = "the caller has already received a response, so this one is ignored"
 _HANDLED_AS = {OnError.CONTINUE: Kind.CONTINUED, OnError.DROP: Kind.DROPPED}

@@ -5,13 +5,13 @@ from collections.abc import Collection
 from molecule.component.contract import Reply
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import NO_TYPES, FieldTypes, nest
 from molecule.definition.process.model import OutputMode
 from molecule.engine.flow import selection, step_outcomes
 from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 from molecule.model.errors import BrokenInvariant
+from molecule.model.types.field_types import NO_TYPES, FieldTypes, nest
 
 
 def with_results(run: Run, frame: Effects, rows: Rows, reply: Reply) -> Rows:

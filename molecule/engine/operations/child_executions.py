@@ -13,7 +13,6 @@ from itertools import islice
 from typing import Final
 
 from molecule.component.clients.dispatch_client import ExecutionStarted
-from molecule.data.codec import payload
 from molecule.data.lists.document_lists import DocumentList, lineage
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import early_return, step_contexts, step_outcomes
@@ -35,6 +34,7 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.parents import Parents
 from molecule.engine.state.pending_document import Pending
 from molecule.engine.state.run_state import ParentContext, Run
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.effect import REWRITE_MARK, ErrorClass
 from molecule.model.encoding import quoted_secrets

@@ -11,7 +11,6 @@ from typing import Any, Final
 
 from molecule.data.lists.document_lists import DocumentList, ancestor
 from molecule.data.rows.long_results import SUMMARY_MEDIA_TYPE
-from molecule.data.types.typed_values import tagged
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.events import StoredSignal
 from molecule.engine.protocol.failures import Failure
@@ -21,6 +20,7 @@ from molecule.engine.state.pending_document import Pending
 from molecule.model.effect import ErrorClass
 from molecule.model.naming import completion_signals
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.types.typed_values import tagged
 
 PURGED: Final = "result_purged"
 TOO_LARGE: Final = "result_too_large"

@@ -19,11 +19,7 @@ from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.clients.queue_clients import ComparedList, TakenItems
 from molecule.component.contract import Reply, Request
 from molecule.component.paging import page_key
-from molecule.data.codec import payload
-from molecule.data.types.field_types import (
-    NO_TYPES,
-    FieldTypes,
-)
+from molecule.data.record_journal.journal import Kind
 from molecule.definition.process.model import OnError, OutputMode
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.accounting import timeline
@@ -90,11 +86,15 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.run_state import Run
 from molecule.engine.windowing import progress, windows
 from molecule.formats.reported_rows import LocatedReply
+from molecule.model.codec import payload
 from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import PARTIAL_CODES, Effect, ErrorClass
-from molecule.model.records.journal import Kind
 from molecule.model.records.record_keys import Ending, Refusal, Verdict
 from molecule.model.runtime.execution_states import WaitReason
+from molecule.model.types.field_types import (
+    NO_TYPES,
+    FieldTypes,
+)
 
 _DETAIL_LENGTH_MAX = 1_000
 _WARNING = "; warning: "

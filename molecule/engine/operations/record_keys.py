@@ -3,8 +3,6 @@
 from typing import Any, Final
 
 from molecule.component.contract import Reply
-from molecule.data.codec import payload
-from molecule.data.types.field_types import FieldTypes
 from molecule.definition.process.model import OncePer, OutputMode
 from molecule.engine.flow import record_marks, step_contexts
 from molecule.engine.protocol import failures
@@ -13,6 +11,7 @@ from molecule.engine.recovery import refused_items
 from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
 from molecule.expression.expression import data_error
+from molecule.model.codec import payload
 from molecule.model.document import Document, Stored
 from molecule.model.encoding.key_sets import digest
 from molecule.model.errors import StepError
@@ -23,6 +22,7 @@ from molecule.model.records.record_keys import (
     RecordKey,
     RecordOutcome,
 )
+from molecule.model.types.field_types import FieldTypes
 
 _SHARE_OF_ENTRY: Final = 4
 """The results of one commit may fill the maximum size of a log entry divided by this number."""

@@ -5,6 +5,7 @@ from typing import Any
 
 from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.contract import Receipt, Reply
+from molecule.data.record_journal.journal import Heading, Kind
 from molecule.definition.process.model import StepFlow
 from molecule.engine.accounting import entries
 from molecule.engine.flow import selection, step_accounting
@@ -12,7 +13,6 @@ from molecule.engine.recovery import repeated_changes
 from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, count_documents
-from molecule.model.records.journal import Heading, Kind
 from molecule.model.records.tally import REWRITTEN, SYNC_RUNS, Role
 
 

@@ -3,13 +3,13 @@
 from collections import defaultdict
 from functools import partial
 
+from molecule.data.record_journal.id_lists import IdList
+from molecule.data.record_journal.journal import Heading, Kind, Mark, key_digests
 from molecule.engine.accounting import entries
 from molecule.engine.protocol.events import RecordsSynced
 from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
 from molecule.engine.windowing import progress
-from molecule.model.records.id_lists import IdList
-from molecule.model.records.journal import Heading, Kind, Mark, key_digests
 from molecule.model.records.tally import SYNCED
 from molecule.model.sync.writes import SyncedWrite
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from molecule.component.batches.contract import refused_rows
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.effect import PARTIAL_CODES, Blame, ErrorClass, names_of_error
 from molecule.model.errors import StepError
 from molecule.model.runtime import error_details

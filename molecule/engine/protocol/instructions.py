@@ -14,6 +14,7 @@ from molecule.component.contract import Request, StepContext, Table
 from molecule.component.failed_records import RecordBlock
 from molecule.component.http_response import Answer
 from molecule.data.lists.list_writer import BatchAccess
+from molecule.data.record_journal.journal import JournalPart
 from molecule.definition.process.model import RowSource, StepNode
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.held_progress import HeldProgress
@@ -23,7 +24,6 @@ from molecule.formats.streaming_split import Cursor
 from molecule.model.document import Document, DocumentRef, count_documents
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import Digest, EffectKey, SignalId
-from molecule.model.records.journal import JournalPart
 from molecule.model.records.record_keys import RecordKey, RecordOutcome
 from molecule.model.runtime.execution_states import ExecutionState
 

@@ -11,6 +11,7 @@ from functools import partial
 from typing import Final
 
 from molecule.data.lists.packed_lists import packed_id
+from molecule.data.record_journal.journal import Kind
 from molecule.definition.process.model import ChangeReceiver, StepNode
 from molecule.engine.accounting import entries
 from molecule.engine.accounting import failures as failure_accounting
@@ -22,7 +23,6 @@ from molecule.model.document import Document, is_batch
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding import sent_changes
 from molecule.model.encoding.sent_changes import ALL, Changes
-from molecule.model.records.journal import Kind
 
 MAY_REPEAT: Final = "change_may_repeat"
 REVERTED: Final = "change_reverted"

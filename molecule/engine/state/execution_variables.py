@@ -6,13 +6,13 @@ from dataclasses import replace
 from enum import StrEnum
 from typing import Any, Final
 
-from molecule.data.codec import payload
 from molecule.data.lists.document_lists import DocumentList
-from molecule.data.types import typed_objects
 from molecule.definition.process.model import StateDefinition, StepNode
 from molecule.engine.state.frames import Sequence
 from molecule.expression.state.shared_state import UNKNOWN, SharedState
+from molecule.model.codec import payload
 from molecule.model.document import Document
+from molecule.model.types import typed_objects
 
 DEAD_LETTER_PROPERTY: Final = "$variables"
 _DEAD_LETTER_BYTES_PER_ATTEMPT_MAX: Final = 32 * 1024 * 1024

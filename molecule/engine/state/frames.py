@@ -22,9 +22,6 @@ from molecule.component.child_execution import PART
 from molecule.component.contract import FailedRecord, Request
 from molecule.data.lists.document_lists import Block as EncodedBlock
 from molecule.data.lists.document_lists import DocumentList
-from molecule.data.types.field_types import (
-    FieldTypes,
-)
 from molecule.definition.process.model import StepNode
 from molecule.engine.protocol.events import Outcome
 from molecule.engine.protocol.failures import Failure
@@ -40,6 +37,9 @@ from molecule.model.effect import Effect
 from molecule.model.naming.ids import DocumentId, EffectKey
 from molecule.model.records.record_keys import RecordKey
 from molecule.model.runtime.execution_states import WaitReason
+from molecule.model.types.field_types import (
+    FieldTypes,
+)
 
 NO_KEY: Final = EffectKey("")
 NO_DOCUMENT: Final = DocumentId("")

@@ -4,10 +4,10 @@ from bisect import bisect_right
 from functools import lru_cache
 from typing import Final
 
-from molecule.data.codec import payload
 from molecule.data.lists.row_index import ABSENT, RowIndex
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
+from molecule.model.codec import payload
 from molecule.model.document import Document
 
 _CHUNK_ROWS: Final = 64

@@ -5,11 +5,11 @@ from dataclasses import replace
 
 from molecule.data.lists.document_lists import DocumentList, lineage
 from molecule.data.lists.list_writer import BatchAccess
-from molecule.data.types.exact_equality import is_identical
-from molecule.data.types.typed_values import tagged
 from molecule.engine.state.packed_documents import PackedDocuments
 from molecule.model.document import Document, is_batch
 from molecule.model.naming.ids import DocumentId
+from molecule.model.types.exact_equality import is_identical
+from molecule.model.types.typed_values import tagged
 
 
 class Parents:

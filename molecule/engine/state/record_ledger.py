@@ -5,8 +5,8 @@ from typing import Any
 
 import orjson
 
+from molecule.data.record_journal.journal import JournalWriter
 from molecule.definition.process.model import RecordFlow
-from molecule.model.records.journal import JournalWriter
 from molecule.model.records.tally import REWRITTEN, RUNNING
 
 

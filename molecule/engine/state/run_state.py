@@ -17,6 +17,7 @@ from molecule.component.http_response import Answer
 from molecule.config import Limits
 from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.list_operations import IN_MEMORY, Lists
+from molecule.data.record_journal.journal import JournalWriter
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.protocol.events import OpenIntent, StoredSignal
@@ -60,7 +61,6 @@ from molecule.model.effect import COMPENSATION_PREFIX, ErrorClass
 from molecule.model.encoding.load_progress import LoadProgress
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import DocumentId, EffectKey, ExecutionId, SignalId
-from molecule.model.records.journal import JournalWriter
 from molecule.model.records.record_keys import RecordOutcome, Refusal
 from molecule.model.runtime import document_samples, failed_steps
 from molecule.model.runtime.execution_states import WaitReason

@@ -8,7 +8,6 @@ from functools import cached_property
 from typing import Any, Final
 
 from molecule.data.rows.columns import Column, Kind
-from molecule.data.types.typed_values import plain
 from molecule.expression.backend import EvaluationLimits, Program
 from molecule.expression.columns import Columns
 from molecule.expression.compiled import functions, syntax
@@ -40,6 +39,7 @@ from molecule.expression.nothing import NOTHING
 from molecule.expression.precision.numeric_order import ORDERS
 from molecule.expression.script_function import ScriptCall
 from molecule.model.errors import StepError
+from molecule.model.types.typed_values import plain
 
 RUNS_BEFORE_COMPILING: Final = 32
 """Compiling costs about as much as interpreting an expression this many times."""

@@ -16,8 +16,8 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX
 from molecule.expression.nothing import NOTHING, Nothing
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX
 
 Types = frozenset[type]
 

@@ -18,10 +18,10 @@ from contextvars import ContextVar
 from decimal import Decimal
 from typing import Any, Final
 
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
-from molecule.data.types.typed_values import plain
 from molecule.expression.backend import ExpressionError
 from molecule.model.errors import StepError
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
+from molecule.model.types.typed_values import plain
 
 FOUND: Final = "long_number"
 """The code of the internal error that restarts an evaluation with `evaluate`."""

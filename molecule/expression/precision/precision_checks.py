@@ -11,9 +11,9 @@ from typing import Final
 
 import orjson
 
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX
 from molecule.expression.custom_function import Function, function_error
 from molecule.expression.tokenizer import Token
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX
 
 _LONG: Final = re.compile(r"[0-9][0-9.]{15}")
 """Matches a number of 16 or more characters, which may have too many digits for a float."""

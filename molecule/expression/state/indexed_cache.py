@@ -8,10 +8,10 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from molecule.data.codec import payload
-from molecule.data.types.typed_values import may_hold_types
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
+from molecule.model.types.typed_values import may_hold_types
 
 Key = tuple[str, ...]
 _NO_ID: Final = DocumentId("")

@@ -9,15 +9,15 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from molecule.config import Limits
-from molecule.data.codec import payload
-from molecule.data.types import typed_objects
-from molecule.data.types.field_types import NO_TYPES, FieldTypes
 from molecule.expression.nothing import NOTHING
 from molecule.expression.state import indexed_cache
 from molecule.expression.state.indexed_cache import IndexedCache, Key
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.types import typed_objects
+from molecule.model.types.field_types import NO_TYPES, FieldTypes
 
 VARIABLES_FEATURE: Final = "$variables"
 """The name under which a version with variables or caches requires them of the cluster."""

@@ -12,13 +12,13 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.data.types.exact_number import ExactNumber
-from molecule.data.types.field_types import BINARY, Family, item_type, nest, parse, unnest
-from molecule.data.types.typed_values import list_of, may_hold_types, unwrapped
 from molecule.expression.compiled.values import SCALAR
 from molecule.expression.json_text import to_text
 from molecule.expression.nothing import NOTHING
 from molecule.expression.precision import long_numbers
+from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.field_types import BINARY, Family, item_type, nest, parse, unnest
+from molecule.model.types.typed_values import list_of, may_hold_types, unwrapped
 
 PREFIX: Final = "\ufdd0"
 """Unicode reserves this noncharacter for a program's internal use."""

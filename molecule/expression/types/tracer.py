@@ -11,16 +11,6 @@ from dataclasses import replace
 from functools import cached_property
 from typing import Any
 
-from molecule.data.types.field_types import (
-    Family,
-    item_type,
-    list_type,
-    nest,
-    parse,
-    unnest,
-)
-from molecule.data.types.typed_values import Typed, may_hold_types, untagged, unwrapped
-from molecule.data.types.value_matching import matcher, without_item_types
 from molecule.expression import tokenizer
 from molecule.expression.backend import ExpressionError, Program
 from molecule.expression.compiled.syntax import DOCUMENT, Path
@@ -35,6 +25,16 @@ from molecule.expression.types.data_flow import CACHES, SANDBOX, DataFlow, witho
 from molecule.expression.types.markers import CURRENT, Markers
 from molecule.expression.types.twin import TwinWriter
 from molecule.model.document import Document, Stored
+from molecule.model.types.field_types import (
+    Family,
+    item_type,
+    list_type,
+    nest,
+    parse,
+    unnest,
+)
+from molecule.model.types.typed_values import Typed, may_hold_types, untagged, unwrapped
+from molecule.model.types.value_matching import matcher, without_item_types
 
 Inputs = dict[str, tuple[Any, str]]
 """The returnable parts of the document and of each variable, with their types."""

@@ -8,7 +8,6 @@ import re
 from collections.abc import Hashable
 from typing import Any, Final
 
-from molecule.data.types.field_types import admits
 from molecule.expression.custom_function import Function
 from molecule.expression.list_functions import identity
 from molecule.expression.source_tree import Form, Term
@@ -20,6 +19,7 @@ from molecule.expression.types.data_flow import (
     is_operator,
 )
 from molecule.expression.types.markers import CURRENT, PREFIX
+from molecule.model.types.field_types import admits
 
 # A Python function cannot tell null from no value, so JSONata functions wrap the calls.
 _WRAPPERS: Final = {

@@ -8,10 +8,6 @@ from collections.abc import Iterable, Iterator
 from functools import cached_property
 from typing import Any, Final
 
-from molecule.data.types import value_matching
-from molecule.data.types.field_types import admits, completed, nest, unnest
-from molecule.data.types.typed_values import may_hold_types, object_of
-from molecule.data.types.value_matching import TypeSource
 from molecule.expression import tokenizer
 from molecule.expression.compiled import syntax
 from molecule.expression.compiled.generator import DECIMAL_ARGUMENTS
@@ -23,6 +19,10 @@ from molecule.expression.nothing import NOTHING
 from molecule.expression.types.data_flow import CACHES
 from molecule.expression.types.tracer import Tracer
 from molecule.model.document import Document
+from molecule.model.types import value_matching
+from molecule.model.types.field_types import admits, completed, nest, unnest
+from molecule.model.types.typed_values import may_hold_types, object_of
+from molecule.model.types.value_matching import TypeSource
 
 _COMPUTING: Final = frozenset(
     {

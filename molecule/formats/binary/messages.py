@@ -3,7 +3,6 @@
 from functools import cached_property
 from typing import Any
 
-from molecule.data.types.field_types import FieldTypes
 from molecule.formats.binary.layout import (
     AVRO_MAGIC,
     BinaryLayout,
@@ -14,6 +13,7 @@ from molecule.formats.codecs.codec import Codec, Decode
 from molecule.formats.codecs.errors import Misfit, Undecodable
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.field_types import FieldTypes
 
 
 class BinaryMessages:

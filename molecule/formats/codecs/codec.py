@@ -5,13 +5,13 @@ from collections.abc import Callable
 from functools import cached_property
 from typing import Any, Self
 
-from molecule.data.types.field_types import FieldTypes
-from molecule.data.types.shapes import Shape
 from molecule.formats.codecs.errors import Misfit
 from molecule.formats.codecs.scalars import Convert
 from molecule.formats.schemas.conforming import Conformer
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.mismatch import Mismatch, mismatch_error
+from molecule.model.types.field_types import FieldTypes
+from molecule.model.types.shapes import Shape
 
 Decode = Callable[[Any], tuple[Any, FieldTypes]]
 """Returns a document's value and types. Raises `Misfit` or `Undecodable`."""

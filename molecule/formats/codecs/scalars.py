@@ -12,11 +12,11 @@ from contextlib import suppress
 from decimal import Decimal
 from typing import Any, Final
 
-from molecule.data.types.conversions import converter
-from molecule.data.types.exact_number import exact_fraction, exact_integer, shortest_single
-from molecule.data.types.shapes import scalar
 from molecule.formats.codecs.errors import Misfit
 from molecule.formats.schemas.scalars import expectation
+from molecule.model.types.conversions import converter
+from molecule.model.types.exact_number import exact_fraction, exact_integer, shortest_single
+from molecule.model.types.shapes import scalar
 
 Convert = Callable[[Any], Any]
 _NUMBER: Final = re.compile(r"[-+]?(\d{1,1000}(\.\d{0,1000})?|\.\d{1,1000})([eE][-+]?\d{1,3})?")

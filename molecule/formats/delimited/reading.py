@@ -10,7 +10,6 @@ from collections.abc import Iterable, Iterator
 from itertools import dropwhile
 from typing import Any, Final, cast
 
-from molecule.data.types.field_types import NO_TYPES, Family
 from molecule.formats.delimited.columnar_reading import Block, BlockReader, LineBuffer
 from molecule.formats.delimited.detection import COMMENT_PREFIXES
 from molecule.formats.delimited.layout import CsvLayout
@@ -29,6 +28,7 @@ from molecule.formats.records import (
 )
 from molecule.formats.text_input import NumberedLine
 from molecule.formats.totals_rows import ColumnSums, has_totals_label
+from molecule.model.types.field_types import NO_TYPES, Family
 
 _BLOCK_SAMPLE_LINES_MIN: Final = 50
 """Fewer lines are read faster by row."""

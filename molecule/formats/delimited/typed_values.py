@@ -6,10 +6,7 @@ from datetime import date, datetime
 from decimal import Decimal
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json
 from molecule.data.rows.columns import Column
-from molecule.data.types.field_types import Family, parse
-from molecule.data.types.shapes import scalar
 from molecule.formats.column_kinds import (
     CELL_KINDS,
     cell_kind,
@@ -19,6 +16,9 @@ from molecule.formats.column_kinds import (
 from molecule.formats.decimal_strings import number_text
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.schemas.columns import ColumnConformer
+from molecule.model.codec import lossless_json
+from molecule.model.types.field_types import Family, parse
+from molecule.model.types.shapes import scalar
 
 _BOOLEANS: Final[Mapping[str, bool]] = {
     **dict.fromkeys(("true", "yes", "y", "t", "1"), True),

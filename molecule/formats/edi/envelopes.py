@@ -5,7 +5,6 @@ from dataclasses import dataclass, field
 from enum import StrEnum, auto
 from typing import Any
 
-from molecule.data.types.field_types import FieldTypes
 from molecule.formats.edi.detection import NoInterchange
 from molecule.formats.edi.layout import EdiLayout
 from molecule.formats.edi.messages.model import Violation
@@ -14,6 +13,7 @@ from molecule.formats.edi.scanner import RawSegment, SegmentScanner
 from molecule.formats.edi.segments import Segment, element_value
 from molecule.formats.edi.standards import X12, EnvelopeLevel
 from molecule.formats.records import ReadOptions, UnreadableInput
+from molecule.model.types.field_types import FieldTypes
 
 
 class Defect(StrEnum):

@@ -10,7 +10,6 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from molecule.data.types.field_types import NO_TYPES
 from molecule.formats.edi.detection import (
     INTERCHANGE_START,
     NoInterchange,
@@ -35,6 +34,7 @@ from molecule.formats.records import (
     UnreadableInput,
     link_parts,
 )
+from molecule.model.types.field_types import NO_TYPES
 
 _DECLARED_CODECS: Final = {
     b"UNOC": "windows-1252", b"UNOD": "iso-8859-2", b"UNOE": "iso-8859-5", b"UNOF": "iso-8859-7",

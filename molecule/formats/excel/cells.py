@@ -8,12 +8,12 @@ from functools import lru_cache
 from typing import Any, Final
 
 from molecule.component.exact_numbers import decimal_of, document_value
-from molecule.data.types.field_types import Family, parse
 from molecule.formats.column_kinds import (
     CELL_KINDS,
     converted,
     recorded_type,
 )
+from molecule.model.types.field_types import Family, parse
 
 DIGITS: Final = 15
 """The significant digits that Excel keeps. Any further digits are rounding noise."""

@@ -14,7 +14,6 @@ from io import BytesIO
 from typing import Any, Final
 
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import Family, parse
 from molecule.expression.expression import data_error
 from molecule.formats import decimal_strings
 from molecule.formats.column_kinds import (
@@ -24,6 +23,7 @@ from molecule.formats.excel.cells import DIGITS
 from molecule.formats.excel.layout import COLUMNS_MAX, ROWS_MAX, ExcelLayout
 from molecule.formats.excel.workbook import missing_library_error
 from molecule.formats.writers import excel_sheet
+from molecule.model.types.field_types import Family, parse
 
 _TEXT_LENGTH_MAX: Final = 32_767
 _UNWRITABLE: Final = re.compile("[\x00\ufffe\uffff\ud800-\udfff]")

@@ -5,13 +5,13 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.data.codec import payload
 from molecule.data.rows.arrow_arrays import Array, characters, joined, pa, pc, text
 from molecule.data.rows.arrow_columns import ArrowColumn, array_of
 from molecule.data.rows.columns import Column, Kind
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX
-from molecule.data.types.field_types import Family
 from molecule.formats.schemas.scalars import NUMERIC
+from molecule.model.codec import payload
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX
+from molecule.model.types.field_types import Family
 
 _TIMESTAMP: Final = r"[1-9]\d{3}-\d\d-\d\dT(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d{1,6})?"
 _TIMESTAMPS: Final = {

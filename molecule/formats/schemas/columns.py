@@ -11,14 +11,14 @@ from typing import Any, Final
 
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types import field_types
-from molecule.data.types.field_types import Family
-from molecule.data.types.shapes import Kind as ShapeKind
-from molecule.data.types.shapes import Shape
 from molecule.formats.schemas import scalars
 from molecule.formats.schemas.conforming import Conformer
 from molecule.formats.schemas.json_rules import JsonRules
 from molecule.formats.schemas.json_schema import Schema
+from molecule.model.types import field_types
+from molecule.model.types.field_types import Family
+from molecule.model.types.shapes import Kind as ShapeKind
+from molecule.model.types.shapes import Shape
 
 CellParser = Callable[[str], Any]
 """Reads a file's notation of a value, such as a decimal comma. Raises `ValueError`."""

@@ -11,12 +11,12 @@ from collections.abc import Mapping, Sequence
 from functools import cached_property
 from typing import Any, Final
 
-from molecule.data.types import field_types
-from molecule.data.types.conversions import KEEPS_EMPTY, Converter, converter
-from molecule.data.types.field_types import Family, FieldTypes
-from molecule.data.types.shapes import Kind, Shape
 from molecule.formats.schemas import scalars
 from molecule.formats.schemas.mismatch import MISSING, Mismatch, mismatch_error
+from molecule.model.types import field_types
+from molecule.model.types.conversions import KEEPS_EMPTY, Converter, converter
+from molecule.model.types.field_types import Family, FieldTypes
+from molecule.model.types.shapes import Kind, Shape
 
 _MISMATCHES_MAX: Final = 20
 _TYPED_DEPTH_MAX: Final = 6

@@ -7,11 +7,11 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
-from molecule.data.types import field_types, shapes, type_names
-from molecule.data.types.field_types import Family
-from molecule.data.types.shapes import ANNOTATIONS, CONSTRAINTS, Kind, LazyFields, Shape
 from molecule.formats.schemas import scalars, shape_limits
 from molecule.model.errors import InvalidConfig
+from molecule.model.types import field_types, shapes, type_names
+from molecule.model.types.field_types import Family
+from molecule.model.types.shapes import ANNOTATIONS, CONSTRAINTS, Kind, LazyFields, Shape
 
 SCALAR: Final = "scalar"
 """Takes the place of a type for a field that holds any single value."""

@@ -17,14 +17,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 import orjson
 
-from molecule.data.types.exact_number import ExactNumber
-from molecule.data.types.field_types import FieldTypes
 from molecule.formats.schemas.mismatch import Mismatch, mismatch_error
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.field_types import FieldTypes
 
 if TYPE_CHECKING:
-    from molecule.data.types.shapes import Shape
     from molecule.formats.schemas.conforming import Conformer
+    from molecule.model.types.shapes import Shape
 
 NAMED_SCHEMAS: Final = "a named schema"
 """The feature that a version lists if it contains a schema file."""

@@ -8,12 +8,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 from urllib.parse import unquote
 
-from molecule.data.types import shapes
-from molecule.data.types.field_types import Family
-from molecule.data.types.shapes import CONSTRAINTS, LazyFields, Shape
 from molecule.formats.schemas import scalars, shape_limits
 from molecule.formats.schemas.json_schema_writer import FORMATS
 from molecule.model.errors import InvalidConfig
+from molecule.model.types import shapes
+from molecule.model.types.field_types import Family
+from molecule.model.types.shapes import CONSTRAINTS, LazyFields, Shape
 
 Part = Mapping[str, Any]
 

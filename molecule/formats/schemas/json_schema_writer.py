@@ -2,11 +2,11 @@
 
 from typing import Any, Final
 
-from molecule.data.types import conversions, field_types
-from molecule.data.types.exact_number import exact_integer
-from molecule.data.types.field_types import Family
-from molecule.data.types.shapes import CONSTRAINTS, Kind, Shape
 from molecule.formats.schemas import field_lists, scalars
+from molecule.model.types import conversions, field_types
+from molecule.model.types.exact_number import exact_integer
+from molecule.model.types.field_types import Family
+from molecule.model.types.shapes import CONSTRAINTS, Kind, Shape
 
 FORMATS: Final = {
     Family.DATE: "date",

@@ -2,10 +2,10 @@
 
 from functools import lru_cache
 
-from molecule.data.types.shapes import Shape
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.schema_files import NamedSchema
 from molecule.formats.schemas.sources import Loaded
+from molecule.model.types.shapes import Shape
 
 
 @lru_cache(maxsize=64)

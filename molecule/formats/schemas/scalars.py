@@ -6,11 +6,11 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
-from molecule.data.types import field_types
-from molecule.data.types.conversions import EXPECTED, Converter, converter, to_decimal
-from molecule.data.types.field_types import Family
-from molecule.data.types.shapes import Kind, Shape
 from molecule.formats.schemas.mismatch import show
+from molecule.model.types import field_types
+from molecule.model.types.conversions import EXPECTED, Converter, converter, to_decimal
+from molecule.model.types.field_types import Family
+from molecule.model.types.shapes import Kind, Shape
 
 Check = tuple[Callable[[Any], bool], str]
 

@@ -8,7 +8,6 @@ from functools import cached_property, lru_cache
 from typing import Any, Final
 
 from molecule.component import plain_yaml
-from molecule.data.types.shapes import UNKNOWN
 from molecule.formats.schemas import field_lists, shape_limits
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.json_schema_writer import to_json_schema
@@ -22,6 +21,7 @@ from molecule.formats.schemas.sources import (
     text_of,
 )
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.shapes import UNKNOWN
 
 NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,99}")
 

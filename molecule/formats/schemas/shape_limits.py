@@ -3,8 +3,8 @@
 from graphlib import CycleError, TopologicalSorter
 from typing import Final
 
-from molecule.data.types.shapes import Kind, Shape, object_types
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.shapes import Kind, Shape, object_types
 
 FIELDS_MAX: Final = 50_000
 """The fields of a reusable type count once."""

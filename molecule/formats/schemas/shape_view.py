@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from molecule.data.types.shapes import Kind, Shape, object_types
 from molecule.formats.schemas.field_lists import type_name
+from molecule.model.types.shapes import Kind, Shape, object_types
 
 
 def view(root: Shape) -> dict[str, Any]:

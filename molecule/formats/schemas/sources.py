@@ -4,9 +4,9 @@ from collections.abc import Mapping
 from importlib import import_module
 from typing import Any, Final, NamedTuple
 
-from molecule.data.types.shapes import Shape
 from molecule.formats.schemas.shape_limits import FILE_BYTES_MAX
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.shapes import Shape
 
 FOLDER: Final = "schemas/"
 BUILT_IN: Final = (

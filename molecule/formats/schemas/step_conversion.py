@@ -4,11 +4,11 @@ from typing import Final
 
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.shapes import Shape
 from molecule.formats.schemas.columns import TableConformer
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.schema_files import NamedSchema
 from molecule.formats.schemas.sources import Loaded
+from molecule.model.types.shapes import Shape
 
 _ROWS_MIN: Final = 32
 """Fewer rows are converted faster one by one."""

@@ -8,7 +8,6 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final
 
-from molecule.data.codec import lossless_json
 from molecule.formats.records import (
     BadRecord,
     ReadOptions,
@@ -16,6 +15,7 @@ from molecule.formats.records import (
     Record,
     UnreadableInput,
 )
+from molecule.model.codec import lossless_json
 
 # Possessive repeats of groups are avoided, because early Python 3.11 releases match them wrongly.
 _STRING: Final = rb'"[^"\\]*+(?:\\.[^"\\]*+)*"'

@@ -2,11 +2,11 @@
 
 from typing import Any, Final
 
-from molecule.data.types.shapes import Kind, Shape
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.scalars import NUMERIC
 from molecule.formats.typed.notations import format_settings, parsers
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.shapes import Kind, Shape
 
 FLAT_FORMATS: Final = frozenset({"csv", "fixed_width", "excel"})
 _WITHOUT_FIELDS: Final = ("", "text", "bytes", "lines", "hl7")

@@ -5,9 +5,6 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from molecule.data.types import field_types
-from molecule.data.types.field_types import Family
-from molecule.data.types.shapes import Shape
 from molecule.formats.column_kinds import (
     CELL_KIND_OF,
     cell_kind,
@@ -17,6 +14,9 @@ from molecule.formats.delimited.date_formats import DateFormat
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.typed_values import FieldTypes
 from molecule.model.errors import InvalidConfig
+from molecule.model.types import field_types
+from molecule.model.types.field_types import Family
+from molecule.model.types.shapes import Shape
 
 
 def format_settings(shape: Shape) -> Mapping[str, Any]:

@@ -3,9 +3,7 @@
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import Family, FieldTypes
 from molecule.formats.records import (
     BadRecord,
     ReadOptions,
@@ -21,6 +19,8 @@ from molecule.formats.schemas.mismatch import Mismatch, mismatch_error
 from molecule.formats.schemas.scalars import NUMERIC
 from molecule.formats.typed import notations
 from molecule.formats.typed.layout_defaults import FLAT_FORMATS
+from molecule.model.codec import lossless_json
+from molecule.model.types.field_types import Family, FieldTypes
 
 _RUN_RECORDS_MIN: Final = 16
 """Fewer records are converted faster one by one."""

@@ -5,7 +5,6 @@ from typing import Any
 
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import FieldTypes
 from molecule.expression.expression import data_error
 from molecule.formats.layouts import CsvLayout, ExcelLayout, FixedLayout, Layout
 from molecule.formats.schema_field import record_schema
@@ -13,6 +12,7 @@ from molecule.formats.schemas.columns import TableConformer
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.mismatch import Mismatch, mismatch_error
 from molecule.formats.typed import notations
+from molecule.model.types.field_types import FieldTypes
 
 
 def conform_value(value: Any, schema: Schema) -> Any:

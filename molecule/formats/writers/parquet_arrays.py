@@ -10,7 +10,7 @@ from molecule.component.sql_columns import json_text
 from molecule.data.rows import json_nulls
 from molecule.data.rows.arrow_arrays import characters, pa, pc
 from molecule.data.rows.columns import Column, Kind
-from molecule.data.types.field_types import Family, parse
+from molecule.model.types.field_types import Family, parse
 
 DECIMAL_DIGITS_USUAL: Final = 38
 """Most programs read no wider decimals."""

@@ -10,8 +10,6 @@ from dataclasses import replace
 from molecule.component import sql_columns
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import Family, have_form, parse, widest
-from molecule.data.types.inference import Values
 from molecule.expression.expression import data_error
 from molecule.formats.layouts import ParquetLayout
 from molecule.formats.writers import parquet_arrays
@@ -19,6 +17,8 @@ from molecule.formats.writers.parquet_arrays import (
     DECIMAL_DIGITS_MAX,
     DECIMAL_DIGITS_USUAL,
 )
+from molecule.model.types.field_types import Family, have_form, parse, widest
+from molecule.model.types.inference import Values
 
 
 def fields_of(rows: Rows) -> Mapping[str, Column]:

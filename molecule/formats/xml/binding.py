@@ -10,14 +10,14 @@ from enum import Enum, auto
 from functools import cached_property, lru_cache
 from typing import Any, Final
 
-from molecule.data.types import field_types
-from molecule.data.types.shapes import Kind, Shape, object_types
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.parts import part_of
 from molecule.formats.xml.names import TEXT
 from molecule.formats.xml.schema import XmlSchema
 from molecule.formats.xml.xsd.model import local_name, namespace_of, qualify
 from molecule.model.errors import InvalidConfig
+from molecule.model.types import field_types
+from molecule.model.types.shapes import Kind, Shape, object_types
 
 MARKUP: Final = "xml"
 """The field that holds a whole element whose content has no fields, such as mixed content."""

@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Final
 
-from molecule.data.types.shapes import Kind
 from molecule.formats.records import (
     BadRecord,
     ReadOptions,
@@ -20,6 +19,7 @@ from molecule.formats.typed.reading import RecordConformer
 from molecule.formats.xml.binding import MARKUP, Content, Member, Role, XmlBinding
 from molecule.formats.xml.names import TEXT, import_etree
 from molecule.formats.xml.xsd.model import XSI, local_name, namespace_of
+from molecule.model.types.shapes import Kind
 
 _DEPTH_MAX: Final = 90
 _NIL: Final = f"{XSI}nil"

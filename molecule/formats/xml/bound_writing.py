@@ -5,7 +5,6 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import Any, Final
 
-from molecule.data.types.shapes import UNKNOWN
 from molecule.expression.expression import data_error
 from molecule.formats.decimal_strings import number_text
 from molecule.formats.schemas.mismatch import mismatch_error
@@ -13,6 +12,7 @@ from molecule.formats.xml.binding import MARKUP, Content, Member, Role, XmlBindi
 from molecule.formats.xml.documents import decode_xml, parse_xml
 from molecule.formats.xml.names import TEXT, XML_NAMESPACE, import_etree
 from molecule.formats.xml.xsd.model import XSI, local_name, namespace_of
+from molecule.model.types.shapes import UNKNOWN
 
 _ESCAPES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", "\r": "&#13;"})
 _ATTRIBUTE_ESCAPES: Final = _ESCAPES | str.maketrans({'"': "&quot;", "\n": "&#10;", "\t": "&#9;"})

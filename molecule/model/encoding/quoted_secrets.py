@@ -7,7 +7,7 @@ need that data unchanged.
 from collections.abc import Mapping
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json, payload
+from molecule.model.codec import lossless_json, payload
 from molecule.model.encoding.secret_matcher import SecretMatcher
 
 FIELD: Final = "quoted_secrets"

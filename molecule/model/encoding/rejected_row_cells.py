@@ -2,7 +2,7 @@
 
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 
 COLUMNS: Final = ("record_number", "step", "error_code", "reason", "dead_letter")
 

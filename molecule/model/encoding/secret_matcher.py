@@ -8,8 +8,8 @@ from collections.abc import Hashable, Iterable, Iterator
 from typing import Any, Final, Self
 from urllib.parse import quote, quote_plus
 
-from molecule.data.types.typed_objects import tagged_like
-from molecule.data.types.typed_values import Typed, unwrapped
+from molecule.model.types.typed_objects import tagged_like
+from molecule.model.types.typed_values import Typed, unwrapped
 
 _SHORTEST: Final = 6
 """Shorter text occurs inside common words, so it matches only as a whole word."""

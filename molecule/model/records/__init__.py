@@ -1,1 +1,1 @@
-"""The record journal and the balance of an execution, and what can be read from them."""
+"""The balance of an execution, and the keys, names and claims of its records."""

@@ -10,9 +10,9 @@ from collections.abc import Iterable
 from itertools import islice
 from typing import Any, Final
 
-from molecule.data.codec import payload
-from molecule.data.types.typed_values import TypedString
+from molecule.model.codec import payload
 from molecule.model.document import Document
+from molecule.model.types.typed_values import TypedString
 
 DOCUMENTS_MAX: Final = 10
 INPUT_SIZE_MAX: Final = 256 * 1024

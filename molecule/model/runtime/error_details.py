@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 
 Details = Mapping[str, str]
 

@@ -7,7 +7,7 @@ limit, storage and retention.
 import re
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.document import Document, Stored
 from molecule.model.runtime import document_samples
 

@@ -9,7 +9,7 @@ Invariant: a rewind writes only offsets that the trigger can read.
 
 from typing import Any, Final
 
-from molecule.data.codec.payload import decode_value, encode_value
+from molecule.model.codec.payload import decode_value, encode_value
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.instants import milliseconds
 

@@ -7,7 +7,7 @@ import hashlib
 from dataclasses import replace
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json, payload
+from molecule.model.codec import lossless_json, payload
 from molecule.model.sync.links import Link, Values
 
 ERASED: Final = "(erased)"

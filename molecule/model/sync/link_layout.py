@@ -19,7 +19,7 @@ from typing import Any, Final, Self
 import cramjam
 import orjson
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.sync.links import (
     Attention,
     Intent,

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import Any, cast
 
 from molecule.access.policy import Actor
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidInput
 from molecule.model.operations.base import ActionOperation
 from molecule.node.operation_handlers import ActionCall, CatchUp, Read, View, find_handlers

@@ -12,8 +12,8 @@ import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.cluster.views import outbound_views
-from molecule.data.codec import lossless_json
 from molecule.definition.resources import environment_export, stored_connections
+from molecule.model.codec import lossless_json
 from molecule.model.design_tasks import Task
 from molecule.model.errors import (
     Conflict,

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.node.access import saved_tests
 from molecule.node.access.draft_records import DRAFTS, Draft

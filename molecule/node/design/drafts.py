@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from molecule.access import policy
 from molecule.access.policy import Actor
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import Conflict, NotFound
 from molecule.model.operations import design
 from molecule.node.access import visibility

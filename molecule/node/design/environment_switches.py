@@ -11,10 +11,10 @@ from typing import Any, Final
 import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.data.codec import lossless_json
 from molecule.definition.resources import environment_codec, new_fields
 from molecule.definition.resources.build_results import Environment
 from molecule.definition.resources.environment_export import FLAGS
+from molecule.model.codec import lossless_json
 from molecule.model.errors import AlreadyExists, Conflict, NeedsFinalize
 from molecule.model.operations import environments
 from molecule.node.access.promotion_records import settings_digest

@@ -7,7 +7,7 @@ from typing import Final
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.design_tasks import Task
 from molecule.model.errors import InvalidInput, NotFound, WrongState
 from molecule.model.operations import design

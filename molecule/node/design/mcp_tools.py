@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState, Version
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.design_tasks import Task
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming.ids import ProcessName

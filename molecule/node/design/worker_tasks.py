@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.design_tasks import Task
 from molecule.model.errors import (
     Finding,

@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Iterable
 from typing import Final
 
-from molecule.model.records import journal
+from molecule.data.record_journal import journal
 from molecule.model.responses.erasure import UnsearchedData
 from molecule.node.erasure.lineage import upgraded_at_ms
 from molecule.node.erasure.scan_progress import ScanProgress

@@ -7,11 +7,11 @@ from functools import partial
 from typing import Final
 
 from molecule.cluster.rules.executions import dead_letter_resolution
-from molecule.data.codec import payload
+from molecule.data.record_journal.journeys import UNREAD
+from molecule.model.codec import payload
 from molecule.model.encoding import dead_letter_batches
 from molecule.model.encoding.dead_letter_origin import decode_origin
 from molecule.model.naming.ids import LetterId
-from molecule.model.records.journeys import UNREAD
 from molecule.model.runtime.journal_rows import DEAD_LETTER_OWNER
 from molecule.node.erasure.content import positions
 from molecule.node.erasure.content.record_ids import RecordIds

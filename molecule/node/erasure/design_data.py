@@ -5,7 +5,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.node.access import saved_tests
 from molecule.node.design import draft_store, webhook_captures
 from molecule.node.design.draft_store import DraftStore, StoredDraft

@@ -9,8 +9,8 @@ from typing import Final, NamedTuple
 from molecule.access.policy import Actor
 from molecule.cluster.rules.data import record_removal
 from molecule.cluster.state.command_outcome import Applied
+from molecule.data.record_journal import journal
 from molecule.model.errors import Conflict
-from molecule.model.records import journal
 from molecule.node.erasure.batch_rewriting import add_rewritten_batches
 from molecule.node.erasure.findings import Finding, Kind, Obstacle
 from molecule.node.erasure.search import Search

@@ -5,7 +5,7 @@ from dataclasses import replace
 from itertools import chain
 from typing import Any, Final
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.document import DocumentRef
 from molecule.model.naming.ids import Digest
 from molecule.model.runtime import document_samples, error_details

@@ -4,7 +4,7 @@ import asyncio
 from typing import Any, Final
 
 from molecule.cluster.rules.executions import dead_letter_resolution
-from molecule.data.codec import lossless_json, payload
+from molecule.model.codec import lossless_json, payload
 from molecule.model.errors import NotFound
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import LetterId

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records import retention_policy
-from molecule.model.records import journal
+from molecule.data.record_journal import journal
 from molecule.model.responses.erasure import ErasureGroup
 from molecule.node.erasure.subject import Match, Subject
 from molecule.wire.v1 import commands_pb2 as c

@@ -3,9 +3,9 @@
 import asyncio
 from typing import Any
 
-from molecule.data.codec import payload
+from molecule.data.record_journal import journal
+from molecule.model.codec import payload
 from molecule.model.errors import NotFound
-from molecule.model.records import journal
 from molecule.model.runtime.journal_rows import ANY_EFFECT, link_of
 from molecule.node.erasure.content import record_ids
 from molecule.node.erasure.content.removal import is_table

@@ -9,7 +9,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.records.key_table import KeyRow, TableName
 from molecule.cluster.state.records.queue_item import QueueName
-from molecule.data.codec import payload, shared_values
+from molecule.model.codec import payload, shared_values
 from molecule.node.erasure import stored_responses, sync_links
 from molecule.node.erasure.findings import Finding, Kind, Obstacle, policy_obstacle
 from molecule.node.erasure.forwarded_items import ForwardedItems

@@ -11,10 +11,10 @@ import orjson
 from molecule.cluster.handlers.data import erasure_commands
 from molecule.cluster.rules.data import retention
 from molecule.cluster.rules.executions import dead_letter_resolution, repairs
+from molecule.data.record_journal import journal
 from molecule.model.errors import NotFound
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId
-from molecule.model.records import journal
 from molecule.model.runtime.failed_steps import RESUME_SLOT
 from molecule.model.runtime.journal_rows import JournalRow
 from molecule.node.erasure.content import record_ids

@@ -6,7 +6,7 @@ from typing import Final
 
 from molecule.cluster.rules.data import once_per_record
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.node.erasure.findings import Finding, Kind, policy_obstacle
 from molecule.node.erasure.subject import Match, Subject
 from molecule.wire.v1 import commands_pb2 as c

@@ -10,8 +10,8 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.data.codec import lossless_json
-from molecule.model.records import journal
+from molecule.data.record_journal import journal
+from molecule.model.codec import lossless_json
 from molecule.node.erasure.content import positions
 
 ERASED: Final = "(erased)"

@@ -11,7 +11,7 @@ from molecule.cluster.rules.data import sync_pages
 from molecule.cluster.rules.data.sync_pages import RecordType
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.hashing import fingerprint
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.sync import link_layout as layout
 from molecule.model.sync.erased_values import without_values
 from molecule.model.sync.links import Attention, Link

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Protocol
 
 from molecule.access.policy import Actor
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.operations.base import ActionOperation, ArgumentsT, ReadOperation
 from molecule.wire.v1 import door_pb2 as d
 

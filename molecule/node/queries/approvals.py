@@ -13,9 +13,9 @@ import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
-from molecule.data.codec import lossless_json
 from molecule.engine.checkpoints import approval_codec
 from molecule.engine.checkpoints.approval_codec import OpenApproval
+from molecule.model.codec import lossless_json
 from molecule.model.encoding import quoted_secrets
 from molecule.model.encoding.secret_matcher import SecretMatcher
 from molecule.model.errors import InvalidInput, NotFound

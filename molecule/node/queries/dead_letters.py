@@ -13,7 +13,7 @@ from typing import Any, Final
 from molecule.cluster.rules.executions import dead_letter_resolution
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.dead_letter import DeadLetterRecord
-from molecule.data.codec import lossless_json, payload
+from molecule.model.codec import lossless_json, payload
 from molecule.model.encoding import dead_letter_origin as letter_names
 from molecule.model.errors import InvalidInput, NotFound, Purged
 from molecule.model.naming.ids import LetterId

@@ -10,12 +10,12 @@ import orjson
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
-from molecule.data.codec import lossless_json
 from molecule.definition import package_marks
 from molecule.definition.imported import packaging
 from molecule.definition.imported.connector_file import is_connector_file
 from molecule.definition.resources import environment_export, stored_connections
 from molecule.definition.resources.process_settings import ProcessSettings, connections_in
+from molecule.model.codec import lossless_json
 from molecule.model.errors import Conflict, InvalidInput, NotFound, Unavailable
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.deployments import EXPORT_FILES, GET_VERSION

@@ -15,7 +15,7 @@ from typing import Any
 import orjson
 
 from molecule.access.policy import Actor
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import MoleculeError, NotFound, OutcomeUnknown, Unavailable
 from molecule.model.operations.base import SIGNED_IN, Operation
 from molecule.model.operations.gateway import (

@@ -1,7 +1,7 @@
 """Find the `large` files that a dispatched, retried or redriven execution must keep."""
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.wire.v1 import commands_pb2 as c
 
 

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.data.codec import lossless_json
 from molecule.definition.resources import environment_export, stored_connections
+from molecule.model.codec import lossless_json
 from molecule.model.encoding import unified_diff
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.node.access.promotion_records import ProcessChange

@@ -13,7 +13,7 @@ from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.handlers.executions import volatile_execution_commands
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.data.codec import lossless_json, payload
+from molecule.model.codec import lossless_json, payload
 from molecule.model.document import Document
 from molecule.model.errors import InvalidInput, LimitExceeded, MoleculeError, NotFound, Unavailable
 from molecule.model.naming.ids import DocumentId

@@ -19,7 +19,7 @@ from molecule.cluster.state.records.operator_controls import TriggerOrder
 from molecule.cluster.state.records.queue_item import QueueName
 from molecule.cluster.views import core_views, key_table_views, process_backlog
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import (
     Forbidden,
     InvalidInput,

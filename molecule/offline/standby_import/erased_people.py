@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.naming.ids import Digest
 from molecule.node.erasure.content import plain_text
 from molecule.node.erasure.content.record_ids import RecordIds

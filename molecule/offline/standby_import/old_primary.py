@@ -9,7 +9,7 @@ import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import TimelineRow
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.errors import NotFound
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import Digest

@@ -3,11 +3,11 @@
 from typing import Any, Final
 
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.definition.syntax import safe_yaml
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
+from molecule.model.codec import lossless_json
 
 _STEP_NOTES: Final = ("id", "label")
 _PROCESS_NOTES: Final = ("description", "owner")

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from itertools import zip_longest
 from typing import Any, Final, NamedTuple
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.rehearsal import text_fields
 from molecule.rehearsal.replay.execution import Replayed, Write
 

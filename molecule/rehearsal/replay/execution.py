@@ -11,7 +11,6 @@ from typing import Final, NamedTuple
 from molecule.component.batches.contract import refuse_batches
 from molecule.component.contract import JointRows, Receipt, Reply, Request
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.data.codec import payload
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.protocol import failures
@@ -29,6 +28,7 @@ from molecule.engine.protocol.instructions import (
     RunStep,
 )
 from molecule.engine.state.run_state import ExecutionFacts
+from molecule.model.codec import payload
 from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError

@@ -11,12 +11,12 @@ from dataclasses import dataclass, field, replace
 from os.path import commonprefix
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json, payload
 from molecule.data.lists.document_lists import lineage
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import FailedDocument
 from molecule.expression.names import Names
+from molecule.model.codec import lossless_json, payload
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError

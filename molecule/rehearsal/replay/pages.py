@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.component.registry import Registry
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.document import Document, is_batch
 from molecule.model.errors import InvalidInput, InvalidProcess, Unavailable
 from molecule.model.replay_skips import NotReplayable, Skip

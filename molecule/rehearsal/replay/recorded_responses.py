@@ -7,8 +7,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from molecule.component.contract import Reply
-from molecule.data.codec import payload
 from molecule.definition.process.model import OnError, OutputMode, StepNode
+from molecule.model.codec import payload
 from molecule.model.runtime import document_samples
 from molecule.rehearsal.replay.versions import Version
 

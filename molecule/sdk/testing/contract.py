@@ -21,11 +21,11 @@ from molecule.component.contract import (
 from molecule.component.registry import Component, Kind, Registry
 from molecule.component.spec import ConnectorSpec, Example, FieldKind, Spec
 from molecule.config import Limits
-from molecule.data.codec.payload import decode_value, encode_value
 from molecule.data.lists import packed_lists
 from molecule.definition.process.model import StepNode
 from molecule.definition.process.parser import parse_process
 from molecule.former_paths import current_name
+from molecule.model.codec.payload import decode_value, encode_value
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.errors import Finding, StepError

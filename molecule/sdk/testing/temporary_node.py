@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import httpx2
 
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.naming import credential_references
 from molecule.sdk.testing.assertions import require
 from molecule.support import tls_client

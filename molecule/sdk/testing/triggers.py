@@ -18,7 +18,7 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
-from molecule.data.codec.payload import encode_value
+from molecule.model.codec.payload import encode_value
 from molecule.model.document import Document, DocumentRef
 from molecule.model.naming.ids import Digest
 from molecule.sdk.testing.assertions import require

@@ -8,8 +8,8 @@ from molecule.component.contract import CallContext, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import SENDS
-from molecule.data.codec import payload
 from molecule.expression.expression import data_error
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import DocumentId

@@ -6,9 +6,9 @@ from typing import Any, Final
 from molecule.component.batches.binary_fields import with_bytes
 from molecule.component.contract import Emit
 from molecule.component.spec import Field
-from molecule.data.types.field_types import NO_TYPES, unnest
 from molecule.expression.expression import data_error, format_value
 from molecule.model.document import Document, Stored
+from molecule.model.types.field_types import NO_TYPES, unnest
 
 FROM: Final = Field.texts(
     "Document field that holds the input, or a list of names for a nested field. "

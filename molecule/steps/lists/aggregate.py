@@ -17,12 +17,12 @@ from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import Family, list_type, parse, unnest, widest
-from molecule.data.types.typed_values import list_of
-from molecule.data.types.value_matching import inherited_types
 from molecule.expression.expression import NOTHING
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE
+from molecule.model.types.field_types import Family, list_type, parse, unnest, widest
+from molecule.model.types.typed_values import list_of
+from molecule.model.types.value_matching import inherited_types
 from molecule.steps.lists.aggregate_functions import FUNCTIONS, Accumulator
 from molecule.steps.lists.aggregate_inputs import (
     WHOLE_VALUE,

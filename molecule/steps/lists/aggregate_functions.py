@@ -16,8 +16,8 @@ from molecule.component.exact_numbers import (
     is_number,
     quotient,
 )
-from molecule.data.types.exact_number import ExactNumber
 from molecule.expression.expression import NOTHING, data_error
+from molecule.model.types.exact_number import ExactNumber
 
 
 class Accumulator(Protocol):

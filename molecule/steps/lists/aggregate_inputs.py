@@ -10,11 +10,11 @@ from molecule.component.batches.contract import LongList
 from molecule.component.batches.list_step import reject_rows
 from molecule.component.batches.mapping import evaluate_columns, without_failed
 from molecule.component.exact_numbers import is_number
-from molecule.data.codec import lossless_json
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import NOTHING, Expressions, data_error, format_value
 from molecule.expression.names import Names
+from molecule.model.codec import lossless_json
 from molecule.model.errors import StepError
 from molecule.steps.lists.long_list_grouping import Grouping, KeyedRows
 

@@ -20,19 +20,19 @@ from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.codec import payload
 from molecule.data.lists import packed_lists
 from molecule.data.lists.list_builder import SHORT_LIST_MAX, InMemory
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import FieldTypes, nest
 from molecule.expression.expression import NOTHING, data_error
 from molecule.expression.names import Names
+from molecule.model.codec import payload
 from molecule.model.document import Document, DocumentRef
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding.uncertain_baselines import is_uncertain
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.model.records.record_keys import PROPERTY, ChangeMarking
+from molecule.model.types.field_types import FieldTypes, nest
 from molecule.steps.lists import diff_entries, diff_repeats
 from molecule.steps.lists.diff_comparison import Comparison, entries_of
 from molecule.steps.lists.diff_entries import are_equal, change, to_text, to_texts

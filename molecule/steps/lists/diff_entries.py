@@ -16,8 +16,8 @@ from typing import Any, Final, NamedTuple
 import orjson
 
 from molecule.component.batches.external_sort import ExternalSort, Record
-from molecule.data.codec import lossless_json, payload
 from molecule.data.lists.list_builder import Spilled
+from molecule.model.codec import lossless_json, payload
 from molecule.model.document import DocumentRef
 
 Entry = Sequence[Any]

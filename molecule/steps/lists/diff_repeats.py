@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import dropwhile
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json, payload
+from molecule.model.codec import lossless_json, payload
 from molecule.model.encoding.key_sets import digest
 from molecule.model.encoding.sent_changes import Changes, KeyRange, bits_of
 from molecule.model.encoding.uncertain_baselines import RENAMED

@@ -10,8 +10,8 @@ from typing import Any, Final
 
 from molecule.component.batches import external_sort
 from molecule.component.batches.contract import LongList
-from molecule.data.codec import payload
 from molecule.data.lists.list_builder import Spilled
+from molecule.model.codec import payload
 
 _ENTRY_BYTES: Final = 130
 _KEYS_PER_BLOCK: Final = 2_048

@@ -18,13 +18,13 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import shared_type, unnest
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.names import Names
 from molecule.formats.reading import MEMORY_LIMIT
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError, invariant
+from molecule.model.types.field_types import shared_type, unnest
 
 _MATCHES_DEFAULT: Final = 100_000
 _MATCHES_MAX: Final = 1_000_000_000

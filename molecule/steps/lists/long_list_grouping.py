@@ -16,12 +16,12 @@ from molecule.component.batches import external_sort
 from molecule.component.batches.contract import LongList
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import document_types, nest, shared_type, unnest, value_type
-from molecule.data.types.typed_values import list_of
 from molecule.expression.names import Names
 from molecule.formats.reading import MEMORY_LIMIT
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.types.field_types import document_types, nest, shared_type, unnest, value_type
+from molecule.model.types.typed_values import list_of
 from molecule.steps.lists.group_leaders import GroupLeaders
 from molecule.steps.lists.spilled_rows import SpilledRows, memory_bytes, sort_by_number, spill
 

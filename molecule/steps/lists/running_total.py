@@ -15,15 +15,15 @@ from molecule.component.exact_numbers import decimal_of, document_value, exact_s
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.codec import payload
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import NO_TYPES, Family, parse
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.names import Names
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.encoding import key_sets
 from molecule.model.errors import StepError
+from molecule.model.types.field_types import NO_TYPES, Family, parse
 
 
 @dataclass(slots=True)

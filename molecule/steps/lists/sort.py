@@ -22,10 +22,10 @@ from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.data.rows.columns import Kind
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.expression.names import Names
 from molecule.model.errors import StepError
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
 from molecule.steps.lists.spilled_rows import memory_bytes
 
 _Keyed = tuple[Rows, list[Sequence[Any]]]

@@ -14,14 +14,6 @@ from molecule.component.failed_records import BAD_RECORD
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.types.field_types import (
-    NO_TYPES,
-    FieldTypes,
-    item_type,
-    own_types,
-)
-from molecule.data.types.typed_values import may_hold_types, untagged
-from molecule.data.types.value_matching import TypeSource, has_types, of_fields
 from molecule.expression.expression import NOTHING, Expression, data_error
 from molecule.expression.names import Names
 from molecule.formats.compression.zip_archives import MEMBERS, members_pattern
@@ -43,6 +35,14 @@ from molecule.formats.streaming_split import part_of
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.types.field_types import (
+    NO_TYPES,
+    FieldTypes,
+    item_type,
+    own_types,
+)
+from molecule.model.types.typed_values import may_hold_types, untagged
+from molecule.model.types.value_matching import TypeSource, has_types, of_fields
 from molecule.steps.lists.split_input import select_contents
 
 _PARTS_DEFAULT: Final = 10_000

@@ -15,9 +15,9 @@ from molecule.component.http_response import Answer
 from molecule.component.listener_protocols import HEADER_LENGTH_MAX, HEADER_NAME, RESERVED_HEADERS
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.codec import lossless_json
 from molecule.expression.expression import format_value
 from molecule.formats.xml.declarations import with_xml_encoding
+from molecule.model.codec import lossless_json
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError

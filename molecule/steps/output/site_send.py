@@ -7,7 +7,6 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import sends_in_order
-from molecule.data.types.typed_values import plain
 from molecule.expression.expression import data_error
 from molecule.expression.template import typed_content
 from molecule.model.document import Document
@@ -15,6 +14,7 @@ from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming import site_addresses
 from molecule.model.naming.site_addresses import Target
+from molecule.model.types.typed_values import plain
 from molecule.steps.state.table_put import canonical_json
 
 

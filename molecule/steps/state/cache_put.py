@@ -6,10 +6,10 @@ from molecule.component.contract import Cache, CallContext, Reply, Request, Step
 from molecule.component.purposes import Purpose, Store
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.types.typed_values import tagged
 from molecule.expression.template import typed_content
 from molecule.model.document import Document
 from molecule.model.effect import Effect
+from molecule.model.types.typed_values import tagged
 
 
 @operation(

@@ -18,8 +18,8 @@ from molecule.component.data_flow import READS_ONE
 from molecule.component.purposes import Purpose, Store
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.codec import shared_values
 from molecule.expression.expression import data_error
+from molecule.model.codec import shared_values
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 

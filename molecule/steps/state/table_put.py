@@ -16,14 +16,14 @@ from molecule.component.purposes import Store
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import Writes, named_by
-from molecule.data.codec import shared_values
-from molecule.data.types.typed_values import plain
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.expression.template import typed_content
+from molecule.model.codec import shared_values
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.types.typed_values import plain
 
 
 @operation(

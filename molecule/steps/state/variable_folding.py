@@ -11,17 +11,17 @@ from typing import Any, Final
 from molecule.component.batches.column_plans import plan_for
 from molecule.component.batches.result_types import has_regular_inputs, has_typed_inputs
 from molecule.config import Limits
-from molecule.data.codec import payload
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types import typed_objects
-from molecule.data.types.typed_values import may_hold_types
 from molecule.expression.compiled.generator import DECLINING_ERRORS
 from molecule.expression.compiled.program import RowFunction
 from molecule.expression.compiled.values import SCALAR, Unsupported
 from molecule.expression.expression import NOTHING, Expression
 from molecule.expression.names import Names
 from molecule.expression.types.value_tracer import ValueTracer
+from molecule.model.codec import payload
 from molecule.model.errors import StepError
+from molecule.model.types import typed_objects
+from molecule.model.types.typed_values import may_hold_types
 
 _LENGTH_MAX: Final = 256
 """Bounds the memory for a string that grows with each row."""

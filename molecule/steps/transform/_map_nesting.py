@@ -7,9 +7,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from molecule.data.codec import lossless_json
-from molecule.data.types.field_types import FieldTypes, nest, unnest
-from molecule.data.types.typed_values import list_of
 from molecule.expression import tokenizer
 from molecule.expression.expression import (
     NOTHING,
@@ -20,8 +17,11 @@ from molecule.expression.expression import (
     format_value,
 )
 from molecule.expression.names import Names
+from molecule.model.codec import lossless_json
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.field_types import FieldTypes, nest, unnest
+from molecule.model.types.typed_values import list_of
 
 
 @dataclass(frozen=True, slots=True)

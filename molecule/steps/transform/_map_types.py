@@ -4,13 +4,13 @@ from collections.abc import Mapping
 from itertools import accumulate
 from typing import Any
 
-from molecule.data.types.field_types import FieldTypes, nest, unnest
-from molecule.data.types.shapes import Shape, object_of
 from molecule.expression.expression import Expressions, Nested
 from molecule.formats.schemas import field_lists
 from molecule.formats.schemas.conforming import Conformer
 from molecule.formats.schemas.mismatch import mismatch_error
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.field_types import FieldTypes, nest, unnest
+from molecule.model.types.shapes import Shape, object_of
 
 
 class OutputTypes:

@@ -11,9 +11,9 @@ from molecule.component.data_flow import CONVERTS
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.types import typed_objects
 from molecule.formats.reported_rows import ROW_PROPERTY, UNREAD_PROPERTY
 from molecule.model.document import Document
+from molecule.model.types import typed_objects
 
 _OWN_FIELDS: Final = ("file", "row", "record", "column", "reason")
 _NAMED_COLUMN: Final = re.compile(r"""^(?:to\.|values\.)?([^:]+): |\b[Cc]olumn ["']([^"']+)["']""")

@@ -8,10 +8,10 @@ from molecule.component.field_changes import FieldChanges
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.types.field_types import NO_TYPES
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.errors import invariant
+from molecule.model.types.field_types import NO_TYPES
 
 
 @step(

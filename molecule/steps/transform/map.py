@@ -16,19 +16,19 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import (
+from molecule.expression.expression import NOTHING, data_error
+from molecule.formats.streaming_split import part_of
+from molecule.model.document import Document
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.types.field_types import (
     FieldTypes,
     item_type,
     nest,
     own_types,
     unnest,
 )
-from molecule.data.types.value_matching import without_item_types
-from molecule.expression.expression import NOTHING, data_error
-from molecule.formats.streaming_split import part_of
-from molecule.model.document import Document
-from molecule.model.effect import ErrorClass
-from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.types.value_matching import without_item_types
 from molecule.steps.transform._map_nesting import Nesting
 
 _FLAT_ROWS_MAX: Final = 100_000

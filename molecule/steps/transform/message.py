@@ -9,9 +9,9 @@ from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.types.field_types import own_types
 from molecule.expression.template import typed_content
 from molecule.model.document import Document
+from molecule.model.types.field_types import own_types
 
 
 @step(

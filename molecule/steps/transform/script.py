@@ -14,19 +14,19 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import NO_TYPES, FieldTypes, binary_part
-from molecule.data.types.typed_values import may_hold_types, untagged
-from molecule.data.types.value_matching import TypeSource, has_types
 from molecule.expression.backend import ExpressionError
 from molecule.expression.json_text import to_exact_text, to_text
 from molecule.expression.names import Names
 from molecule.expression.precision import long_numbers
 from molecule.expression.script_function import JAVASCRIPT, SandboxedCode, SandboxLost, ScriptError
+from molecule.model.codec import lossless_json
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.types.field_types import NO_TYPES, FieldTypes, binary_part
+from molecule.model.types.typed_values import may_hold_types, untagged
+from molecule.model.types.value_matching import TypeSource, has_types
 from molecule.steps.transform.javascript_sandbox import JavaScript
 from molecule.steps.transform.script_sandbox import Python, shared_pool
 

@@ -19,11 +19,11 @@ from typing import IO, TYPE_CHECKING, Any, Final
 import orjson
 
 from molecule.component.sql_cells import UnsupportedValue, cell_readers
-from molecule.data.codec import lossless_json
-from molecule.data.codec.payload import decode_value
-from molecule.data.types.field_types import Family, completed
+from molecule.model.codec import lossless_json
+from molecule.model.codec.payload import decode_value
 from molecule.model.errors import InvalidConfig
 from molecule.model.settings.optional_extras import install_hint
+from molecule.model.types.field_types import Family, completed
 from molecule.steps.transform.sql_exact_sums import with_exact_sums
 from molecule.steps.transform.sql_output_types import declared_type, quoted
 from molecule.support import process_limits

@@ -12,7 +12,8 @@ from molecule.component import sql_columns
 from molecule.component.batches.binary_fields import with_bytes
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import (
+from molecule.expression.expression import data_error
+from molecule.model.types.field_types import (
     BINARY,
     Family,
     FieldType,
@@ -23,9 +24,8 @@ from molecule.data.types.field_types import (
     unnest,
     widest,
 )
-from molecule.data.types.inference import Values, classify
-from molecule.data.types.typed_values import TypedString, unwrapped
-from molecule.expression.expression import data_error
+from molecule.model.types.inference import Values, classify
+from molecule.model.types.typed_values import TypedString, unwrapped
 from molecule.steps.transform.sql_output_types import marker_type, quoted
 
 VALUE: Final = "value"

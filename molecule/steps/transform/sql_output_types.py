@@ -6,7 +6,7 @@ not run, with an enum in its place. DuckDB turns an enum into a string wherever 
 
 from typing import Any, Final
 
-from molecule.data.types.field_types import Family, list_type, nest, parse
+from molecule.model.types.field_types import Family, list_type, nest, parse
 
 _MARKER: Final = "declared as "
 _DIGITS_MAX: Final = 38

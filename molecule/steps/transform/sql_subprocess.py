@@ -8,9 +8,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import chain
 from typing import IO, Any, Final, cast
 
-from molecule.data.codec import lossless_json
-from molecule.data.codec.payload import encode_value
 from molecule.expression.expression import data_error
+from molecule.model.codec import lossless_json
+from molecule.model.codec.payload import encode_value
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.steps.transform.sql_database import read_frames, write_frame

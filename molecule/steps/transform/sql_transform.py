@@ -32,18 +32,18 @@ from molecule.component.sql_columns import (
     text_columns,
     with_scales,
 )
-from molecule.data.codec.payload import decode_value, encode_value
 from molecule.data.lists.list_builder import Spilled
 from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Kind
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import NO_TYPES, not_null
-from molecule.data.types.inference import Values, classify
-from molecule.data.types.value_matching import ColumnMatcher
 from molecule.expression.expression import data_error
+from molecule.model.codec.payload import decode_value, encode_value
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError, invariant
+from molecule.model.types.field_types import NO_TYPES, not_null
+from molecule.model.types.inference import Values, classify
+from molecule.model.types.value_matching import ColumnMatcher
 from molecule.steps.transform import sql_database, sql_subprocess
 from molecule.steps.transform.sql_input_types import VALUE, InputTypes, decimal_scales, fields_of
 

@@ -13,8 +13,6 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import Family
-from molecule.data.types.shapes import Shape
 from molecule.expression.expression import Expression
 from molecule.expression.tokenizer import tokenize
 from molecule.formats.schemas import field_lists
@@ -25,6 +23,8 @@ from molecule.formats.schemas.step_conversion import convert_rows
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.types.field_types import Family
+from molecule.model.types.shapes import Shape
 
 REJECTED = "rejected"
 INVALID = "invalid"

@@ -12,8 +12,8 @@ from molecule.component.data_flow import READS_ONE
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.data.codec import lossless_json
 from molecule.expression.expression import data_error
+from molecule.model.codec import lossless_json
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming.signal_names import is_signal_name

@@ -20,10 +20,10 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
-from molecule.data.types.field_types import FieldTypes
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
+from molecule.model.types.field_types import FieldTypes
 from molecule.triggers import batching
 from molecule.triggers.messages import with_ordering_key
 

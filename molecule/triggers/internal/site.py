@@ -11,10 +11,10 @@ from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
-from molecule.data.types.field_types import FieldTypes, document_types
 from molecule.model import instants
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming import site_addresses
+from molecule.model.types.field_types import FieldTypes, document_types
 from molecule.triggers.internal.queue_consumer import ItemTrigger
 
 _SENDER: Final = re.compile(r"[a-z0-9*?_-]+(/[A-Za-z0-9*?_.-]+)?")

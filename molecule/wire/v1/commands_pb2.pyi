@@ -3028,7 +3028,7 @@ Global___RecordCheckpoint: _TypeAlias = RecordCheckpoint  # noqa: Y015
 
 @_typing.final
 class JournalPart(_message.Message):
-    """A part of a record journal. See `molecule.model.records.journal`."""
+    """A part of a record journal. See `molecule.data.record_journal.journal`."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -3044,7 +3044,7 @@ class JournalPart(_message.Message):
     key_bytes: _builtins.int
     """Size of the key digests with which the content ends."""
     first_id: _builtins.str
-    """Range of its document ids. See `molecule.model.records.id_ranges`."""
+    """Range of its document ids. See `molecule.data.record_journal.id_ranges`."""
     last_id: _builtins.str
     def __init__(
         self,

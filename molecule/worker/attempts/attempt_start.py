@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Final
 
 from molecule.component.contract import Lineage
+from molecule.data.record_journal import journal
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.checkpoints import positions
 from molecule.engine.protocol.events import OpenIntent, Started
@@ -14,7 +15,7 @@ from molecule.model.encoding import dead_letter_batches, sent_changes
 from molecule.model.errors import MoleculeError
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import Digest, EffectKey, ExecutionId
-from molecule.model.records import journal, record_keys, tally
+from molecule.model.records import record_keys, tally
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client import assignment_client

@@ -8,10 +8,10 @@ from typing import Any
 from molecule.component.batches.block_requests import BlockRequest
 from molecule.component.batches.contract import NO_BATCHES
 from molecule.component.contract import CallContext, Reply
-from molecule.data.types.field_types import FieldTypes
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import BlockInput, PerformRequest
 from molecule.model.document import Document
+from molecule.model.types.field_types import FieldTypes
 from molecule.worker.steps import component_calls, write_preparation
 from molecule.worker.steps.block_steps import BlockFailed, BlockRun
 from molecule.worker.steps.long_lists import LongLists

@@ -15,10 +15,10 @@ from typing import Final
 
 import structlog
 
-from molecule.data.codec import payload
 from molecule.engine.interpreter import Interpreter
 from molecule.engine.protocol.events import Started
 from molecule.engine.protocol.instructions import Finish, RunStep
+from molecule.model.codec import payload
 from molecule.model.document import Stored
 from molecule.model.errors import MoleculeError
 from molecule.model.runtime.execution_states import ExecutionState

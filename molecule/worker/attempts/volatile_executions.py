@@ -16,8 +16,8 @@ from typing import Final
 import structlog
 
 from molecule.config import Limits
-from molecule.data.codec import payload
 from molecule.model import error_text
+from molecule.model.codec import payload
 from molecule.model.errors import LimitExceeded, MoleculeError, StepError
 from molecule.model.runtime import scheduling_reasons
 from molecule.model.runtime.execution_states import ExecutionState, WaitReason

@@ -14,7 +14,7 @@ from typing import Final, Protocol
 
 from molecule.component.http_response import Answer
 from molecule.config import Limits
-from molecule.data.codec import payload
+from molecule.data.record_journal.journal import JournalPart
 from molecule.data.rows import long_results
 from molecule.engine.protocol.events import StoredSignal
 from molecule.engine.protocol.failures import escape_invalid
@@ -32,13 +32,13 @@ from molecule.engine.protocol.instructions import (
     StepNote,
     StepOutput,
 )
+from molecule.model.codec import payload
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.encoding import dead_letter_batches
 from molecule.model.errors import Conflict, LimitExceeded, MoleculeError
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import EffectKey, SignalId
 from molecule.model.records import tally
-from molecule.model.records.journal import JournalPart
 from molecule.model.records.record_keys import Refusal
 from molecule.model.runtime import error_details
 from molecule.model.runtime.execution_states import ExecutionState, WaitReason

@@ -14,12 +14,8 @@ from typing import Any, Final
 
 from molecule.component.clients.queue_clients import CollectedDocument, TakenItems
 from molecule.component.contract import KeyAnswer, RowsWritten, TableChange
-from molecule.data.codec import lossless_json, payload, released_types, shared_values
-from molecule.data.types.field_types import (
-    document_types,
-)
-from molecule.data.types.typed_objects import tag_of
 from molecule.definition.process.model import BaselinePlan
+from molecule.model.codec import lossless_json, payload, released_types, shared_values
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import key_sets
@@ -29,6 +25,10 @@ from molecule.model.naming import queue_names, signal_names
 from molecule.model.naming.ids import Digest, DocumentId, EffectKey
 from molecule.model.naming.site_addresses import Target
 from molecule.model.records.record_keys import ChangeMarking, RecordKey
+from molecule.model.types.field_types import (
+    document_types,
+)
+from molecule.model.types.typed_objects import tag_of
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client import record_key_encoding, site_event_errors, table_batches

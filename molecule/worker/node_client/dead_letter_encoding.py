@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-from molecule.data.codec import payload
 from molecule.engine.protocol.instructions import FailedDocument
+from molecule.model.codec import payload
 from molecule.model.document import Stored
 from molecule.model.encoding import dead_letter_batches
 from molecule.model.encoding.dead_letter_batches import Member

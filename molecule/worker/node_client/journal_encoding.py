@@ -3,8 +3,8 @@
 from collections.abc import Iterator, Sequence
 
 from molecule.config import Limits
-from molecule.model.records import id_ranges
-from molecule.model.records.journal import JournalPart
+from molecule.data.record_journal import id_ranges
+from molecule.data.record_journal.journal import JournalPart
 from molecule.wire.v1 import commands_pb2 as c
 
 

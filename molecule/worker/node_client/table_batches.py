@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
 from molecule.component.contract import KeyAnswer, RowsWritten, TableChange
-from molecule.data.codec import shared_values
+from molecule.model.codec import shared_values
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey

@@ -8,8 +8,8 @@ import structlog
 
 from molecule.component.http_response import Answer
 from molecule.component.listener_protocols import ListenerApi
-from molecule.data.codec import payload
 from molecule.definition.resources.build_results import RunnableProcess
+from molecule.model.codec import payload
 from molecule.model.errors import MoleculeError, NotFound
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w

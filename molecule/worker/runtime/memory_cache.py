@@ -14,7 +14,7 @@ from sys import intern
 from typing import Any
 
 from molecule.config import Limits
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 
 _Key = tuple[str, str, str]
 

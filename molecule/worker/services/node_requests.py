@@ -17,7 +17,6 @@ import structlog
 from molecule.component.listener_protocols import ListenerSettings, ListeningTrigger, RawRequest
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.data.codec import payload
 from molecule.definition import deployment_destinations, version_description
 from molecule.definition import package as packages
 from molecule.definition.resources import build_records
@@ -25,6 +24,7 @@ from molecule.definition.resources.build_results import BuildResult, BuiltOption
 from molecule.engine.control import corrected_records, repair_profiles
 from molecule.engine.protocol.failures import escape_invalid
 from molecule.model import error_text
+from molecule.model.codec import payload
 from molecule.model.errors import (
     Finding,
     InvalidConfig,

@@ -14,7 +14,6 @@ from typing import Final
 
 from molecule.component.contract import Reply, Request
 from molecule.config import Limits
-from molecule.data.codec import payload
 from molecule.data.rows.long_results import SUMMARY_MEDIA_TYPE
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OutputMode, StepNode
@@ -25,6 +24,7 @@ from molecule.engine.interpreter import Interpreter
 from molecule.engine.protocol import events, instructions
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.rejected_records import JointReply
+from molecule.model.codec import payload
 from molecule.model.document import Stored, is_batch
 from molecule.model.errors import StepError
 from molecule.model.runtime.execution_states import ExecutionState

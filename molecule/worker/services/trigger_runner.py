@@ -30,12 +30,11 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
-from molecule.data.codec import payload, shared_values
-from molecule.data.types.typed_values import plain
 from molecule.definition import network_dependencies
 from molecule.definition.resources.build_results import ProcessStamper
 from molecule.engine.protocol.failures import escape_invalid, from_error
 from molecule.model import error_text, instants
+from molecule.model.codec import payload, shared_values
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import trace_context
@@ -51,6 +50,7 @@ from molecule.model.errors import (
 from molecule.model.naming import queue_names
 from molecule.model.naming.ids import Digest
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.types.typed_values import plain
 from molecule.telemetry import logs
 from molecule.triggers.list_parts import PartMarker
 from molecule.wire.v1 import commands_pb2 as c

@@ -14,9 +14,6 @@ from molecule.component.batches.contract import NO_BATCHES
 from molecule.component.contract import Reply, StepContext
 from molecule.data.lists.document_lists import lineage
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import NO_TYPES, FieldTypes
-from molecule.data.types.loose_keys import loose_text
-from molecule.data.types.typed_values import tagged
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.flow import routing, selection, step_outcomes
 from molecule.engine.protocol import failures
@@ -35,6 +32,9 @@ from molecule.model.document import Document
 from molecule.model.effect import ErrorClass, WriteKind
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
+from molecule.model.types.field_types import NO_TYPES, FieldTypes
+from molecule.model.types.loose_keys import loose_text
+from molecule.model.types.typed_values import tagged
 from molecule.worker.steps import component_calls, write_preparation
 from molecule.worker.steps.write_preparation import ReadyWrite
 

@@ -10,10 +10,10 @@ from molecule.component.contract import Cache, Emit, JointPart, StepContext
 from molecule.component.extensions.output_types import is_built_in
 from molecule.component.extensions.plain_values import PlainValues
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import document_types
-from molecule.data.types.typed_values import plain, untagged
 from molecule.expression.names import Names
 from molecule.model.document import Document
+from molecule.model.types.field_types import document_types
+from molecule.model.types.typed_values import plain, untagged
 
 
 def adapted(component: Any) -> Any:

@@ -9,7 +9,6 @@ from typing import Final
 from molecule.component.contract import FailedRecord, JointPart, Receipt, Reply
 from molecule.data.lists.list_builder import Spilled
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.exact_equality import ExactKey
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.flow import selection
@@ -20,6 +19,7 @@ from molecule.engine.protocol.rejected_records import JointReply
 from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.types.exact_equality import ExactKey
 from molecule.worker.spilling.batch_store import BatchStore
 from molecule.worker.steps.extension_calls import adapted_parts
 

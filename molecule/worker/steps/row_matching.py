@@ -14,13 +14,13 @@ from functools import partial
 from itertools import compress
 from typing import Any, Final
 
-from molecule.data.codec import payload
 from molecule.data.lists import merging
 from molecule.data.lists.key_partitions import Partitions, Record
 from molecule.data.lists.list_operations import Lists
 from molecule.data.rows.row_batches import Rows
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import MatchRows
+from molecule.model.codec import payload
 from molecule.model.document import Document, DocumentRef, Stored, count_documents, is_batch
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import key_sets

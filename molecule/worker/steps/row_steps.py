@@ -17,7 +17,6 @@ from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.list_operations import Lists
 from molecule.data.lists.list_writer import BatchAccess, ListWriter, store_rows
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.exact_equality import ExactKey
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.flow import block_results, routing, selection
 from molecule.engine.protocol import failures
@@ -25,6 +24,7 @@ from molecule.engine.protocol.events import SELECTED, FailedRow, Outcome, StepOu
 from molecule.engine.protocol.instructions import RunBatches, RunStep
 from molecule.model.document import Document
 from molecule.model.errors import StepError
+from molecule.model.types.exact_equality import ExactKey
 from molecule.worker.steps import component_calls
 from molecule.worker.steps.extension_calls import adapted
 

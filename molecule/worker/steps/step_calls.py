@@ -15,7 +15,6 @@ from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.list_operations import Lists
 from molecule.data.lists.list_writer import store_rows
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.exact_equality import ExactKey
 from molecule.engine.flow import record_marks, routing
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import FailedRow, StepOutcome
@@ -26,6 +25,7 @@ from molecule.model.document import Document, DocumentRef, count_documents
 from molecule.model.encoding.sent_changes import Changes
 from molecule.model.errors import MoleculeError, StepError
 from molecule.model.naming.ids import EffectKey
+from molecule.model.types.exact_equality import ExactKey
 from molecule.worker.node_client.cluster_operations import ClusterOperations
 from molecule.worker.spilling.batch_store import BatchStore
 from molecule.worker.steps import component_calls, row_steps

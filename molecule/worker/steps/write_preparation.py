@@ -8,7 +8,6 @@ from molecule.component.batches.contract import refuse_batches, refuse_rows
 from molecule.component.batches.mapping import keys_and_errors
 from molecule.component.contract import Reply, Request, RowKeys
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.exact_equality import is_identical
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import selection
 from molecule.engine.protocol import failures
@@ -18,6 +17,7 @@ from molecule.expression.expression import data_error
 from molecule.model.document import is_batch
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
+from molecule.model.types.exact_equality import is_identical
 from molecule.worker.spilling.batch_store import BatchStore
 from molecule.worker.steps import step_calls
 from molecule.worker.steps.extension_calls import adapted

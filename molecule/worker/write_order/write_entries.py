@@ -8,8 +8,8 @@ from typing import Final, NamedTuple
 
 import orjson
 
-from molecule.data.types.loose_keys import loose_text
 from molecule.model.records.write_claims import DIGEST_BYTES
+from molecule.model.types.loose_keys import loose_text
 from molecule.wire.v1.write_log_pb2 import WriteEntry
 
 Fields = tuple[str, ...] | None

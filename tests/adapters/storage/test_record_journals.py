@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 
 from molecule.config import Limits
-from molecule.model.records.journal import key_digest
+from molecule.data.record_journal.journal import key_digest
 from molecule.model.runtime.journal_rows import HandoverRow, JournalEdit, JournalRow
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.storage import schema

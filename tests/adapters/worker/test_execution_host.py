@@ -11,7 +11,7 @@ from molecule.component.registry import trigger
 from molecule.component.spec import Spec
 from molecule.component.triggering import TriggerContext
 from molecule.config import Limits
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.errors import OutcomeUnknown
 from molecule.rpc.message_queue import MessageQueue
 from molecule.wire.v1 import worker_pb2 as w

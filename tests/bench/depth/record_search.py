@@ -9,9 +9,9 @@ import time
 from collections.abc import Iterator
 from typing import Final
 
-from molecule.model.records import id_ranges
-from molecule.model.records.id_lists import IdList
-from molecule.model.records.journal import (
+from molecule.data.record_journal import id_ranges
+from molecule.data.record_journal.id_lists import IdList
+from molecule.data.record_journal.journal import (
     DIGEST_BYTES,
     Heading,
     JournalWriter,

@@ -6,9 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
 from molecule.expression.names import Names
 from molecule.expression.script_function import ScriptError
+from molecule.model.codec import lossless_json
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.steps.transform.javascript_sandbox import JavaScript

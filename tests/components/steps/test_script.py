@@ -12,10 +12,10 @@ import pytest
 
 from molecule.component.contract import Emit, Step
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
 from molecule.definition.process.parser import parse_process
 from molecule.engine.protocol.instructions import RunStep
 from molecule.expression.names import Names
+from molecule.model.codec import lossless_json
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.steps.transform import script, script_sandbox

@@ -8,7 +8,7 @@ import pytest
 
 from molecule.component.contract import CallContext, KeyAnswer, Reply, TableChange
 from molecule.config import Limits
-from molecule.data.codec.payload import encode_value
+from molecule.model.codec.payload import encode_value
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey

@@ -6,8 +6,8 @@ import pytest
 
 from molecule.config import Limits
 from molecule.connectors.file.watch import whole_file
-from molecule.data.codec import payload
 from molecule.data.rows import row_batches
+from molecule.model.codec import payload
 from molecule.model.document import is_batch
 from molecule.model.runtime import document_samples
 from tests.components.trigger_fakes import Cluster

@@ -11,11 +11,11 @@ from aiohttp import web
 from molecule.component.contract import Reply, Request
 from molecule.connectors.http.error_responses import ERROR_BYTES_MAX, status_error
 from molecule.connectors.http.response_bodies import parse_body
-from molecule.data.types.exact_number import ExactNumber
 from molecule.engine.protocol import failures
 from molecule.model.document import DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.types.exact_number import ExactNumber
 from molecule.sdk import testing
 from molecule.worker.security.redaction import Redactor
 

@@ -5,8 +5,8 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 
 from molecule.connectors.http import paginate
-from molecule.data.codec.lossless_json import loads
 from molecule.expression.names import Names
+from molecule.model.codec.lossless_json import loads
 from tests.components.builders import a_step
 from tests.fakes.loads import Load
 

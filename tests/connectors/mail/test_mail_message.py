@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from molecule.connectors.mail.mime import parse
-from molecule.data.codec.payload import encode_value
 from molecule.formats.records import UnreadableInput
+from molecule.model.codec.payload import encode_value
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from tests.components.builders import a_context, a_document, a_step

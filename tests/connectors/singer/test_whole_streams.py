@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from molecule import sdk
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.sdk import testing
 from molecule.wire.v1 import door_pb2 as d
 from tests.fakes.working_node import working_node

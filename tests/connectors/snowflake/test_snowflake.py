@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 
 from molecule.connectors.support.outbound_guard import OutboundGuard
-from molecule.data.types.exact_number import ExactNumber
 from molecule.model.settings.outbound_list import OutboundList
+from molecule.model.types.exact_number import ExactNumber
 from molecule.sdk import ErrorClass, StaleToken, StepError, testing, warehouses
 from tests.connectors import certificates, snowflake_server
 from tests.connectors.snowflake_server import WAIT_S, failure, opened, pem, private_key

@@ -6,9 +6,9 @@ from typing import NamedTuple
 import pytest
 from lxml import etree
 
-from molecule.data.types.exact_number import ExactNumber
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.types.exact_number import ExactNumber
 from tests.connectors.soap.builders import NAMESPACES, a_schema, an_echo, received, reply_to, sent
 
 XSI_TYPE = "{http://www.w3.org/2001/XMLSchema-instance}type"

@@ -15,11 +15,11 @@ from molecule.cli.client.polling import poll_until
 from molecule.component.triggering import SubmissionRefused
 from molecule.connectors.sql.cdc import polling
 from molecule.connectors.sql.cdc.position import parse_lsn
-from molecule.data.types.field_types import unnest
 from molecule.model.errors import StepError
 from molecule.model.runtime import trigger_offsets
 from molecule.model.settings import outbound_list
 from molecule.model.settings.outbound_list import OutboundList
+from molecule.model.types.field_types import unnest
 from molecule.sdk.testing.triggers import (
     FakeCluster,
     FakeTriggerContext,

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from molecule.connectors.sql.write_operation import WriteOperation
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming import execution_ids

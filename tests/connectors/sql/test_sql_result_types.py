@@ -4,8 +4,8 @@ import pyarrow as pa
 import pytest
 from pyarrow import parquet
 
-from molecule.data.types.field_types import Family, parse
 from molecule.model.settings.limits import Limits
+from molecule.model.types.field_types import Family, parse
 from tests.connectors.sql import test_sql_batches
 from tests.fakes.loads import Load
 

@@ -8,8 +8,8 @@ import pytest
 from molecule.connectors.sql.schema.postgresql_editor import PostgresqlEditor
 from molecule.connectors.sql.schema.widening import OwnType
 from molecule.data.rows.columns import Column
-from molecule.data.types.exact_number import ExactNumber
 from molecule.model.effect import ErrorClass
+from molecule.model.types.exact_number import ExactNumber
 from tests.components.builders import performed
 from tests.connectors.sql.test_sql_batches import ORIGIN, database, target  # noqa: F401 - fixtures
 from tests.connectors.sql_steps import opened, query, refused, step

@@ -13,9 +13,9 @@ from molecule.connectors.sql.dialects.document_values import to_document_value
 from molecule.connectors.sql.dialects.oracle import values as oracle_values
 from molecule.connectors.sql.dialects.sqlserver import values as sqlserver_values
 from molecule.connectors.sql.watched_rows import ChangeTableSource, WatermarkSource
-from molecule.data.types.exact_number import ExactNumber
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.types.exact_number import ExactNumber
 from tests.connectors.sql import test_sql_oracle, test_sql_sqlserver
 from tests.connectors.sql_steps import execute, opened, query, refused, step
 

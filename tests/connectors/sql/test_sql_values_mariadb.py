@@ -4,8 +4,8 @@ import pytest
 import pytest_asyncio
 
 from molecule.connectors.sql.dialects.mysql import dialect as mysql
-from molecule.data.types.exact_number import ExactNumber
 from molecule.model.effect import ErrorClass
+from molecule.model.types.exact_number import ExactNumber
 from tests.components.trigger_fakes import Cluster, Context, Idle
 from tests.connectors import mariadb_server
 from tests.connectors.consuming import a_trigger

@@ -5,9 +5,9 @@ import asyncio
 import pytest
 import pytest_asyncio
 
-from molecule.data.codec.lossless_json import dumps
-from molecule.data.types.exact_number import ExactNumber
+from molecule.model.codec.lossless_json import dumps
 from molecule.model.effect import ErrorClass
+from molecule.model.types.exact_number import ExactNumber
 from tests.components import postgresql_server
 from tests.components.postgresql_server import PASSWORD
 from tests.components.trigger_fakes import Cluster, Context, Idle

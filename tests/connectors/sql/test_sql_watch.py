@@ -12,9 +12,9 @@ import pytest_asyncio
 
 from molecule.connectors.sql import watched_rows as row_sources
 from molecule.connectors.sql.connector import Sql
-from molecule.data.types.field_types import nest
 from molecule.model.errors import StepError
 from molecule.model.runtime import trigger_offsets
+from molecule.model.types.field_types import nest
 from tests.components import postgresql_server
 from tests.components.builders import a_client, performed
 from tests.components.postgresql_server import Server

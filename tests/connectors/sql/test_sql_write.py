@@ -15,9 +15,9 @@ from molecule.connectors.support.warehouses import survey
 from molecule.connectors.support.warehouses.replication import REPLICATION, ReplicatedTable, Scope
 from molecule.connectors.support.warehouses.target import WriteMode
 from molecule.connectors.support.warehouses.write import _SingleRequest
-from molecule.data.types.exact_number import ExactNumber
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.types.exact_number import ExactNumber
 from molecule.sdk import testing
 from tests.connectors.mariadb_server import IS_MYSQL
 from tests.connectors.sql.test_sql_batches import database, rows, target  # noqa: F401

@@ -9,13 +9,13 @@ from molecule import sdk
 from molecule.component.triggering import BAD_RECORDS
 from molecule.config import Limits
 from molecule.connectors.support.warehouses import survey
-from molecule.data.codec import payload
+from molecule.data.record_journal.journal import key_digest
+from molecule.data.record_journal.journeys import journeys
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.errors import Conflict
 from molecule.model.records import tally
 from molecule.model.records.balance import balance_of
-from molecule.model.records.journal import key_digest
-from molecule.model.records.journeys import journeys
 from tests.connectors.warehouses import memory
 from tests.fakes import loads
 from tests.fakes.repair_plans import RedriveRequest, check_redrive

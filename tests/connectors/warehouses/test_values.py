@@ -9,7 +9,7 @@ from molecule.connectors.support.warehouses import _merging, _staging, changes
 from molecule.connectors.support.warehouses._from_arrow import to_column
 from molecule.connectors.support.warehouses._to_arrow import to_array
 from molecule.data.rows.columns import Column
-from molecule.data.types.exact_number import ExactNumber
+from molecule.model.types.exact_number import ExactNumber
 from molecule.sdk.warehouses import SQL_TYPE, TypeTable
 from tests.connectors.warehouses.memory import Memory
 from tests.connectors.warehouses.test_behaviour import Table, change

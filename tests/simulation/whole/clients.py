@@ -9,7 +9,7 @@ from collections.abc import Callable, Container, Coroutine
 from dataclasses import dataclass
 from typing import Any
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import DocumentId

@@ -17,7 +17,7 @@ from molecule.component.contract import CallContext, Emit, Reply, Request, StepC
 from molecule.component.registry import Registry, connector, discover, operation, step
 from molecule.component.spec import ConnectorSpec, Example, Field, Spec
 from molecule.connectors.support.target_errors import no_answer
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError

@@ -9,7 +9,7 @@ import pytest
 
 from molecule.api.http import submissions
 from molecule.config import Limits
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.errors import (
     Draining,
     InMaintenance,

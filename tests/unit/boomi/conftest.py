@@ -7,7 +7,7 @@ import pytest
 from molecule.cli.authoring import run_tests
 from molecule.component.registry import discover
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.rehearsal import suite
 
 

@@ -7,8 +7,6 @@ import pytest
 from molecule.component import plain_yaml
 from molecule.component.registry import discover
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
-from molecule.data.types.exact_number import exact_integer
 from molecule.definition.resources import environment_codec
 from molecule.definition.resources.connection_and_environment_files import read_environment
 from molecule.definition.resources.environment_export import format_environment
@@ -16,6 +14,8 @@ from molecule.definition.syntax.findings import Findings
 from molecule.formats.layouts import read_layout
 from molecule.formats.preview import Preview, Settings, Source, read_values
 from molecule.formats.writing import write
+from molecule.model.codec import lossless_json
+from molecule.model.types.exact_number import exact_integer
 from molecule.sdk import testing
 from tests.unit.rehearsal.case_runner import problems
 

@@ -9,12 +9,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from molecule.config import Limits
-from molecule.data.types.exact_number import ExactNumber
 from molecule.expression.backend import ExpressionError
 from molecule.expression.compiled.values import DECLINED
 from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import Expression, compile_one, nested
 from molecule.expression.names import NOT_KEPT, NULL, Names
+from molecule.model.types.exact_number import ExactNumber
 from tests.unit.expression.batches import Batch, described, interpreting, outcome, outcomes
 
 ENGINE = create_engine("jlens", Limits())

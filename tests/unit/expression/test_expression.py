@@ -10,7 +10,6 @@ import jlens
 import pytest
 
 from molecule.config import Limits
-from molecule.data.codec.payload import decode_value, encode_value
 from molecule.definition.resources.build_results import Environment
 from molecule.expression.backend import ExpressionError
 from molecule.expression.engine import Engine
@@ -24,6 +23,7 @@ from molecule.expression.expression import (
     together,
 )
 from molecule.expression.names import BOUND, Names
+from molecule.model.codec.payload import decode_value, encode_value
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError

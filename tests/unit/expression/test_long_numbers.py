@@ -3,11 +3,11 @@
 import pytest
 
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
 from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import compile_one, together
 from molecule.expression.names import Names
 from molecule.expression.template import compile_text
+from molecule.model.codec import lossless_json
 from molecule.model.document import Document
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId

@@ -6,12 +6,12 @@ from dataclasses import dataclass
 
 import pytest
 
-from molecule.data.codec import lossless_json
 from molecule.formats.delimited import row_splitting
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read
 from molecule.formats.records import ReadOptions, Record, UnreadableInput
 from molecule.formats.writing import write
+from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidConfig, StepError
 
 CLEAN = [{"id": "1", "name": "Ann", "sum": "12.50"}, {"id": "2", "name": "Bob", "sum": "7"}]

@@ -7,13 +7,13 @@ from dataclasses import replace
 import duckdb
 import pytest
 
-from molecule.data.codec import lossless_json
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read
 from molecule.formats.records import BadRecord, ReadOptions, RecordBlock, UnreadableInput
 from molecule.formats.streaming.long_files import read_long
 from molecule.formats.writing import write
 from molecule.formats.xml import reading as xml_reading
+from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidConfig
 from molecule.support import scratch_files
 

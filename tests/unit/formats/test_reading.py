@@ -10,13 +10,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from molecule.data.codec import lossless_json
 from molecule.formats import writing
 from molecule.formats.compression.decompression import decompress_gzip
 from molecule.formats.layouts import CsvLayout
 from molecule.formats.reading import read
 from molecule.formats.records import BadRecord, ReadOptions, Record, UnreadableInput
 from molecule.formats.text_input import lines
+from molecule.model.codec import lossless_json
 
 CSV = ReadOptions("csv")
 CELL = st.text(alphabet=st.sampled_from('ab,"\n \r;'), max_size=6)

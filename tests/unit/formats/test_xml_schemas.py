@@ -5,12 +5,12 @@ from typing import Any
 
 import pytest
 
-from molecule.data.types.field_types import unnest
 from molecule.design.schemas.importing import import_files
 from molecule.design.schemas.inputs import ImportRequest
 from molecule.formats.records import UnreadableInput
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.errors import StepError
+from molecule.model.types.field_types import unnest
 from tests.fakes.schema_files import named, read_with, write_with
 
 ORDER = """<sequence>

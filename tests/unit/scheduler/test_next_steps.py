@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.responses.timelines import Why
 from molecule.model.runtime import error_details, failure_codes

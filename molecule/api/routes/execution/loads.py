@@ -14,7 +14,7 @@ from molecule.api.http.declared_routes import serves
 from molecule.api.http.openapi import file_response_docs
 from molecule.api.http.query_parameters import parameter_docs
 from molecule.api.routes.execution.executions import ExecutionName
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidInput
 from molecule.model.hybrid import policy_refusals
 from molecule.model.operations.dead_letters import LIST_REJECTED_ROWS

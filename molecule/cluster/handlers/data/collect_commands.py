@@ -26,7 +26,7 @@ from molecule.cluster.state.records.collection import Collection
 from molecule.cluster.state.records.queue_item import QueueName
 from molecule.cluster.state.replicated_limits import clamp_duration, clamp_instant
 from molecule.cluster.state.row_codec import join_row_key
-from molecule.data.codec.payload import entry_with_tags
+from molecule.model.codec.payload import entry_with_tags
 from molecule.model.naming import execution_ids
 from molecule.model.naming.ids import Digest, ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire

@@ -22,7 +22,7 @@ from molecule.cluster.state.execution import CachedResult, Execution, ensure_pro
 from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.records.queue_item import Item, QueueName
 from molecule.cluster.state.replicated_limits import clamp_duration
-from molecule.data.codec import type_tags
+from molecule.model.codec import type_tags
 from molecule.model.naming import queue_names
 from molecule.model.naming.ids import ExecutionId, ProcessName
 from molecule.wire.v1 import commands_pb2 as wire

@@ -26,7 +26,7 @@ from molecule.cluster.state.execution import CachedResult
 from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.records.access import AccessRecord
 from molecule.cluster.state.records.queue_item import ItemQueue, QueueName
-from molecule.data.codec import type_tags
+from molecule.model.codec import type_tags
 from molecule.model.naming import site_addresses
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.naming.site_addresses import Target

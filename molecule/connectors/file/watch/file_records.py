@@ -24,9 +24,9 @@ from molecule.connectors.file.watch.folder_scanner import (
     OpenFile,
     StableFile,
 )
-from molecule.data.codec.payload import encode_value
 from molecule.formats import records
 from molecule.formats.reading import read
+from molecule.model.codec.payload import encode_value
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
 from molecule.triggers.messages import PERMANENT_REJECTIONS, submit_each

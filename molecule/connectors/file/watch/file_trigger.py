@@ -63,7 +63,6 @@ from molecule.connectors.file.watch.grown_files import Readings, unchanged_recor
 from molecule.connectors.file.watch.markers import Markers
 from molecule.connectors.file.watch.shared_listing import SharedListing, subscribe
 from molecule.connectors.file.watch.whole_file import WholeFile
-from molecule.data.codec.payload import encode_value
 from molecule.formats import records
 from molecule.formats.compression.zip_archives import MEMBERS, members_pattern
 from molecule.formats.layouts import read_layout
@@ -71,6 +70,7 @@ from molecule.formats.reading import read, read_all
 from molecule.formats.reported_rows import ROW_FORMATS
 from molecule.formats.schema_field import SCHEMA, record_schema, schema_of
 from molecule.formats.streaming.long_files import read_guarded
+from molecule.model.codec.payload import encode_value
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError

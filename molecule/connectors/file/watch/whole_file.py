@@ -15,7 +15,6 @@ from typing import Final
 
 from molecule.component.triggering import BAD_RECORDS, TRIGGER_PROPERTY, TriggerContext
 from molecule.connectors.file.watch.file_records import FileProgress
-from molecule.data.codec import payload
 from molecule.data.lists.list_builder import BATCH_BYTES, BATCHES_MAX
 from molecule.data.rows import row_batches
 from molecule.data.rows.columns import Column, Kind
@@ -28,6 +27,7 @@ from molecule.formats.records import (
     UnreadableInput,
 )
 from molecule.formats.reported_rows import UNREAD_PROPERTY, unread_row
+from molecule.model.codec import payload
 from molecule.model.document import Batch, Document
 from molecule.model.settings.batch_size import BatchSize
 from molecule.support.scratch_files import EncryptedFile

@@ -11,10 +11,10 @@ from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.connectors.http.listener._parameters import read_parameters
 from molecule.connectors.http.listener._responses import Responses
 from molecule.connectors.http.listener.refusals import refusal
-from molecule.data.types import shapes
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.document import Document
 from molecule.model.errors import MoleculeError
+from molecule.model.types import shapes
 
 _JSON: Final = "application/json"
 XML: Final = "application/xml"

@@ -9,9 +9,9 @@ from molecule.connectors.http.listener._declared_api import XML, DeclaredApi, wi
 from molecule.connectors.http.listener._parameters import Parameter
 from molecule.connectors.http.listener._responses import PROBLEM, WITHOUT_BODY, Responses
 from molecule.connectors.http.listener.caller_auth import PRESETS
-from molecule.data.types.field_types import Family
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.json_schema_writer import to_json_schema
+from molecule.model.types.field_types import Family
 
 Json = dict[str, Any]
 

@@ -5,13 +5,13 @@ from dataclasses import replace
 from typing import Any, Final
 
 from molecule.connectors.http.listener.refusals import refusal
-from molecule.data.types.field_types import Family
-from molecule.data.types.shapes import Kind, Shape
 from molecule.formats.schemas import field_lists, scalars
 from molecule.formats.schemas.conforming import Conformer
 from molecule.formats.schemas.mismatch import MISSING, Mismatch
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming import http_path
+from molecule.model.types.field_types import Family
+from molecule.model.types.shapes import Kind, Shape
 
 _INTEGER_RANGE: Final = {"minimum": -(2**63), "maximum": 2**63 - 1}
 """Databases fail on wider integers, which would make a bad request look like a server error."""

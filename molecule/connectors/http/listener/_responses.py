@@ -10,11 +10,11 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.http_response import Answer
-from molecule.data.codec import lossless_json
-from molecule.data.types import shapes
-from molecule.data.types.shapes import Kind, Shape
 from molecule.formats.schemas.json_schema import Schema
+from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidConfig, MoleculeError
+from molecule.model.types import shapes
+from molecule.model.types.shapes import Kind, Shape
 
 PROBLEM: Final = "application/problem+json"
 WITHOUT_BODY: Final = (204, 304)

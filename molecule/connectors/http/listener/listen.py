@@ -14,12 +14,12 @@ from molecule.component.triggering import TriggerContext
 from molecule.config import Limits
 from molecule.connectors.http.listener import caller_auth, rate_limit
 from molecule.connectors.http.listener.refusals import refusal
-from molecule.data.types.shapes import Shape
 from molecule.expression.names import Names
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming import http_path
+from molecule.model.types.shapes import Shape
 
 if TYPE_CHECKING:
     from molecule.connectors.http.listener._declared_api import DeclaredApi

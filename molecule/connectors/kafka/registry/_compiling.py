@@ -9,7 +9,6 @@ from typing import Any, Final, NamedTuple
 from google.protobuf.message import DecodeError
 
 from molecule.connectors.kafka.registry.client import Registered
-from molecule.data.codec import lossless_json
 from molecule.formats import writing
 from molecule.formats.codecs import scalars
 from molecule.formats.codecs.avro.schema import AvroSchema, avro_of
@@ -18,6 +17,7 @@ from molecule.formats.codecs.protobuf import compiler
 from molecule.formats.codecs.protobuf.schema import ProtobufSchema, message_types, select_message
 from molecule.formats.codecs.scalars import Convert
 from molecule.formats.schemas.json_schema import Schema
+from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidConfig
 
 _ROOT: Final = "registered-schema.proto"

@@ -7,10 +7,10 @@ from molecule.connectors.kafka.registry.client import NotRegistered, RegistryCli
 from molecule.connectors.kafka.registry.framing import write_prefix
 from molecule.connectors.support.body_writer import BodyWriter
 from molecule.connectors.support.target_errors import refused
-from molecule.data.types.field_types import FieldTypes
 from molecule.formats.binary.layout import BINARY_FORMATS, codec_of
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.field_types import FieldTypes
 
 MODES: Final = ("auto", "register", "lookup", "latest", "none")
 REGISTRY_FORMATS: Final = (*BINARY_FORMATS, "json")

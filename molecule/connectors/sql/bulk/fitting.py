@@ -16,10 +16,10 @@ from molecule.connectors.sql.schema import column_names
 from molecule.connectors.sql.schema.precision import Precision
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import NOT_NULL, Family, FieldTypes, parse
 from molecule.expression.expression import data_error
 from molecule.model.errors import StepError
 from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.types.field_types import NOT_NULL, Family, FieldTypes, parse
 
 
 @dataclass(slots=True)

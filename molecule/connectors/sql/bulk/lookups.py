@@ -18,9 +18,9 @@ from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.prepared.statements import read_at_most, read_joined
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
-from molecule.data.types.field_types import NO_TYPES, FieldTypes, shared_fields
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.types.field_types import NO_TYPES, FieldTypes, shared_fields
 
 _Key = Mapping[str, Any]
 _Rows = list[dict[str, Any]]

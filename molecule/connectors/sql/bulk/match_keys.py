@@ -11,8 +11,8 @@ from molecule.connectors.sql.bulk.table_writer import TableWriter
 from molecule.connectors.sql.bulk.target_table import TargetTable
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.rows import table_clause
-from molecule.data.types.field_types import NO_TYPES, FieldTypes
 from molecule.model.naming.ids import EffectKey
+from molecule.model.types.field_types import NO_TYPES, FieldTypes
 
 _VALUES_PER_QUERY: Final = 100
 _PROBE_S: Final = 30.0

@@ -10,7 +10,7 @@ from molecule.component.contract import Request
 from molecule.connectors.sql.stored_results import TypedResult
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import nest, shared_fields
+from molecule.model.types.field_types import nest, shared_fields
 
 _Value = TypeVar("_Value")
 

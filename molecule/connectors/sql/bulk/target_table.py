@@ -33,10 +33,10 @@ from molecule.connectors.sql.schema.column_types import Guess, combine
 from molecule.connectors.sql.schema.table_editor import TableEditor
 from molecule.connectors.sql.schema.widening import OwnType
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming import execution_ids
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection

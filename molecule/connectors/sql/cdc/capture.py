@@ -24,7 +24,7 @@ from molecule.component.triggering import (
 )
 from molecule.connectors.sql.cdc.position import Batch, Position
 from molecule.connectors.sql.cdc.source_protocol import ChangeSource, is_position_lost
-from molecule.data.codec.payload import encode_value
+from molecule.model.codec.payload import encode_value
 from molecule.model.document import Document
 from molecule.model.errors import StepError
 from molecule.model.instants import format_utc

@@ -5,7 +5,7 @@ from typing import Final
 
 from molecule.connectors.sql.cdc import event_types
 from molecule.connectors.sql.cdc.session import Session, quote, setup_error
-from molecule.data.types.field_types import FieldTypes
+from molecule.model.types.field_types import FieldTypes
 
 _SERVER: Final = """
     SELECT current_setting('wal_level') AS wal_level, pg_is_in_recovery() AS is_standby,

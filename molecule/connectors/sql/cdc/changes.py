@@ -13,7 +13,7 @@ from molecule.connectors.sql.cdc.position import BATCH_BYTES, Batch, Position, f
 from molecule.connectors.sql.cdc.replication_protocol import Page
 from molecule.connectors.sql.cdc.session import Session
 from molecule.connectors.sql.cdc.timelines import diverged_error
-from molecule.data.types.field_types import FieldTypes
+from molecule.model.types.field_types import FieldTypes
 
 _UNIX_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 

@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from molecule.connectors.sql.cdc.session import STABLE_TYPES
 from molecule.data.rows import json_nulls
-from molecule.data.types.field_types import NO_TYPES, FieldTypes, nest, unnest
+from molecule.model.types.field_types import NO_TYPES, FieldTypes, nest, unnest
 
 _MODIFIER_OFFSET: Final = 4
 _SCALE_SIGN: Final = 1024

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from molecule.connectors.sql.cdc.pgoutput import Run
-from molecule.data.types.field_types import FieldTypes
+from molecule.model.types.field_types import FieldTypes
 
 BATCH_BYTES: Final = 4 * 1024 * 1024
 """A batch ends once its rows reach this size."""

@@ -8,8 +8,8 @@ from molecule.connectors.sql.cdc.catalog import Table
 from molecule.connectors.sql.cdc.position import BATCH_BYTES, Batch, Position
 from molecule.connectors.sql.cdc.session import Session, quote
 from molecule.connectors.sql.dialects.postgresql.results import document_value
-from molecule.data.codec.payload import encode_value
 from molecule.data.rows import json_nulls
+from molecule.model.codec.payload import encode_value
 
 
 async def read_chunk(session: Session, table: Table, position: Position, rows_max: int) -> Batch:

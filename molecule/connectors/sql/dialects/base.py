@@ -21,11 +21,11 @@ from molecule.connectors.sql.dialects.subqueries import Subquery
 from molecule.connectors.sql.dialects.vendor_settings import VendorSettings
 from molecule.connectors.sql.encoded_bytes import marked_row
 from molecule.connectors.support import tls
-from molecule.data.types.field_types import FieldTypes
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.types.field_types import FieldTypes
 
 if TYPE_CHECKING:
     from sqlalchemy import ColumnElement, TableClause

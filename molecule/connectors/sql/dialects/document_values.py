@@ -14,9 +14,9 @@ import uuid
 from typing import Any, Final
 
 from molecule.data.rows import json_nulls
-from molecule.data.types.exact_number import exact_integer
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.types.exact_number import exact_integer
 
 _WRITTEN_AS_TEXT: Final = (
     uuid.UUID,

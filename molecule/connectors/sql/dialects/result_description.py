@@ -7,7 +7,7 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.sql.dialects.sqlite import column_types as sqlite_types
-from molecule.data.types.field_types import Family, FieldTypes, have_form
+from molecule.model.types.field_types import Family, FieldTypes, have_form
 
 if TYPE_CHECKING:
     from sqlalchemy import CursorResult

@@ -34,8 +34,8 @@ from molecule.connectors.sql.rows import read_rows
 from molecule.connectors.sql.statement import Statement, without_terminator
 from molecule.connectors.sql.typed_rows import TypedRows, read_typed_rows
 from molecule.connectors.support.pools import callers
-from molecule.data.types.field_types import FieldTypes
 from molecule.model.errors import StepError
+from molecule.model.types.field_types import FieldTypes
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection

@@ -21,9 +21,9 @@ from molecule.connectors.sql.procedures.own_commits import ProcedureRun, must_co
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.support.pools import callers
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import NO_TYPES
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
+from molecule.model.types.field_types import NO_TYPES
 
 _KEY_SUFFIX: Final = " call"
 """A statement's ordinary key means that it is done. This one means only that it has started."""

@@ -19,11 +19,11 @@ import orjson
 
 from molecule.connectors.support.warehouses.conversions import EXACT, ZERO_DATE, Conversions
 from molecule.connectors.support.warehouses.target import SQL_TYPE, VERBATIM
-from molecule.data.codec import lossless_json
 from molecule.data.rows import json_nulls
-from molecule.data.types import field_types
-from molecule.data.types.exact_number import shortest_single
-from molecule.data.types.field_types import Family
+from molecule.model.codec import lossless_json
+from molecule.model.types import field_types
+from molecule.model.types.exact_number import shortest_single
+from molecule.model.types.field_types import Family
 
 Cells = list[str | None]
 

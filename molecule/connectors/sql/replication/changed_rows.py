@@ -6,11 +6,11 @@ An order has them as compressed `pages` of columns, or has the events in `change
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from molecule.data.codec.payload import encode_value
 from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.data.rows.columns import Column, Kind
-from molecule.data.types.field_types import not_null
+from molecule.model.codec.payload import encode_value
 from molecule.model.runtime.replicated_tables import TableState
+from molecule.model.types.field_types import not_null
 
 Page = Mapping[str, Column]
 

@@ -22,15 +22,15 @@ from molecule.connectors.sql.replication.hashing import Hasher
 from molecule.connectors.sql.replication.reading import select, within
 from molecule.connectors.sql.replication.row_output import RowOutput
 from molecule.connectors.support.warehouses.replication import Scope
-from molecule.data.codec.payload import encode_value
 from molecule.data.lists.list_builder import ListBuilder
 from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Column
-from molecule.data.types.field_types import nest, not_null
+from molecule.model.codec.payload import encode_value
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.replicated_tables import SQL_EXTRACT, TableState
+from molecule.model.types.field_types import nest, not_null
 
 _SINGLE_CHANGES_MAX: Final = 16
 """More changes become a batch, whose rows share the table's description."""

@@ -5,8 +5,8 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from molecule.connectors.sql.connector import Sql
-from molecule.data.codec.payload import encode_value
 from molecule.data.rows.columns import Column
+from molecule.model.codec.payload import encode_value
 
 
 class Hasher:

@@ -3,8 +3,8 @@
 from molecule.connectors.sql.dialects.base import Dialect
 from molecule.connectors.sql.statement import Statement
 from molecule.connectors.support.warehouses.replication import Scope
-from molecule.data.types.field_types import FieldTypes
 from molecule.model.runtime.replicated_tables import TableState
+from molecule.model.types.field_types import FieldTypes
 
 
 def select(dialect: Dialect, table: TableState) -> Statement:

@@ -11,8 +11,8 @@ from typing import Final, NamedTuple
 
 from molecule.connectors.sql.encoded_bytes import restore_bytes
 from molecule.data.rows.columns import Column
-from molecule.data.types import field_types
-from molecule.data.types.inference import InferenceTable, Values, infer
+from molecule.model.types import field_types
+from molecule.model.types.inference import InferenceTable, Values, infer
 
 
 class Spellings(NamedTuple):

@@ -8,7 +8,7 @@ from molecule.connectors.sql.dialects.oracle import errors as oracle_errors
 from molecule.connectors.sql.schema.column_types import Guess
 from molecule.connectors.sql.schema.table_editor import TableEditor
 from molecule.connectors.sql.schema.widening import OwnType
-from molecule.data.types import field_types
+from molecule.model.types import field_types
 
 
 class _Spellings(NamedTuple):

@@ -12,10 +12,10 @@ from typing import Any, Final
 
 from molecule.connectors.sql.schema import column_types
 from molecule.connectors.sql.schema.column_types import Guess, Spellings
-from molecule.data.codec import lossless_json
 from molecule.data.rows.columns import Column
-from molecule.data.types import field_types
-from molecule.data.types.field_types import Family
+from molecule.model.codec import lossless_json
+from molecule.model.types import field_types
+from molecule.model.types.field_types import Family
 
 _COMMENT: Final = re.compile(r"molecule: (guessed|copied) ([a-z0-9_ ,()\[\]]+), load ([0-9a-f]+)")
 _LITERAL: Final = re.compile(r"-?(?:0|[1-9][0-9]{0,99})(?:\.[0-9]{1,99})?|true|false")

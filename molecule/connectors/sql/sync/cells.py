@@ -16,9 +16,9 @@ from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.dialects.sqlite.dialect import Sqlite
 from molecule.connectors.sql.dialects.sqlserver.dialect import SqlServer
 from molecule.connectors.sql.dialects.value_conversion import excerpt
-from molecule.data.codec import lossless_json
-from molecule.data.types.exact_number import exact_fraction, exact_integer, shortest_single
 from molecule.expression.expression import data_error
+from molecule.model.codec import lossless_json
+from molecule.model.types.exact_number import exact_fraction, exact_integer, shortest_single
 
 
 class CellKind(Enum):

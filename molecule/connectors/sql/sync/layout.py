@@ -11,7 +11,7 @@ from molecule.connectors.sql.bulk.table_writer import TableWriter
 from molecule.connectors.sql.schema import column_names
 from molecule.connectors.sql.sync.catalog import TableCatalog
 from molecule.connectors.sql.sync.cells import CellKind, kind_of, to_values
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.runtime.failure_causes import FailureCause

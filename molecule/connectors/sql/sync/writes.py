@@ -17,9 +17,9 @@ from molecule.connectors.sql.dialects.base import row_error
 from molecule.connectors.sql.sync.cells import CellKind, are_cells, to_cell
 from molecule.connectors.sql.sync.queries import Key, TableQueries
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import NO_TYPES
 from molecule.model.errors import StepError
 from molecule.model.sync.links import Values, WriteKind
+from molecule.model.types.field_types import NO_TYPES
 
 OTHER_KEYS: Final = "other_keys"
 """The error code for new rows that are not found under the keys that they were given."""

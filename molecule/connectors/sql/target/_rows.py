@@ -24,11 +24,11 @@ from molecule.connectors.sql.removal.references import read_references
 from molecule.connectors.sql.removal.strategies import Removal
 from molecule.connectors.support.warehouses import _verbatim
 from molecule.connectors.support.warehouses.target import omitted_flag, table_error
-from molecule.data.codec import lossless_json
 from molecule.data.rows.arrow_arrays import integers, pc
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error
+from molecule.model.codec import lossless_json
 from molecule.model.errors import StepError
 
 Action = Callable[[Any], Awaitable[None]]

@@ -34,10 +34,10 @@ from molecule.connectors.support.warehouses.replication import Scope
 from molecule.connectors.support.warehouses.target import GENERATED, WritePlan, table_error
 from molecule.data.rows.arrow_arrays import pa
 from molecule.data.rows.columns import Column
-from molecule.data.types import field_types
-from molecule.data.types.field_types import Family
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.types import field_types
+from molecule.model.types.field_types import Family
 
 _Result = TypeVar("_Result")
 _SQLITE_TIMEOUT_S: Final = 24 * 3600

@@ -16,7 +16,7 @@ from molecule.connectors.sql.schema.table_editor import TableEditor
 from molecule.connectors.sql.schema.widening import OwnType
 from molecule.connectors.sql.target.structure import Structure
 from molecule.connectors.support.warehouses.target import table_error
-from molecule.data.types import field_types
+from molecule.model.types import field_types
 
 _POSTGRESQL_DEPENDENTS: Final = """
     SELECT attname, regexp_replace(pg_describe_object(classid, objid, 0), '^rule _RETURN on ', '')

@@ -16,11 +16,11 @@ from typing import Any, Final
 
 from molecule.connectors.support.warehouses._column_types import UNIT_DIGITS, is_list, sql_type
 from molecule.connectors.support.warehouses.target import TypeTable
-from molecule.data.codec import lossless_json
 from molecule.data.rows.arrow_arrays import pa
-from molecule.data.types import field_types
-from molecule.data.types.exact_number import shortest_single
-from molecule.data.types.field_types import Family
+from molecule.model.codec import lossless_json
+from molecule.model.types import field_types
+from molecule.model.types.exact_number import shortest_single
+from molecule.model.types.field_types import Family
 
 Convert = Callable[[Any], Any]
 

@@ -4,10 +4,10 @@ import zlib
 from collections.abc import Mapping
 from typing import Final
 
-from molecule.data.codec import payload
 from molecule.data.rows.arrow_arrays import joined, pa, text
 from molecule.data.rows.arrow_columns import array_of
 from molecule.data.rows.columns import Column, Kind
+from molecule.model.codec import payload
 
 _CRC_BITS: Final = 32
 

@@ -11,10 +11,10 @@ from molecule.connectors.support.warehouses.conversions import EXACT, ROUNDED_SC
 from molecule.connectors.support.warehouses.target import SQL_TYPE, TypeTable
 from molecule.data.rows.arrow_arrays import pa
 from molecule.data.rows.columns import Column
-from molecule.data.types import field_types
-from molecule.data.types.exact_number import ExactNumber
-from molecule.data.types.field_types import Family, FieldType
-from molecule.data.types.inference import InferenceTable, Values, infer
+from molecule.model.types import field_types
+from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.field_types import Family, FieldType
+from molecule.model.types.inference import InferenceTable, Values, infer
 
 UNIT_DIGITS: Final = {"s": 0, "ms": 3, "us": 6, "ns": 9}
 _USUAL_SCALE: Final = 18

@@ -13,8 +13,8 @@ from molecule.data.rows import json_nulls
 from molecule.data.rows.arrow_arrays import Array, characters, contiguous, pa, pc, text
 from molecule.data.rows.arrow_columns import ArrowColumn
 from molecule.data.rows.columns import Column, Kind
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX, shortest_single
-from molecule.data.types.field_types import Family, parse
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX, shortest_single
+from molecule.model.types.field_types import Family, parse
 
 
 def to_column(field: Any, array: Array) -> Column:

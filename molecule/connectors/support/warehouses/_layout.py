@@ -18,7 +18,7 @@ from molecule.connectors.support.warehouses.target import (
     table_error,
 )
 from molecule.data.rows.arrow_arrays import pa
-from molecule.data.types import field_types
+from molecule.model.types import field_types
 
 _RESERVED = "_molecule_"
 

@@ -32,9 +32,9 @@ from molecule.connectors.support.warehouses.target import (
     WritePlan,
     table_error,
 )
-from molecule.data.codec import lossless_json
 from molecule.data.rows.arrow_arrays import Array, integers, pa, pc
 from molecule.data.rows.columns import Column
+from molecule.model.codec import lossless_json
 
 _VERBS: Final = {
     WriteMode.APPEND: "appended",

@@ -12,8 +12,8 @@ from molecule.data.rows import json_nulls
 from molecule.data.rows.arrow_arrays import Array, characters, pa, pc
 from molecule.data.rows.arrow_columns import array_of
 from molecule.data.rows.columns import Column, Kind
-from molecule.data.types import field_types
-from molecule.data.types.field_types import Family
+from molecule.model.types import field_types
+from molecule.model.types.field_types import Family
 
 _DAY_S: Final = 86_400
 _DAYS: Final = range(-719_162, 2_932_897)

@@ -10,12 +10,12 @@ from functools import lru_cache
 from typing import Any, Final
 
 from molecule.connectors.support.warehouses.target import HAS_DEFAULT, SQL_TYPE, VERBATIM, TypeTable
-from molecule.data.codec import payload
 from molecule.data.rows.arrow_arrays import Array, characters, joined, pa, pc, text
 from molecule.data.rows.arrow_columns import ArrowColumn, array_of
 from molecule.data.rows.columns import Column, Kind
-from molecule.data.types import field_types
-from molecule.data.types.field_types import Family
+from molecule.model.codec import payload
+from molecule.model.types import field_types
+from molecule.model.types.field_types import Family
 
 WIDEST_DECIMAL: Final = "numeric(65,30)"
 """The type for a plain `numeric` in a database that has none."""

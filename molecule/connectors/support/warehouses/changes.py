@@ -8,8 +8,8 @@ from molecule.component.contract import FailedRecord, JointPart
 from molecule.connectors.support.warehouses.replication import ReplicatedTable, is_removal
 from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import FieldTypes, unnest
 from molecule.expression.expression import Expression
+from molecule.model.types.field_types import FieldTypes, unnest
 
 _UPSERTS: Final = ("snapshot", "insert", "update")
 _NOT_A_ROW: Final = "a row must be an object with at least one field"

@@ -13,8 +13,8 @@ from molecule.component.config import Config
 from molecule.component.spec import Field
 from molecule.connectors.support.warehouses.target import match_column
 from molecule.data.rows.columns import Column, Kind
-from molecule.data.types import field_types
-from molecule.data.types.field_types import Family
+from molecule.model.types import field_types
+from molecule.model.types.field_types import Family
 
 ROUNDED_SCALE_MIN: Final = 9
 """A column with fewer decimal places would lose too much, so it refuses what it cannot hold."""

@@ -13,9 +13,9 @@ from molecule.connectors.support.warehouses.step import BlockingWork, TableStep
 from molecule.connectors.support.warehouses.target import TableTarget, match_column, table_error
 from molecule.data.lists.list_builder import BATCH_BYTES, BATCH_ROWS
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import FieldTypes, shared_fields
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
+from molecule.model.types.field_types import FieldTypes, shared_fields
 
 _IN_MEMORY_BYTES_MAX: Final = 64 * 1024 * 1024
 

@@ -6,8 +6,8 @@ from typing import Any, Final, NamedTuple
 
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.connectors.support.warehouses.target import WriteMode
-from molecule.data.types.field_types import FieldTypes
 from molecule.expression.expression import data_error
+from molecule.model.types.field_types import FieldTypes
 
 REPLICATION: Final = "replication"
 """The field of the `trigger` property that holds a `ReplicatedTable`."""

@@ -14,8 +14,8 @@ from molecule.component.contract import CallContext
 from molecule.connectors.support.target_errors import refused
 from molecule.connectors.support.warehouses.rejections import Rejections
 from molecule.data.lists.list_builder import InMemory, Spilled
-from molecule.data.types.field_types import Family
 from molecule.model.errors import StepError
+from molecule.model.types.field_types import Family
 
 DELETED: Final = "_molecule_deleted"
 """The column after the values in a merge's batches, which is true for a key to delete."""

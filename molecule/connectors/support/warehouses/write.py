@@ -31,7 +31,6 @@ from molecule.connectors.support.warehouses.survey import Survey, TableInput, Wr
 from molecule.connectors.support.warehouses.target import WriteMode, table_error
 from molecule.data.lists.list_builder import InMemory, Spilled
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types import type_names
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
 from molecule.expression.template import StringTemplate
@@ -39,6 +38,7 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.runtime.replicated_tables import TableState
+from molecule.model.types import type_names
 
 _DETAIL_LENGTH_MAX: Final = 1_000
 _FIELDS: Final = {

@@ -3,10 +3,10 @@
 import re
 from typing import Any, Final
 
-from molecule.data.types.field_types import Family, parse
-from molecule.data.types.shapes import Kind, Shape
 from molecule.formats.codecs.avro.types import NAME
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.field_types import Family, parse
+from molecule.model.types.shapes import Kind, Shape
 
 _NARROW: Final = {
     **dict.fromkeys(("tinyint", "smallint", "integer", "int", "int2", "int4"), "int"),

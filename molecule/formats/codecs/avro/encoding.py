@@ -4,14 +4,14 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
-from molecule.data.types.exact_number import ExactNumber
-from molecule.data.types.typed_values import TypedString
 from molecule.formats.codecs.avro.scalar_types import conversions_of
 from molecule.formats.codecs.avro.types import NO_DEFAULT, AvroField, AvroType
 from molecule.formats.codecs.containers import convert_items, convert_values, to_list, to_object
 from molecule.formats.codecs.errors import Misfit
 from molecule.formats.codecs.scalars import Convert, to_double
 from molecule.formats.schemas.mismatch import MISSING
+from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.typed_values import TypedString
 
 JSON_KINDS: Final[dict[type, str]] = {
     bool: "boolean",

@@ -9,8 +9,6 @@ from itertools import count
 from typing import Any, Final
 
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import Family, nest, parse, unnest, widest
-from molecule.data.types.inference import InferenceTable, Values, classify, infer
 from molecule.formats.codecs import scalars, times
 from molecule.formats.codecs.avro.derived_schemas import (
     USUAL_PRECISION,
@@ -21,6 +19,8 @@ from molecule.formats.codecs.avro.encoding import JSON_KINDS
 from molecule.formats.codecs.avro.scalar_types import conversions_of
 from molecule.formats.codecs.avro.types import NAME, parse_type
 from molecule.formats.codecs.errors import Misfit
+from molecule.model.types.field_types import Family, nest, parse, unnest, widest
+from molecule.model.types.inference import InferenceTable, Values, classify, infer
 
 _BRANCHES: Final = ("boolean", "number", "string")
 _INFERRED: Final[InferenceTable[tuple[str, ...]]] = (

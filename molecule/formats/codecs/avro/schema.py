@@ -7,8 +7,6 @@ from typing import Any, Self
 
 import orjson
 
-from molecule.data.types import shapes
-from molecule.data.types.shapes import LazyFields, Shape
 from molecule.formats.codecs.avro.binary import BinaryCodec
 from molecule.formats.codecs.avro.derived_schemas import schema_of_shape
 from molecule.formats.codecs.avro.encoding import Encoders
@@ -20,6 +18,8 @@ from molecule.formats.codecs.scalars import Convert
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.sources import Loaded, text_of
 from molecule.model.errors import InvalidConfig
+from molecule.model.types import shapes
+from molecule.model.types.shapes import LazyFields, Shape
 
 
 class AvroSchema(Codec):

@@ -11,9 +11,6 @@ from google.protobuf.descriptor_pb2 import FileDescriptorProto
 from google.protobuf.message import DecodeError
 from google.protobuf.message_factory import GetMessageClass
 
-from molecule.data.types import shapes
-from molecule.data.types.field_types import FieldTypes
-from molecule.data.types.shapes import LazyFields, Shape
 from molecule.formats.codecs.codec import Codec
 from molecule.formats.codecs.errors import Undecodable
 from molecule.formats.codecs.protobuf import compiler
@@ -27,6 +24,9 @@ from molecule.formats.codecs.protobuf.values import (
 from molecule.formats.codecs.scalars import Convert
 from molecule.formats.schemas.sources import FOLDER, Loaded, text_of
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.types import shapes
+from molecule.model.types.field_types import FieldTypes
+from molecule.model.types.shapes import LazyFields, Shape
 
 _NANOSECONDS: Final = re.compile(r"\.\d{9}")
 

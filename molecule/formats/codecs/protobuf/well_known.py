@@ -6,12 +6,12 @@ from typing import Any, Final, NamedTuple
 
 from google.protobuf.descriptor import FieldDescriptor
 
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
 from molecule.formats.codecs import scalars, times
 from molecule.formats.codecs.containers import convert_items, convert_values, to_list, to_object
 from molecule.formats.codecs.errors import Misfit
 from molecule.formats.codecs.scalars import Convert
 from molecule.formats.codecs.times import SECOND_NS
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
 
 Fill = Callable[[Any, Any], None]
 """Writes a document value (the second argument) into an empty message."""

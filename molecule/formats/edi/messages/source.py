@@ -4,8 +4,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any, Final
 
-from molecule.data.types.field_types import Family
-from molecule.data.types.shapes import Shape, list_of, object_of, scalar
 from molecule.formats.edi.messages.model import (
     ENVELOPE,
     ENVELOPE_FIELDS,
@@ -18,6 +16,8 @@ from molecule.formats.edi.messages.model import (
 )
 from molecule.formats.edi.messages.parsing import parse_message_schema
 from molecule.formats.schemas.sources import Loaded
+from molecule.model.types.field_types import Family
+from molecule.model.types.shapes import Shape, list_of, object_of, scalar
 
 _DIGITS_MAX: Final = 38
 _ENVELOPE: Final = object_of(

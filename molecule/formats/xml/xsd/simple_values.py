@@ -11,9 +11,9 @@ from contextlib import suppress
 from decimal import Decimal, InvalidOperation
 from typing import Any, Final
 
-from molecule.data.types.exact_number import exact_integer
 from molecule.expression.template import format_scalar
 from molecule.formats.xml.xsd.model import ANY_SIMPLE_TYPE, XS, SimpleType, qualify
+from molecule.model.types.exact_number import exact_integer
 
 _BOOLEANS: Final = {"true": True, "1": True, "false": False, "0": False}
 _EXPONENT_MAX: Final = 100

@@ -10,9 +10,6 @@ from functools import partial
 from typing import Any, Final
 from urllib.parse import unquote
 
-from molecule.data.types import conversions
-from molecule.data.types.field_types import Family
-from molecule.data.types.shapes import Kind, LazyFields, Shape, list_of, object_of, scalar
 from molecule.formats.schemas import scalars
 from molecule.formats.schemas.field_lists import nearest
 from molecule.formats.schemas.sources import Loaded
@@ -34,6 +31,9 @@ from molecule.formats.xml.xsd.model import (
 )
 from molecule.formats.xml.xsd.schema_set import SchemaSet
 from molecule.model.errors import InvalidConfig
+from molecule.model.types import conversions
+from molecule.model.types.field_types import Family
+from molecule.model.types.shapes import Kind, LazyFields, Shape, list_of, object_of, scalar
 
 _TIMES: Final = {"date": Family.DATE, "time": Family.TIME, "dateTime": Family.TIMESTAMP}
 _FAMILIES: Final = _TIMES | {

@@ -9,7 +9,7 @@ from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.encoding import unified_diff
 from molecule.model.errors import ApprovalRequired, Conflict, NeedsFinalize
 from molecule.model.naming.ids import ProcessName

@@ -11,8 +11,8 @@ from molecule.access.policy import Actor
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.config import Limits
-from molecule.data.codec import payload
 from molecule.model import instants
+from molecule.model.codec import payload
 from molecule.model.errors import InvalidInput, LimitExceeded, MoleculeError, Unavailable
 from molecule.model.naming import approval_ids
 from molecule.model.operations.executions import DECIDE_APPROVAL, DecisionArguments

@@ -7,7 +7,7 @@ from typing import Any
 
 from molecule.access.policy import Actor
 from molecule.config import Limits
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.errors import InvalidInput, LimitExceeded
 from molecule.model.naming import approval_ids, completion_signals
 from molecule.model.naming.signal_names import CORRELATION_LENGTH_MAX, body_digest, is_signal_name

@@ -11,8 +11,8 @@ from dataclasses import replace
 from typing import Any, Final
 
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.data.codec import lossless_json, payload
 from molecule.data.rows.long_results import SUMMARY_MEDIA_TYPE
+from molecule.model.codec import lossless_json, payload
 from molecule.model.document import Stored
 from molecule.model.effect import RENEWAL_PROPERTY, REWRITE_MARK
 from molecule.model.errors import InvalidInput, WrongState

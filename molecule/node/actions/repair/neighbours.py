@@ -14,7 +14,7 @@ from molecule.cluster.lifecycle import execution_json
 from molecule.cluster.rules.data import retention
 from molecule.cluster.rules.executions.event_reruns import REDRIVE_KEY_PREFIX
 from molecule.cluster.rules.scheduling import run_queues
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.document import is_batch
 from molecule.model.errors import NotFound
 from molecule.model.naming import part_ids

@@ -11,7 +11,7 @@ from molecule.cluster.lifecycle import execution_json
 from molecule.cluster.rules.executions import repairs
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.document import Stored
 from molecule.model.naming import part_ids
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.effect import ErrorClass
 from molecule.model.runtime.version_traits import SYNCS, SYNCS_RECORD
 from molecule.model.sync.commands import FORBIDDEN, Action, action_of

@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming.ids import DocumentId, ExecutionId

@@ -11,7 +11,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.cluster.state.records.key_table import TableName
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import Conflict, LimitExceeded, MoleculeError, NotFound
 from molecule.model.operations.base import NoArguments
 from molecule.model.operations.tables_queues_triggers import (

@@ -12,8 +12,8 @@ from typing import Any, Final, cast
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
 from molecule.definition.resources.environment_codec import requires_replay
+from molecule.model.codec import lossless_json
 from molecule.model.errors import Conflict, MoleculeError
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.node.access.promotion_records import Content, outdated_part, settings_digest

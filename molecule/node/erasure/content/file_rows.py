@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from itertools import chain
 from typing import Any, Final, NamedTuple
 
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.node.erasure.subject import Subject
 
 _DELIMITERS: Final = ",;\t|"

@@ -3,7 +3,7 @@
 import re
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json, payload
+from molecule.model.codec import lossless_json, payload
 from molecule.model.runtime import error_details
 
 _FIELDS: Final = frozenset({"line", "file_line", "record", "column", "offset", "partition", "item"})

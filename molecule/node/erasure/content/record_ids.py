@@ -6,9 +6,9 @@ from dataclasses import dataclass, field
 from itertools import accumulate, pairwise
 
 from molecule.data.lists.packed_lists import packed_id
-from molecule.model.records import journal
-from molecule.model.records.journal import Kind, Mark
-from molecule.model.records.journeys import journeys
+from molecule.data.record_journal import journal
+from molecule.data.record_journal.journal import Kind, Mark
+from molecule.data.record_journal.journeys import journeys
 
 
 @dataclass(slots=True)

@@ -12,14 +12,14 @@ from dataclasses import replace
 from itertools import chain
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json, payload
+from molecule.data.record_journal.id_lists import IdList
 from molecule.data.rows import row_batches
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.typed_objects import tagged_like
+from molecule.model.codec import lossless_json, payload
 from molecule.model.document import Batch, Document, DocumentRef, Stored
 from molecule.model.naming.ids import Digest
-from molecule.model.records.id_lists import IdList
 from molecule.model.runtime import error_details
+from molecule.model.types.typed_objects import tagged_like
 from molecule.node.documents.payload_store import digest_of
 from molecule.node.erasure.content import file_rows, plain_text
 from molecule.node.erasure.content.record_ids import RecordIds

@@ -11,8 +11,8 @@ import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
 from molecule.definition.resources import stored_connections
+from molecule.model.codec import lossless_json
 from molecule.model.hybrid.deployment import Active, DeployRequest, EnvironmentStatus
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.runtime import process_sites

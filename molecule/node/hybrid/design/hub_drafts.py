@@ -8,8 +8,8 @@ from typing import Any, Final, cast
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
-from molecule.data.codec import lossless_json
 from molecule.definition.resources import settings_tree
+from molecule.model.codec import lossless_json
 from molecule.model.errors import Forbidden, InvalidInput, NotFound
 from molecule.model.hybrid.relay import RelayedView
 from molecule.model.operations.deployments import MergeArguments

@@ -8,7 +8,7 @@ from molecule.cluster.rules.data import site_event_streams
 from molecule.cluster.rules.data.site_event_streams import Outbox
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied
-from molecule.data.codec import lossless_json, type_tags
+from molecule.model.codec import lossless_json, type_tags
 from molecule.model.errors import InvalidInput
 from molecule.model.hybrid.events import EncryptedBatch, EventBatch, EventReceipt, SiteEvent
 from molecule.wire.v1 import commands_pb2 as c

@@ -11,7 +11,7 @@ from typing import Any, Final, TypeVar
 
 from molecule.access import policy
 from molecule.access.policy import Actor
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import MoleculeError, Unavailable
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.hybrid.relay import READ_SITE

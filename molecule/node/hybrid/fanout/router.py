@@ -12,7 +12,7 @@ from dataclasses import replace
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import ActorKind
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidInput, MoleculeError
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.hybrid.relay import READ_SITE

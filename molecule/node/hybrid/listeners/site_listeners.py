@@ -18,7 +18,7 @@ from molecule.access.policy import Actor
 from molecule.cluster.rules import listener_routes
 from molecule.cluster.state.records.listener import Listener
 from molecule.component.listener_protocols import CHECKED_AUTHS, IDENTIFYING_AUTHS
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import Forbidden, OutcomeUnknown
 from molecule.model.hybrid.link_call_types import HUB, BinaryMessage
 from molecule.model.hybrid.listeners import (

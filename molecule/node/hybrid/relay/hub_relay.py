@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 from google.protobuf.message import DecodeError
 
 from molecule.access import policy
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import Forbidden, InvalidInput, MoleculeError, NotFound, Unauthenticated
 from molecule.model.hybrid import relay
 from molecule.model.hybrid.link_call_types import BinaryMessage, LinkMethod, ReplyT, RequestT

@@ -5,7 +5,7 @@ import hashlib
 from collections.abc import Iterator
 from typing import Final
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.errors import Forbidden, Overloaded
 from molecule.model.hybrid import policy_refusals
 from molecule.model.hybrid.link_call_types import BinaryMessage

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.errors import Forbidden, MoleculeError, NotFound
 from molecule.model.hybrid import policy_refusals
 from molecule.model.hybrid.relay import RelayedOperation, RelayedView

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Final
 
-from molecule.data.codec import lossless_json, payload
+from molecule.model.codec import lossless_json, payload
 from molecule.model.encoding import quoted_secrets
 from molecule.model.errors import InvalidInput
 from molecule.model.naming.ids import Digest, EffectKey

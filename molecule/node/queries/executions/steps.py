@@ -8,7 +8,7 @@ import orjson
 
 from molecule.cluster.rules.executions import repairs
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 from molecule.model.encoding import quoted_secrets
 from molecule.model.errors import NotFound, Unavailable
 from molecule.model.naming import part_ids

@@ -4,7 +4,7 @@ from dataclasses import replace
 from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model.records.journal import key_digest
+from molecule.data.record_journal.journal import key_digest
 from molecule.model.runtime.version_traits import TRACKS
 from molecule.node.queries.executions.search import Search
 from molecule.storage.state_store import StateStore

@@ -4,11 +4,11 @@ import asyncio
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from molecule.model.records import id_ranges, journal
-from molecule.model.records.id_lists import IdList
-from molecule.model.records.journal import Heading, JournalWriter, Kind
-from molecule.model.records.journeys import journeys
-from molecule.model.records.outcomes import Journey
+from molecule.data.record_journal import id_ranges, journal
+from molecule.data.record_journal.id_lists import IdList
+from molecule.data.record_journal.journal import Heading, JournalWriter, Kind
+from molecule.data.record_journal.journeys import journeys
+from molecule.data.record_journal.outcomes import Journey
 from molecule.model.runtime.journal_rows import JournalRow
 from molecule.storage.records.queries import PartName, RecordQueries
 

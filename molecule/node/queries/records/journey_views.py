@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping
 from typing import get_args
 
-from molecule.model.records.outcomes import ERRORS, Event, Origin
+from molecule.data.record_journal.outcomes import ERRORS, Event, Origin
 from molecule.model.responses.records import (
     RecordDeadLetter,
     RecordEvent,

@@ -6,8 +6,8 @@ from typing import Final
 
 from molecule.cluster.rules.executions import dead_letter_resolution
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.data.record_journal.outcomes import Event
 from molecule.model.encoding.dead_letter_origin import decode_origin
-from molecule.model.records.outcomes import Event
 from molecule.model.responses.records import RecordDeadLetter, RecordJourney
 from molecule.node.documents.dead_letter_reader import DeadLetterReader
 from molecule.node.queries.records.journey_views import set_aside_view

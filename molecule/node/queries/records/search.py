@@ -5,9 +5,9 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from molecule.data.record_journal.journal import key_digest
 from molecule.model.errors import InvalidInput
 from molecule.model.operations.executions import TRACE_RECORDS
-from molecule.model.records.journal import key_digest
 from molecule.model.responses.records import RecordJourney, RecordTrace
 from molecule.model.runtime.version_traits import TRACKS
 from molecule.node.access import visibility

@@ -7,10 +7,10 @@ from typing import Final
 
 from molecule.cluster.handlers.executions.timeout_commands import TIMEOUT
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.data.record_journal.journal import Kind, Mark
+from molecule.data.record_journal.outcomes import Event, Journey, Origin
 from molecule.model.errors import NotFound
 from molecule.model.naming import queue_names, site_addresses
-from molecule.model.records.journal import Kind, Mark
-from molecule.model.records.outcomes import Event, Journey, Origin
 from molecule.model.responses.records import RecordJourney, RecordOutcome
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.model.runtime.journal_rows import DEAD_LETTER_OWNER, link_of

@@ -6,12 +6,12 @@ from functools import cached_property
 
 from molecule.component.config import Config
 from molecule.connectors.support.warehouses.target import match_column
-from molecule.data.codec.payload import encode_value
 from molecule.definition.analysis import column_uses, step_roles
 from molecule.definition.process.model import RowShape, StepNode
 from molecule.definition.process.state_usage import expressions_in
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.expression.template import StringTemplate, Template
+from molecule.model.codec.payload import encode_value
 from molecule.model.runtime.replicated_tables import ColumnUse, Destination, TableState
 from molecule.worker.services.replication.table_routes import Route, TableRoutes
 

@@ -1,8 +1,8 @@
 """Running undeployed text, and turning an execution into a test case."""
 
 from molecule.api.design.run_models import DraftRun, DraftTests
-from molecule.data.codec import payload
 from molecule.design import draft_runs, simulation
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.schemas.design.run_models import ExecutionTestCase
 from molecule.steps.transform import sql_subprocess

@@ -8,9 +8,9 @@ import pytest
 
 from molecule.access.policy import ADMIN
 from molecule.cluster.rules.executions import dead_letter_resolution
-from molecule.data.codec import payload
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import FailedDocument, Finish
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import dead_letter_batches

@@ -7,12 +7,18 @@ import orjson
 import pytest
 
 from molecule.access.policy import ADMIN
-from molecule.data.codec import payload
+from molecule.data.record_journal.id_lists import IdList
+from molecule.data.record_journal.journal import (
+    Heading,
+    JournalWriter,
+    Kind,
+    key_digest,
+    key_digests,
+)
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.encoding import dead_letter_batches
 from molecule.model.operations.erasure import ERASE, EXPORT_DATA, PLACE_HOLD, RELEASE_HOLD
-from molecule.model.records.id_lists import IdList
-from molecule.model.records.journal import Heading, JournalWriter, Kind, key_digest, key_digests
 from molecule.node.access.draft_records import Draft
 from molecule.node.design import draft_store, webhook_captures
 from molecule.node.erasure import coverage

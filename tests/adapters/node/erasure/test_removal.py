@@ -2,11 +2,11 @@
 
 import pytest
 
-from molecule.data.codec import payload
 from molecule.data.rows import row_batches
-from molecule.data.types.exact_equality import is_identical
-from molecule.data.types.typed_values import tagged
+from molecule.model.codec import payload
 from molecule.model.document import Batch, Document, Stored
+from molecule.model.types.exact_equality import is_identical
+from molecule.model.types.typed_values import tagged
 from molecule.node.erasure.content import plain_text
 from molecule.node.erasure.content.record_ids import RecordIds
 from molecule.node.erasure.content.removal import Removal

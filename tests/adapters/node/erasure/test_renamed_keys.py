@@ -4,11 +4,11 @@ import orjson
 import pytest
 
 from molecule.cluster.rules.executions import fencing
-from molecule.data.codec import payload
+from molecule.data.record_journal.id_lists import IdList
+from molecule.data.record_journal.journal import Heading, JournalWriter, Kind, key_digests
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.operations.erasure import ERASE
-from molecule.model.records.id_lists import IdList
-from molecule.model.records.journal import Heading, JournalWriter, Kind, key_digests
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.worker.node_client import journal_encoding
 from tests.adapters.node.erasure.test_erasure import child_of, reasons

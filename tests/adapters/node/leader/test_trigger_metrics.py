@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.data.codec.payload import encode_value
+from molecule.model.codec.payload import encode_value
 from molecule.model.naming.ids import NodeId
 from molecule.model.runtime import trigger_offsets
 from molecule.node.leader import trigger_health

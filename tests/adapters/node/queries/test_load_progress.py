@@ -7,7 +7,7 @@ from dataclasses import asdict
 
 import pytest
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.encoding.load_progress import FIELD, LoadProgress
 from molecule.node.queries import dead_letters

@@ -5,7 +5,7 @@ import time
 import pytest
 
 from molecule.access.grants import Right
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.node.access.payloads.redaction import REDACTED
 from molecule.node.replication import storage_rows

@@ -8,10 +8,10 @@ import pytest
 from molecule.access.policy import ADMIN
 from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits
+from molecule.data.record_journal.id_lists import IdList
+from molecule.data.record_journal.journal import Heading, JournalWriter, Kind, Mark, key_digest
 from molecule.model.operations.executions import LIST_EXECUTIONS, TRACE_RECORDS
 from molecule.model.records import tally
-from molecule.model.records.id_lists import IdList
-from molecule.model.records.journal import Heading, JournalWriter, Kind, Mark, key_digest
 from molecule.node.access import request_guard
 from molecule.node.queries.records import search
 from molecule.node.queries.records.journal_reading import read_journeys

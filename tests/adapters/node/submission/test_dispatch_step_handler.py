@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.errors import NoLeader, StorageFull, Unavailable
 from molecule.model.naming.ids import DocumentId, ExecutionId

@@ -1,6 +1,6 @@
 """A `large` file stays in the cluster while an execution or a dead letter needs it."""
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w

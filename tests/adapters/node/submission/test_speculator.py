@@ -17,8 +17,8 @@ from molecule.cluster.invariants import state_checks
 from molecule.cluster.state.entry_changes import EntryResult
 from molecule.cluster.state.records.quota import QUOTA_KIND
 from molecule.config import Limits
-from molecule.data.codec import payload
 from molecule.definition import package as packages
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.errors import MoleculeError, Unavailable
 from molecule.model.naming.ids import DocumentId, ExecutionId

@@ -8,7 +8,6 @@ from collections.abc import AsyncIterator, Iterator
 import pytest
 
 from molecule.cluster.handlers.executions import submission_commands
-from molecule.data.types.exact_number import ExactNumber
 from molecule.model.errors import (
     Forbidden,
     InvalidInput,
@@ -22,6 +21,7 @@ from molecule.model.naming import queue_names
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.disk_usage import DiskPressure
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.types.exact_number import ExactNumber
 from molecule.node.agent.decisions import AgentCore
 from molecule.node.agent.service import Agent, LeaderSession
 from molecule.node.agent.supervisor_channel import SupervisorChannel

@@ -7,7 +7,7 @@ import weakref
 import pytest
 
 from molecule.config import Limits
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.document import DocumentRef, Stored
 from molecule.rpc import error_codec
 from molecule.wire.v1 import commands_pb2 as c

@@ -4,7 +4,7 @@ import asyncio
 from typing import Any
 
 from molecule.config import Limits
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts import speculative_runs, volatile_executions
 from molecule.worker.attempts.runner import Services

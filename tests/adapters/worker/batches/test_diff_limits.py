@@ -5,8 +5,8 @@ import json
 import pytest
 
 from molecule.component.sync.rules import Limit
-from molecule.data.codec import payload
 from molecule.engine.checkpoints.approval_codec import open_approvals
+from molecule.model.codec import payload
 from molecule.model.naming.approval_ids import signal_for_step
 from molecule.steps.lists.diff_entries import VALUE, Difference
 from molecule.steps.lists.diff_limits import ChangeCounter

@@ -5,7 +5,7 @@ import csv
 import pytest
 
 from molecule.config import Limits
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from tests.components.trigger_fakes import Cluster
 from tests.connectors.file.test_file_watch import live, names
 from tests.fakes.loads import Load

@@ -5,8 +5,8 @@ import json
 import pytest
 
 from molecule.config import Limits
-from molecule.data.codec import lossless_json
-from molecule.data.types.exact_number import ExactNumber
+from molecule.model.codec import lossless_json
+from molecule.model.types.exact_number import ExactNumber
 from molecule.steps.transform.script_sandbox import SandboxPool
 from tests.fakes.loads import Load, same_with_and_without_batches
 

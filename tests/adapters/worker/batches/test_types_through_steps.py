@@ -10,9 +10,9 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from molecule.data.codec import payload
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.value_matching import ColumnMatcher, TypeSource
+from molecule.model.codec import payload
+from molecule.model.types.value_matching import ColumnMatcher, TypeSource
 from molecule.steps.transform import sql_database, sql_subprocess
 from tests.components.builders import a_context, a_step
 from tests.fakes.batched_execution import BatchedExecution

@@ -9,9 +9,9 @@ import orjson
 import pytest
 
 from molecule.config import Limits
-from molecule.data.codec import payload
 from molecule.definition import package
 from molecule.engine.protocol.instructions import Finish
+from molecule.model.codec import payload
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.telemetry.metrics import worker_metric_definitions
 from molecule.telemetry.metrics.node_metrics import NodeMetrics

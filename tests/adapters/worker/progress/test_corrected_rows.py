@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 from molecule.config import Limits
-from molecule.data.codec import payload
 from molecule.engine.control import corrected_records
+from molecule.model.codec import payload
 from molecule.model.errors import Conflict, InvalidInput
 from tests.fakes import records
 from tests.fakes.batched_execution import BatchedExecution

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.encoding import key_sets
 
 pytestmark = pytest.mark.slow

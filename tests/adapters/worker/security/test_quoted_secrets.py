@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from molecule.component.contract import Reply
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.encoding import quoted_secrets
 from molecule.model.encoding.secret_matcher import SecretMatcher
 from molecule.model.runtime.execution_states import ExecutionState

@@ -4,8 +4,8 @@ import pytest
 
 from molecule.component.triggering import BadRecord, GroupRecord, TriggerSubmission
 from molecule.config import Limits
-from molecule.data.codec import payload
 from molecule.model import instants
+from molecule.model.codec import payload
 from molecule.model.errors import NotFound
 from molecule.model.naming.ids import DocumentId
 from molecule.wire.v1 import commands_pb2 as c

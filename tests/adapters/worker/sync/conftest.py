@@ -5,7 +5,7 @@ import sqlite3
 
 import pytest_asyncio
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.sync.commands import API_PROPERTIES
 from molecule.wire.v1 import door_pb2 as d

@@ -8,7 +8,7 @@ import pytest
 
 from molecule.api.ingress import multipart
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.errors import InvalidInput
 from molecule.wire.v1.door_pb2 import SubmitRequest
 from tests.fakes.gateway_service import FakeGatewayService

@@ -7,7 +7,7 @@ import httpx2
 import orjson
 import pytest
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.errors import NoLeader, NotFound, Unauthenticated
 from molecule.wire.v1.commands_pb2 import HttpAnswer, HttpHeader
 from molecule.wire.v1.door_pb2 import ActRequest, SubmitRequest, SubmitResult

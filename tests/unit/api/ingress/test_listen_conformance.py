@@ -2,7 +2,7 @@
 
 from types import SimpleNamespace
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.sdk import testing as kit
 from tests.unit.api.ingress import test_handler
 

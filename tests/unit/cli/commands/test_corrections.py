@@ -5,7 +5,7 @@ import pytest
 from molecule.api.http.rejected_rows_file import RejectedRowsFile
 from molecule.cli.client.failures import Failure
 from molecule.cli.repair import cells, correction_sheet
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 
 FIRST = {"zip": "00417", "name": " Gödel", "count": -3, "step": "=A1", "paid": True, "note": None}
 SECOND = {"zip": "1", "name": "two\nlines", "count": -4}

@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from molecule.component.contract import FailedRecord, Receipt, Reply
+from molecule.data.record_journal.journal import key_digest, without_key
+from molecule.data.record_journal.journeys import journeys
 from molecule.engine.protocol.events import RequestPerformed
-from molecule.model.records.journal import key_digest, without_key
-from molecule.model.records.journeys import journeys
 from tests.fakes.batched_execution import UNLIMITED, BatchedExecution
 from tests.fakes.executions import a_process, documents
 from tests.fakes.records import balance, outcomes, totals, trace

@@ -5,9 +5,9 @@ from collections.abc import Iterable
 import pytest
 
 from molecule.config import Limits
-from molecule.data.codec.payload import decode_documents
 from molecule.data.lists.document_lists import BLOCK_BYTES_MAX, Block, DocumentList, reference_of
 from molecule.engine.protocol.instructions import Checkpoint, Commit, Instruction
+from molecule.model.codec.payload import decode_documents
 from molecule.model.document import Document
 from molecule.model.naming.ids import Digest
 from tests.fakes.executions import Execution, a_process, documents

@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from molecule.data.codec import payload
 from molecule.engine.protocol.events import Event, StepRan
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Instruction, PerformRequest, RunStep
+from molecule.model.codec import payload
 from molecule.model.effect import ErrorClass
 from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Crash, Execution, a_process, documents

@@ -5,8 +5,8 @@ from itertools import count
 import pytest
 
 from molecule.config import Limits
-from molecule.data.codec import payload
 from molecule.engine.protocol.instructions import Commit, StartTimer
+from molecule.model.codec import payload
 from molecule.model.effect import ErrorClass
 from tests.fakes.dispatching_execution import PayloadReplica
 from tests.fakes.distributed_execution import DistributedExecution

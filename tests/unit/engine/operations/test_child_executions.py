@@ -5,11 +5,11 @@ from typing import Any
 import pytest
 
 from molecule.config import Limits
+from molecule.data.record_journal.journal import key_digest
 from molecule.definition.process.model import MaxFailed
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.records.journal import key_digest
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as c
 from tests.fakes.dispatching_execution import PayloadReplica

@@ -5,9 +5,9 @@ from typing import Any
 import pytest
 
 from molecule.config import Limits
-from molecule.data.codec import payload
 from molecule.data.rows import long_results
 from molecule.engine.protocol.instructions import Finish, Instruction
+from molecule.model.codec import payload
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as c
 from tests.fakes.dispatching_execution import DispatchingExecution, PayloadReplica

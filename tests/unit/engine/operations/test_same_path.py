@@ -11,10 +11,10 @@ from molecule.connectors.http.download import HttpDownload
 from molecule.connectors.object.put import ObjectPut
 from molecule.connectors.remote.move import RemoteMove
 from molecule.connectors.remote.write import RemoteWrite
-from molecule.data.codec import payload
 from molecule.definition.process.parser import parse_process
 from molecule.engine.state import written_files
 from molecule.engine.state.written_files import WrittenFile, WrittenFiles
+from molecule.model.codec import payload
 from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes import executions
 from tests.fakes.dispatching_execution import PayloadReplica

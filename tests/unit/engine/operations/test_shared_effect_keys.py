@@ -4,8 +4,8 @@ from collections import Counter
 
 import pytest
 
-from molecule.data.codec import payload
 from molecule.engine.checkpoints import positions
+from molecule.model.codec import payload
 from molecule.model.effect import ErrorClass
 from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import Execution, a_process, at_points, documents

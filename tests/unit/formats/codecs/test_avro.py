@@ -11,7 +11,6 @@ import fastavro
 import pyarrow.parquet as pq
 import pytest
 
-from molecule.data.types.exact_number import ExactNumber
 from molecule.formats.binary import block_compression
 from molecule.formats.binary.layout import AVRO_CODECS
 from molecule.formats.codecs.avro.schema import AvroSchema
@@ -24,6 +23,7 @@ from molecule.formats.records import BadRecord, ReadOptions, UnreadableInput
 from molecule.formats.schemas.schema_files import load_named
 from molecule.formats.writing import write
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.types.exact_number import ExactNumber
 
 
 def record(name: str = "R", /, **fields: Any) -> dict[str, Any]:

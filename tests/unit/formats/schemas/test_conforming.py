@@ -2,13 +2,13 @@
 
 import pytest
 
-from molecule.data.types.exact_number import ExactNumber
-from molecule.data.types.field_types import unnest
 from molecule.formats.schemas.conforming import Conformer
 from molecule.formats.schemas.field_lists import from_data
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.json_schema_writer import to_json_schema
 from molecule.model.errors import StepError
+from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.field_types import unnest
 
 LINE = {"fields": {"sku": {"type": "text", "required": True}, "price": "decimal(6,2)"}}
 ORDER = Conformer(from_data({"fields": {"id": "integer", "lines": {"items": LINE}}}), "order")

@@ -6,8 +6,6 @@ import orjson
 import pytest
 
 from molecule.config import Limits
-from molecule.data.codec import payload
-from molecule.data.types.typed_values import tagged
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import (
     Checkpoint,
@@ -17,11 +15,13 @@ from molecule.engine.protocol.instructions import (
     PlannedIntent,
     StepNote,
 )
+from molecule.model.codec import payload
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import LimitExceeded, StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.model.naming.part_ids import make_part_id
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.types.typed_values import tagged
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client.assignment_client import AssignmentClient
 from molecule.worker.node_client.cluster_operations import ClusterOperations

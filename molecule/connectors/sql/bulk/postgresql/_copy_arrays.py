@@ -14,7 +14,7 @@ from molecule.connectors.sql.bulk.result_sink import Page
 from molecule.data.rows.arrow_arrays import Array, characters, contiguous, joined, pa, pc, text
 from molecule.data.rows.arrow_columns import ArrowColumn
 from molecule.data.rows.columns import Column, Kind
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX
 
 _NULL: Final = r"\N"
 _BLOCK_BYTES: Final = 512 * 1024

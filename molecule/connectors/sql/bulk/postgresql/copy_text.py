@@ -18,7 +18,7 @@ from molecule.connectors.sql.dialects.document_values import to_document_value
 from molecule.connectors.sql.dialects.postgresql.results import document_value
 from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Column, Kind
-from molecule.data.types.exact_number import shortest_single
+from molecule.model.types.exact_number import shortest_single
 
 _NULL: Final = rb"\N"
 _ESCAPE: Final = re.compile(r"\\(.)")

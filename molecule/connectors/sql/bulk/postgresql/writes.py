@@ -42,8 +42,8 @@ from molecule.connectors.sql.typed_rows import typed_row
 from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.exact_number import ExactNumber
 from molecule.model.errors import StepError
+from molecule.model.types.exact_number import ExactNumber
 
 _MERGE_SINCE: Final = (15,)
 _RUN_ROWS_MIN: Final = 200

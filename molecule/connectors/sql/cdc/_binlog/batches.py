@@ -8,7 +8,7 @@ from molecule.connectors.sql.cdc._binlog.position import Address, BinlogPosition
 from molecule.connectors.sql.cdc._binlog.rows import Row
 from molecule.connectors.sql.cdc._binlog.transactions import TransactionReader
 from molecule.connectors.sql.cdc.position import BATCH_BYTES, Batch
-from molecule.data.types.field_types import FieldTypes
+from molecule.model.types.field_types import FieldTypes
 
 
 class Batcher:

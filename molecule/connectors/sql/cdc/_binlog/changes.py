@@ -11,7 +11,7 @@ from molecule.connectors.sql.cdc._binlog.events import Event
 from molecule.connectors.sql.cdc._binlog.rows import Layout, Row, RowReader, Sessions, Unreadable
 from molecule.connectors.sql.cdc._binlog.statements import Effect
 from molecule.connectors.sql.cdc.source_protocol import CascadedRows, SourceSettings
-from molecule.data.types.field_types import NO_TYPES, FieldTypes
+from molecule.model.types.field_types import NO_TYPES, FieldTypes
 
 VERSIONED: Final = (
     "it is system-versioned, so the log mixes its rows with their history; leave it out, or run "

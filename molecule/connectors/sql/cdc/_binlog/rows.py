@@ -13,7 +13,7 @@ from molecule.connectors.sql.cdc._binlog import catalog, charsets, events, value
 from molecule.connectors.sql.cdc._binlog.catalog import Table
 from molecule.connectors.sql.cdc._binlog.events import Event
 from molecule.connectors.sql.cdc._binlog.server import Session
-from molecule.data.types.field_types import FieldTypes
+from molecule.model.types.field_types import FieldTypes
 
 Row = dict[str, Any]
 Sessions = Callable[[], AbstractAsyncContextManager[Session]]

@@ -19,8 +19,8 @@ from molecule.connectors.sql.cdc.position import BATCH_BYTES, Batch
 from molecule.connectors.sql.cdc.session import setup_error
 from molecule.connectors.sql.dialects.document_values import to_document_value
 from molecule.connectors.sql.dialects.mysql.values import is_printed_rounded
-from molecule.data.codec.payload import encode_value
 from molecule.data.rows import json_nulls
+from molecule.model.codec.payload import encode_value
 
 _SORTED_AS_NUMBER: Final = re.compile(r"(?:tiny|small|medium|big)?int|decimal|year|bit|enum|set")
 

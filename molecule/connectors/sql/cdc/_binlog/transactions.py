@@ -16,7 +16,7 @@ from molecule.connectors.sql.cdc._binlog.gtids import Gtid, GtidSet
 from molecule.connectors.sql.cdc._binlog.position import Address, BinlogPosition, Location, Mark
 from molecule.connectors.sql.cdc._binlog.rows import Row
 from molecule.connectors.sql.cdc._binlog.stream import Stream, Streams
-from molecule.data.types.field_types import NO_TYPES, FieldTypes
+from molecule.model.types.field_types import NO_TYPES, FieldTypes
 
 _STATEMENTS: Final = frozenset({BINLOG.QUERY_EVENT, BINLOG.EXECUTE_LOAD_QUERY_EVENT})
 _CONTENT: Final = _STATEMENTS | {BINLOG.TABLE_MAP_EVENT, *events.OPERATIONS}

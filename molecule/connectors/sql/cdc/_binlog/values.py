@@ -20,9 +20,9 @@ from pymysqlreplication.util import bytes as library
 
 from molecule.connectors.sql.cdc._binlog import charsets, events
 from molecule.connectors.sql.cdc._binlog.events import Column
-from molecule.data.codec import lossless_json
 from molecule.data.rows import json_nulls
-from molecule.data.types.exact_number import shortest_single
+from molecule.model.codec import lossless_json
+from molecule.model.types.exact_number import shortest_single
 
 Convert = Callable[[Any, bytes], Any]
 """Makes a document value from the library's value and the bytes that it was read from."""

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from molecule.connectors.support.tcp_keepalive import enable_keepalive
 from molecule.data.rows import json_nulls
-from molecule.data.types.exact_number import shortest_single
+from molecule.model.types.exact_number import shortest_single
 
 _RESET_CONNECTION: Final = 0x1F
 _SET_OPTION: Final = 0x1B

@@ -8,8 +8,8 @@ from molecule.connectors.sql.dialects.first_rows import FirstRows
 from molecule.connectors.sql.dialects.mysql import procedure_calls
 from molecule.connectors.sql.dialects.mysql.values import column_value, is_printed_rounded
 from molecule.connectors.sql.dialects.routine_results import RoutineResults
-from molecule.data.types.exact_number import shortest_single
 from molecule.expression.expression import data_error
+from molecule.model.types.exact_number import shortest_single
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection

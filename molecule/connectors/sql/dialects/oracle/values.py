@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from molecule.connectors.sql.dialects import value_conversion
 from molecule.connectors.sql.dialects.document_values import iso_duration, to_document_value
 from molecule.connectors.sql.dialects.value_conversion import ColumnTypes, excerpt, mismatch
-from molecule.data.codec import lossless_json
+from molecule.model.codec import lossless_json
 
 if TYPE_CHECKING:
     from sqlalchemy import ColumnElement

@@ -34,10 +34,10 @@ from molecule.connectors.sql.statement import Statement
 from molecule.connectors.support import tls
 from molecule.connectors.support.outbound_guard import OutboundGuard
 from molecule.data.rows import json_nulls
-from molecule.data.types.field_types import NOT_NULL, FieldTypes
 from molecule.model.effect import Blame, ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.settings.outbound_list import Destination
+from molecule.model.types.field_types import NOT_NULL, FieldTypes
 
 if TYPE_CHECKING:
     from sqlalchemy import ColumnElement

@@ -17,7 +17,7 @@ from molecule.connectors.sql.dialects.document_values import (
     to_document_value,
 )
 from molecule.connectors.sql.dialects.postgresql.values import quoted
-from molecule.data.types.exact_number import shortest_single
+from molecule.model.types.exact_number import shortest_single
 
 _EPOCH: Final = dt.date(2000, 1, 1)
 _DAYS_IN_400_YEARS: Final = 146_097

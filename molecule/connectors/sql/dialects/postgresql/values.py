@@ -16,11 +16,11 @@ from molecule.connectors.sql.dialects.value_conversion import (
 from molecule.connectors.sql.encoded_bytes import is_json_string, restore_bytes
 from molecule.data.rows.columns import Column
 from molecule.data.rows.json_nulls import JSON_NULL
-from molecule.data.types.exact_number import ExactNumber
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.types.exact_number import ExactNumber
 
 INTEGER_TYPES: Final = frozenset({"int2", "int4", "int8"})
 _DATE_TYPES: Final = frozenset(

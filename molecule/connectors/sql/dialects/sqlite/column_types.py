@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Any, Final
 
-from molecule.data.types.field_types import Family, have_form, parse
+from molecule.model.types.field_types import Family, have_form, parse
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection

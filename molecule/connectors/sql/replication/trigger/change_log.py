@@ -21,8 +21,8 @@ from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
 from molecule.connectors.sql.replication.catalog import SourceTable
 from molecule.connectors.sql.replication.trigger.publication import Publication
 from molecule.connectors.sql.replication.trigger.settings import Settings
-from molecule.data.codec.payload import encode_value
-from molecule.data.types.field_types import NOT_NULL, unnest
+from molecule.model.codec.payload import encode_value
+from molecule.model.types.field_types import NOT_NULL, unnest
 
 _BATCH_ROWS: Final = 5_000
 _NAME_LENGTH_MAX: Final = 63

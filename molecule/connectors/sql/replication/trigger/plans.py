@@ -7,7 +7,7 @@ from typing import Any
 
 from molecule.connectors.sql.replication.catalog import SourceTable
 from molecule.connectors.sql.replication.trigger.settings import Method, Settings
-from molecule.data.codec.payload import encode_value
+from molecule.model.codec.payload import encode_value
 from molecule.model.runtime.replicated_tables import Destination, TableState
 
 

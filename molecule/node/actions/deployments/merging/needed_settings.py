@@ -6,10 +6,10 @@ from typing import Any, Final
 import orjson
 
 from molecule.cluster.state.cluster_state import Version
-from molecule.data.codec import lossless_json
 from molecule.definition.resources import stored_connections
 from molecule.definition.resources.settings_tree import KeyPath
 from molecule.model.alerting.notification_routes import routes_from_settings
+from molecule.model.codec import lossless_json
 from molecule.node.access import visibility
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge
 from molecule.node.clocks.time_slices import in_slices

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.errors import Conflict, InvalidInput, NotFound, Purged, WrongState

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.responses.executions import FailedStep

@@ -3,7 +3,7 @@
 import pytest
 
 from molecule.access.policy import ADMIN
-from molecule.data.codec import payload
+from molecule.model.codec import payload
 from molecule.model.errors import (
     Conflict,
     InvalidInput,

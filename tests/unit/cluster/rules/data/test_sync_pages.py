@@ -7,12 +7,12 @@ import pytest
 
 from molecule.cluster.rules import standby_protection
 from molecule.cluster.rules.data import sync_pages
-from molecule.data.types.exact_number import ExactNumber
 from molecule.model.errors import Forbidden, StepError
 from molecule.model.runtime.version_traits import SYNCS_RECORD
 from molecule.model.sync import link_edits
 from molecule.model.sync.links import Attention, Intent, Link, LostValue, State, Status, WriteKind
 from molecule.model.sync.memory_store import MemoryLinkStore
+from molecule.model.types.exact_number import ExactNumber
 from molecule.node.monitoring import sync_gauges
 from molecule.support import paged_link_store
 from molecule.worker.node_client.kernel_lease import Fenced

@@ -3,7 +3,7 @@
 import pytest
 
 from molecule.component.clients.queue_clients import QueuedItem
-from molecule.data.codec import lossless_json, shared_values
+from molecule.model.codec import lossless_json, shared_values
 from molecule.model.errors import InvalidInput
 from molecule.model.hybrid.events import EventBatch
 from molecule.triggers.internal.site import Site

@@ -4,10 +4,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from molecule.model.records.id_lists import descends, number_below
-from molecule.model.records.journal import Entry, Kind, Mark, entries
-from molecule.model.records.outcomes import ERRORS, Event, Journey, Origin
-from molecule.model.records.pieces import Pieces
+from molecule.data.record_journal.id_lists import descends, number_below
+from molecule.data.record_journal.journal import Entry, Kind, Mark, entries
+from molecule.data.record_journal.outcomes import ERRORS, Event, Journey, Origin
+from molecule.data.record_journal.pieces import Pieces
 
 UNREAD: Final = "unread"
 """The id segment between a file and the records of it that could not be parsed."""

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from itertools import takewhile
 from typing import Final
 
-from molecule.model.records.id_lists import IdList
-from molecule.model.records.journal import Kind, entries
-from molecule.model.records.journeys import UNREAD
+from molecule.data.record_journal.id_lists import IdList
+from molecule.data.record_journal.journal import Kind, entries
+from molecule.data.record_journal.journeys import UNREAD
 from molecule.model.runtime.journal_rows import AFTER_ALL_IDS
 
 _DIGITS_MAX: Final = 9

@@ -3,10 +3,10 @@
 import pytest
 
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.exact_equality import ExactKey
-from molecule.data.types.exact_number import ExactNumber
 from molecule.expression.names import Names
 from molecule.model.document import Document
+from molecule.model.types.exact_equality import ExactKey
+from molecule.model.types.exact_number import ExactNumber
 
 
 @pytest.mark.parametrize("values", [(1, 1.0, True), (False, 0), ("1", ExactNumber("1"))])

@@ -10,7 +10,7 @@ from typing import Any
 
 import orjson
 
-from molecule.data.types.typed_values import Typed, tagged
+from molecule.model.types.typed_values import Typed, tagged
 
 _MAY_HAVE_TAGS = (Typed, dict, list, tuple)
 _TYPE_DEPTH_MAX = 200

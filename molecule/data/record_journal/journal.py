@@ -18,8 +18,8 @@ from typing import Any, Final
 
 import orjson
 
+from molecule.data.record_journal.id_lists import IdList, descends, differences, number_below
 from molecule.model.errors import DamagedData
-from molecule.model.records.id_lists import IdList, descends, differences, number_below
 
 RULES: Final = 9
 """The first rules version in which the cluster stores journals and balances."""

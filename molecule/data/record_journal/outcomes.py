@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Final
 
-from molecule.model.records.journal import Kind, Mark
+from molecule.data.record_journal.journal import Kind, Mark
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 
 ERRORS: Final = frozenset({Kind.REJECTED, Kind.DROPPED, Kind.CAUGHT, Kind.CONTINUED})

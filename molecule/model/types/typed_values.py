@@ -13,8 +13,8 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.data.types.exact_number import ExactNumber
-from molecule.data.types.field_types import (
+from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.field_types import (
     BINARY,
     Family,
     FieldTypes,

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from molecule.model.records.journal import Entry
+from molecule.data.record_journal.journal import Entry
 
 
 @dataclass(slots=True)

@@ -7,7 +7,7 @@ from molecule.connectors.sql.schema.column_types import guess
 from molecule.connectors.support.warehouses._column_types import TypeChoice, sql_type
 from molecule.connectors.support.warehouses.target import TypeTable
 from molecule.data.rows.columns import Column
-from molecule.data.types.exact_number import ExactNumber
+from molecule.model.types.exact_number import ExactNumber
 from molecule.sdk_connectors.singer.schemas import SchemaBuilder
 
 

@@ -9,9 +9,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from molecule.data.codec import lossless_json
-from molecule.data.codec.payload import decode_value, encode_value
-from molecule.data.types.exact_number import ExactNumber
+from molecule.model.codec import lossless_json
+from molecule.model.codec.payload import decode_value, encode_value
+from molecule.model.types.exact_number import ExactNumber
 
 NUMBERS = st.from_regex(r"-?(0|[1-9][0-9]{0,29})(\.[0-9]{1,30})?(e-?[0-9]{1,2})?", fullmatch=True)
 

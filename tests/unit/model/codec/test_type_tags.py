@@ -6,14 +6,14 @@ import orjson
 import pytest
 
 from molecule.component.contract import TableChange
-from molecule.data.codec import payload, shared_values
 from molecule.data.rows import row_batches
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.exact_equality import is_identical
-from molecule.data.types.typed_objects import tag_of, types_of
-from molecule.data.types.typed_values import plain, tagged
+from molecule.model.codec import payload, shared_values
 from molecule.model.document import Batch, Document, DocumentRef
 from molecule.model.encoding.secret_matcher import SecretMatcher
+from molecule.model.types.exact_equality import is_identical
+from molecule.model.types.typed_objects import tag_of, types_of
+from molecule.model.types.typed_values import plain, tagged
 from molecule.rehearsal.in_memory_cluster import InMemoryCluster
 from molecule.worker.node_client.cluster_operations import ClusterOperations
 from tests.fakes.executions import a_process

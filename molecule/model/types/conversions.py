@@ -15,9 +15,9 @@ from decimal import Decimal
 from functools import cache, lru_cache
 from typing import Any, Final
 
-from molecule.data.types import field_types
-from molecule.data.types.exact_number import ExactNumber, exact_fraction, exact_integer
-from molecule.data.types.field_types import Family
+from molecule.model.types import field_types
+from molecule.model.types.exact_number import ExactNumber, exact_fraction, exact_integer
+from molecule.model.types.field_types import Family
 
 Converter = Callable[[Any], Any]
 

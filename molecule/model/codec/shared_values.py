@@ -7,8 +7,8 @@ the API shows it. The text carries the value's encoded tags until a command take
 from collections.abc import Sequence
 from typing import Any
 
-from molecule.data.codec import lossless_json, released_types, type_tags
-from molecule.data.types.field_types import (
+from molecule.model.codec import lossless_json, released_types, type_tags
+from molecule.model.types.field_types import (
     BINARY,
     NO_TYPES,
     FieldTypes,
@@ -16,8 +16,8 @@ from molecule.data.types.field_types import (
     own_types,
     shared_type,
 )
-from molecule.data.types.typed_objects import tag_of
-from molecule.data.types.typed_values import may_hold_types, tagged, untagged, unwrapped
+from molecule.model.types.typed_objects import tag_of
+from molecule.model.types.typed_values import may_hold_types, tagged, untagged, unwrapped
 
 
 def encode(value: Any, declared: str = "") -> str:

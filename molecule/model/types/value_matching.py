@@ -15,7 +15,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.data.types.field_types import (
+from molecule.model.types.field_types import (
     BINARY,
     NO_TYPES,
     Family,
@@ -32,7 +32,7 @@ from molecule.data.types.field_types import (
     value_type,
     widest,
 )
-from molecule.data.types.typed_values import list_of, may_hold_types, object_of, unwrapped
+from molecule.model.types.typed_values import list_of, may_hold_types, object_of, unwrapped
 
 _ABSENT: Final = object()
 _DISTINCTIVE_LENGTH: Final = 4

@@ -22,12 +22,12 @@ from typing import Any
 
 import orjson
 
-from molecule.data.codec import lossless_json, released_types, type_tags
-from molecule.data.types.field_types import NO_TYPES
-from molecule.data.types.typed_values import Typed, may_hold_types
+from molecule.model.codec import lossless_json, released_types, type_tags
 from molecule.model.document import Batch, Document, DocumentRef, Stored
 from molecule.model.errors import InvalidInput
 from molecule.model.naming.ids import Digest, DocumentId
+from molecule.model.types.field_types import NO_TYPES
+from molecule.model.types.typed_values import Typed, may_hold_types
 
 TAGS = "tags"
 """The field of an encoded document that holds the tags of its value and properties."""

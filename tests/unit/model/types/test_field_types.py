@@ -4,12 +4,12 @@ import random
 
 import pytest
 
-from molecule.data.codec import payload
 from molecule.data.rows import row_batches
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.data.types.field_types import nest, shared_type
+from molecule.model.codec import payload
 from molecule.model.document import Batch, Document, DocumentRef
+from molecule.model.types.field_types import nest, shared_type
 
 MONEY = "numeric(10,2)"
 CELLS = [("9.00", MONEY), (None, MONEY), ("9.00", ""), (7, "integer"), ("/9g=", "bytea")]

@@ -9,8 +9,9 @@ import re
 from dataclasses import replace
 from typing import Any, Final
 
-from molecule.data.types import typed_objects
-from molecule.data.types.field_types import (
+from molecule.model.document import TYPES_PROPERTY, Document
+from molecule.model.types import typed_objects
+from molecule.model.types.field_types import (
     NO_TYPES,
     FieldTypes,
     binary_part,
@@ -18,8 +19,7 @@ from molecule.data.types.field_types import (
     unnest,
     value_type,
 )
-from molecule.data.types.typed_values import tagged
-from molecule.model.document import TYPES_PROPERTY, Document
+from molecule.model.types.typed_values import tagged
 
 WRAPPED_ITEM_RULES: Final = 9
 """The first rules version in which every node reads wrapped queue items."""

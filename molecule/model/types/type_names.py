@@ -4,7 +4,7 @@ import difflib
 from collections.abc import Collection, Mapping
 from typing import Final
 
-from molecule.data.types.field_types import parse
+from molecule.model.types.field_types import parse
 
 TYPE_NAMES: Final[Mapping[str, str]] = {
     "text": "text",

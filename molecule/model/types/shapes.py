@@ -11,8 +11,8 @@ from enum import StrEnum
 from functools import cached_property
 from typing import Any, Final
 
-from molecule.data.types import field_types
-from molecule.data.types.field_types import Family
+from molecule.model.types import field_types
+from molecule.model.types.field_types import Family
 
 CONSTRAINTS: Final = {
     "enum": "enum",

@@ -3,7 +3,7 @@
 from dataclasses import fields, is_dataclass
 from typing import Any
 
-from molecule.data.types.typed_values import Typed, unwrapped
+from molecule.model.types.typed_values import Typed, unwrapped
 
 
 def is_identical(left: Any, right: Any) -> bool:

@@ -9,8 +9,8 @@ from collections.abc import Collection, Mapping
 from functools import lru_cache
 from typing import Any, TypeVar, cast
 
-from molecule.data.types.field_types import NO_TYPES, FieldTypes, binary_part, nest, unnest
-from molecule.data.types.typed_values import Typed, tagged
+from molecule.model.types.field_types import NO_TYPES, FieldTypes, binary_part, nest, unnest
+from molecule.model.types.typed_values import Typed, tagged
 
 _Value = TypeVar("_Value")
 

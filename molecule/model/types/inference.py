@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from enum import Flag, auto
 from typing import Any, Final, TypeVar
 
-from molecule.data.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
 
 T = TypeVar("T")
 

@@ -14,13 +14,13 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.data.types.exact_number import (
+from molecule.model import error_text
+from molecule.model.types.exact_number import (
     SAFE_INTEGER_MAX,
     ExactNumber,
     exact_fraction,
     exact_integer,
 )
-from molecule.model import error_text
 
 _DIGITS_AS_ZEROS: Final = bytes.maketrans(b"123456789.", b"0" * 10)
 _LONG_RUN: Final = b"0" * 17
