@@ -1,4 +1,4 @@
 """Helpers that components, workers and nodes share: processes, files, TLS and timeouts.
 
-Layer 3: imports `component`, `config` and `model`.
+Layer 1: imports `component`, `config` and `model`. Unlike the rest of that layer, it performs I/O.
 """

@@ -10,57 +10,44 @@ from dataclasses import dataclass, field
 from tests.tidy.source import Source, imports
 
 PAGE = "tests/tidy/layers.md"
-WIRE_FROM_LAYER = 2
 
 
 @dataclass(frozen=True)
-class Layer:
-    """A table row: its packages, the imports allowed between them, and forbidden imports."""
+class Place:
+    """The position of a top-level package in the order, and the imports that it must not make."""
 
-    number: int
-    packages: tuple[str, ...]
-    sideways: frozenset[tuple[str, str]] = frozenset()
-    never: frozenset[str] = frozenset()
+    package: str
+    layer: int
+    rank: int
+    """The number of `<` signs before the package in its layer."""
+    never: frozenset[str]
 
 
 @dataclass(frozen=True)
 class Rules:
     """The layers, the order of sub-packages, and who may import each library."""
 
-    layers: tuple[Layer, ...]
+    places: dict[str, Place]
     libraries: dict[str, tuple[str, ...]] = field(default_factory=dict)
     sub_packages: dict[str, tuple[str, ...]] = field(default_factory=dict)
     peers: frozenset[tuple[str, str, str]] = frozenset()
     """Each package with two of its sub-packages that may import each other."""
 
-    def place(self, module: str) -> tuple[Layer, str] | None:
-        """Return a module's layer and the longest package name that matches it."""
-        name = module.removeprefix("molecule.")
-        fitting = [
-            (layer, package)
-            for layer in self.layers
-            for package in layer.packages
-            if name == package or name.startswith(f"{package}.")
-        ]
-        return max(fitting, key=lambda found: len(found[1]), default=None)
+    def place(self, module: str) -> Place | None:
+        """Return the place of a module's top-level package, or that of programs."""
+        parts = module.removeprefix("molecule.").split(".")
+        return self.places.get("__main__" if "__main__" in parts else parts[0])
 
 
 def read(page: str) -> Rules:
     """Parse the tables. Raise ValueError if one is missing or ambiguous."""
-    layers = []
-    for row in _table(page, "layer", 5):
-        number, packages, sideways, never = row[0], row[2], row[3], row[4]
-        layers.append(
-            Layer(
-                int(number),
-                tuple(_names(packages)),
-                frozenset(re.findall(r"`([\w.]+)` → `([\w.]+)`", sideways)),
-                frozenset(_names(never)),
-            )
-        )
-    numbers = [layer.number for layer in layers]
-    if len(numbers) != len(set(numbers)):
-        raise ValueError(f"{PAGE} lists a layer twice: {numbers}")
+    places = {}
+    for number, _, packages, never in _table(page, "layer", 4):
+        for rank, group in enumerate(packages.split("<")):
+            for package in _names(group):
+                if package in places or "." in package:
+                    raise ValueError(f"{PAGE} must place a whole package once, unlike {package}")
+                places[package] = Place(package, int(number), rank, frozenset(_names(never)))
     libraries = {
         library: tuple(_names(row[1]))
         for row in _table(page, "library", 2)
@@ -72,7 +59,7 @@ def read(page: str) -> Rules:
         for row in _table(page, "package", 2)
         for pair in re.findall(r"`(\w+)`\+`(\w+)`", row[1])
     )
-    return Rules(tuple(layers), libraries, sub_packages, peers)
+    return Rules(places, libraries, sub_packages, peers)
 
 
 def _table(page: str, first_heading: str, columns: int) -> list[list[str]]:
@@ -91,8 +78,8 @@ def violations(rules: Rules, files: Iterable[Source]) -> list[str]:
     """Report forbidden imports and modules that belong to no layer."""
     found = []
     for source in files:
-        location = rules.place(source.module)
-        if location is None:
+        place = rules.place(source.module)
+        if place is None:
             if source.module != "molecule":
                 found.append(f"{source.path}: not in any layer of {PAGE}")
             continue
@@ -101,7 +88,7 @@ def violations(rules: Rules, files: Iterable[Source]) -> list[str]:
             found.append(f"{source.path}: {package}.{folder} is not a sub-package in {PAGE}")
             continue
         for item in imports(source):
-            reason = _import_violation(rules, location, source.module, item.candidates)
+            reason = _import_violation(rules, place, source.module, item.name)
             reason = reason or _order_violation(rules, package, folder, item.name)
             if reason:
                 found.append(f"{source.path}:{item.line}: {item.name}: {reason}")
@@ -124,34 +111,20 @@ def _order_violation(rules: Rules, package: str, folder: str, imported: str) -> 
     return None
 
 
-def _import_violation(
-    rules: Rules, location: tuple[Layer, str], module: str, candidates: tuple[str, ...]
-) -> str | None:
-    layer, package = location
-    imported = candidates[-1]
+def _import_violation(rules: Rules, place: Place, module: str, imported: str) -> str | None:
     if not imported.startswith("molecule"):
         return _library_violation(rules, module, imported)
-    if package == "sdk_connectors":
-        public = ["sdk", package]
-        is_public = f"{_short(candidates[0])}.".startswith(tuple(f"{name}." for name in public))
-        return None if is_public else f"{package} may import only molecule.sdk"
-    if imported.startswith("molecule.wire") or candidates[0].startswith("molecule.wire"):
-        low = layer.number < WIRE_FROM_LAYER or layer.number == 3
-        return "this layer must not import molecule.wire" if low else None
-    placed = [place for name in candidates if (place := rules.place(name))]
-    if not placed:
+    other = rules.place(imported)
+    if other is not None and other.package == "__main__":
+        return "a program must not be imported"
+    if place.package == "sdk_connectors" and not (other and other.layer == place.layer):
+        return "sdk_connectors may import only molecule.sdk"
+    if other is None or other == place:
         return None
-    other, target = max(placed, key=lambda place: len(place[1]))
-    short = module.removeprefix("molecule.")
-    allowed = [(package, target), (short, target), *((short, _short(name)) for name in candidates)]
-    if target == package or any(pair in layer.sideways for pair in allowed):
-        return None
-    if target in layer.never:
-        return f"{package} must not import {target}"
-    if other.number == layer.number:
-        return f"{package} and {target} are both in layer {layer.number}"
-    if other.number > layer.number:
-        return f"layer {layer.number} imports layer {other.number}"
+    if other.package in place.never:
+        return f"{place.package} must not import {other.package}"
+    if (other.layer, other.rank) >= (place.layer, place.rank):
+        return f"{other.package} is not below {place.package}"
     return None
 
 

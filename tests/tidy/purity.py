@@ -15,13 +15,14 @@ IMPURE = frozenset(
     time random secrets uuid os io shutil tempfile pathlib glob socket ssl select signal
     selectors subprocess multiprocessing threading concurrent asyncio queue sched logging
     structlog sqlite3 http urllib.request grpc aiosqlite aiohttp httpx2 uvloop uvicorn fastapi
-    ctypes mmap fcntl getpass platform resource
+    ctypes mmap fcntl getpass platform resource molecule.support
     """.split()
 )
 """Modules that give access to clocks, the network, disks, randomness, threads or logs."""
 
 HARMLESS = frozenset(
     {"io.StringIO", "io.BytesIO", "io.RawIOBase", "pathlib.PurePosixPath", "threading.Lock"}
+    | {"molecule.support.protoc"}
 )
 """Members of those modules that have no side effects."""
 

@@ -1,4 +1,4 @@
-"""Layers 0 to 2 use no clock, disk, network or randomness, and replicas cannot diverge."""
+"""Layers 0 to 2, apart from `support`, do no I/O, and replicas cannot diverge."""
 
 import pytest
 
@@ -11,7 +11,11 @@ PURE_LAYERS = (0, 1, 2)
 def pure_files() -> list[Source]:
     rules = layers.read((ROOT / layers.PAGE).read_text(encoding="utf-8"))
     placed = [(source, rules.place(source.module)) for source in sources("molecule")]
-    return [source for source, place in placed if place and place[0].number in PURE_LAYERS]
+    return [
+        source
+        for source, place in placed
+        if place and place.layer in PURE_LAYERS and place.package != "support"
+    ]
 
 
 def replicated_files() -> list[Source]:
@@ -98,6 +102,7 @@ def test_the_replicated_state_does_not_depend_on_the_order_of_sets() -> None:
         "from urllib.request import urlopen",
         "import asyncio",
         "import logging",
+        "from molecule.support import scratch_files",
         "from io import open_code",
     ],
 )
