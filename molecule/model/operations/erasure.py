@@ -30,22 +30,24 @@ class SubjectArguments(TypedDict, total=False):
     cursor: Metadata[str]
 
 
-class PolicyArguments(TypedDict, total=False):
-    """A retention policy. Without `process`, it covers the whole environment."""
-
-    process: Annotated[
-        str, Field(default="", max_length=256, description="Default: the whole environment.")
-    ]
-    kept_ms: Required[Annotated[int, Field(gt=0, le=CENTURY_MS)]]
-    documents_kept_ms: Annotated[int, Field(gt=0, description="Default: `kept_ms`.")]
-
-
-class HoldArguments(TypedDict, total=False):
+class CoveredProcessArguments(TypedDict, total=False):
     """The process that a policy or hold covers."""
 
     process: Annotated[
         str, Field(default="", max_length=256, description="Default: the whole environment.")
     ]
+
+
+class PolicyArguments(CoveredProcessArguments, total=False):
+    """A retention policy. Without `process`, it covers the whole environment."""
+
+    kept_ms: Required[Annotated[int, Field(gt=0, le=CENTURY_MS)]]
+    documents_kept_ms: Annotated[int, Field(gt=0, description="Default: `kept_ms`.")]
+
+
+class HoldArguments(CoveredProcessArguments, total=False):
+    """The process that a policy or hold covers."""
+
     reason: str
 
 
@@ -105,7 +107,7 @@ SET_RETENTION_POLICY = ActionOperation(
 )
 UNSET_RETENTION_POLICY = ActionOperation(
     "retention_policy_unset",
-    PolicyArguments,
+    CoveredProcessArguments,
     idempotent=False,
     permission="retention.set",
     scope=Scope.ENVIRONMENT,
@@ -116,7 +118,7 @@ UNSET_RETENTION_POLICY = ActionOperation(
         "Remove the retention policy of an environment or process.",
         name="unset_retention_policy",
         tag="retention",
-        body=JsonBody("CoveredProcessBody", without=("kept_ms", "documents_kept_ms")),
+        body=JsonBody("CoveredProcessBody"),
         returns=RetentionRules,
     ),
 )

@@ -60,7 +60,7 @@ class RetentionPolicies:
         return await self._commit(call, POLICIES.put(f"{call.name}/{process}", policy))
 
     @handles_action(erasure.UNSET_RETENTION_POLICY)
-    async def _unset(self, call: ActionCall[PolicyArguments]) -> View:
+    async def _unset(self, call: ActionCall[erasure.CoveredProcessArguments]) -> View:
         name = f"{call.name}/{call.arguments.get('process', '')}"
         if self._records.get(POLICIES, name) is None:
             raise NotFound(f"{name.rstrip('/')} has no policy; see `molecule retention policies`")

@@ -31,6 +31,7 @@ SAMPLES: dict[str, Any] = {
     "expires": "",
     "base64": "",
     "uploads": {},
+    "content": b"",
 }
 """Values for the body fields that a route inspects before it calls the node."""
 
@@ -50,7 +51,8 @@ async def sent(
             names = {parameter["name"] for parameter in route.get("parameters", ())}
             applies = method == "post" and "settings_only" in names
             query = {"environment": "dev"} if applies else {}
-            await http.request(method, re.sub(r"\{.*?\}", "x", template), params=query, json={})
+            path = re.sub(r"\{.*?\}", "x", template.replace("{sha256}", "0" * 64))
+            await http.request(method, path, params=query, json={})
     await http.post("/api/v1/auth/logout", headers={"authorization": "Bearer mol_session_x"})
     for method in ("tools/list", "tools/call"):
         message = {"jsonrpc": "2.0", "id": 1, "method": method, "params": {"name": "dev_x"}}
