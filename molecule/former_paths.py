@@ -23,6 +23,7 @@ MOVED: dict[str, str] = {
     "api.hybrid.link_keys": "model.schemas.hybrid.link_keys",
     "api.hybrid.monitoring": "api.http.declared_routes",
     "api.hybrid.site_models": "model.schemas.hybrid.site_models",
+    "api.mcp.read_tools": "api.mcp.operation_tools",
     "api.routes.alerts": "model.schemas.alerts",
     "api.routes.bulk_changes_maintenance": "api.http.declared_routes",
     "api.routes.cluster.backups": "model.schemas.cluster.backups",

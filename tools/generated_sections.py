@@ -85,6 +85,7 @@ GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
         f"relayed with {opt_in}": partial(operation_reference.relayed, opt_in)
         for opt_in in get_args(Allowed)
     },
+    "mcp tools": operation_reference.mcp_tools,
     "local operations": operation_reference.local,
     "sdk": sdk_reference,
     "routes": partial(component_reference.field_table, notification_routes.FIELDS),

@@ -1,9 +1,11 @@
-"""Generate the tables of REST routes, and of what a hub can do at a site, from the declarations."""
+"""Generate the tables of REST routes, MCP tools and what a hub can do, from the declarations."""
 
 from collections.abc import Iterable, Sequence
 from typing import Final
 
+from molecule.api.mcp import process_tools
 from molecule.model.operations.base import Operation
+from molecule.model.operations.executions import GET_EXECUTION
 from molecule.model.operations.placement import Local
 from molecule.model.operations.request_fields import declared_fields
 from molecule.model.settings.hybrid_settings import Allowed
@@ -29,6 +31,21 @@ def routes(section: str) -> str:
         if _section(path, route) == section
     )
     return _table(("request", "purpose", "permission"), rows)
+
+
+def mcp_tools() -> str:
+    """Return the table of the built-in MCP tools."""
+    status = process_tools.status_definition()
+    rows = [(f"`{status['name']}`", status["description"], _permission(GET_EXECUTION))]
+    rows += [
+        (f"`{operation.tool.name}`", route.purpose, _permission(operation))
+        for (method, path), route in published_routes().items()
+        if (operation := route.operation)
+        and operation.tool
+        and operation.route
+        and (method, path) == (operation.route.method, operation.route.template)
+    ]
+    return _table(("tool", "purpose", "permission"), sorted(rows))
 
 
 def relayed(opt_in: Allowed | None) -> str:

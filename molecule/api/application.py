@@ -11,6 +11,7 @@ from typing import Any, Final
 from fastapi import APIRouter, FastAPI
 from fastapi.exceptions import RequestValidationError
 from fastapi.openapi.utils import get_openapi
+from fastapi.routing import APIRoute
 from pydantic import TypeAdapter
 from pydantic.json_schema import JsonSchemaMode
 from starlette.exceptions import HTTPException
@@ -127,9 +128,11 @@ def build(
         redoc_url=None,
         redirect_slashes=False,
     )
+    served: list[APIRoute] = []
 
     def include(router: APIRouter, prefix: str = "/api/v1") -> None:
         app.include_router(router, prefix=prefix)
+        served.extend(route for route in router.routes if isinstance(route, APIRoute))
         metrics.add_routes(route.path for route in router.routes if isinstance(route, Route))
 
     submissions, listeners = SubmissionEndpoints(api), handler.ListenerEndpoints(api)
@@ -173,7 +176,7 @@ def build(
         include(module.router(api))
     include(certificates.router(api, take_certificate))
     include(handler.router(listeners), prefix="")
-    include(mcp_endpoint.router(api, oidc_settings), prefix="")
+    include(mcp_endpoint.router(api, oidc_settings, served), prefix="")
     include(scim_endpoint.router(api), prefix="")
     probes = health_and_metrics.router(
         api, metrics, expired, metrics_require_token=metrics_require_token

@@ -150,6 +150,7 @@ def read(
         tuple(builder.findings[: limits.findings_max]),
         tuple(builder.warnings[: limits.findings_max]),
         builder.parsed,
+        {name: file.connector for name, file in builder.connection_files.items()},
     )
 
 

@@ -25,6 +25,7 @@ from molecule.design import (
     linting,
     replay_cases,
     schedule_preview,
+    usable_connections,
 )
 from molecule.design.live import (
     connection_checks,
@@ -73,6 +74,7 @@ _SLOW: Final[_Handlers] = {
     Task.PREVIEW_FILE: file_preview.preview,
     Task.PREVIEW_SCHEDULE: schedule_preview.preview,
     Task.LIST_IMPORTED: imported_connectors.list_operations,
+    Task.LIST_USABLE_CONNECTIONS: usable_connections.describe,
     Task.IMPORT_CONNECTOR: imported_connectors.import_connector,
     Task.IMPORT_BOOMI: _import_boomi,
     Task.DESCRIBE_SCHEMAS: schemas.describe,

@@ -8,6 +8,7 @@ class Task(StrEnum):
     """The name of a task in a `DesignTask` message."""
 
     LIST_COMPONENTS = "list_components"
+    LIST_USABLE_CONNECTIONS = "usable_connections"
     LINT = "lint"
     EVALUATE = "evaluate"
     PREVIEW_FILE = "preview_file"

@@ -51,14 +51,8 @@ async def test_an_agent_lists_and_calls_only_its_tools(cluster):
             return (await agent.call_tool(tool, arguments)).structured_content
 
         listed = [tool.name for tool in (await agent.list_tools()).tools]
-        assert listed == [
-            "agents_tool-asks",
-            "agents_tool-books",
-            "status",
-            "why",
-            "search",
-            "lint",
-        ]
+        assert listed[:3] == ["agents_tool-asks", "agents_tool-books", "status"]
+        assert {"why", "search", "lint", "agents_hidden"} & set(listed) == {"why", "search"}
 
         first = await call("agents_tool-books", name=name, idempotency_key=name)
         execution = first["execution"]

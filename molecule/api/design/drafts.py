@@ -48,10 +48,12 @@ class NewDraftBody(Body):
 
 
 class SaveDraftBody(Body):
-    """The fields of a draft to replace. `files` replaces all of its files."""
+    """The fields of a draft to replace. By default, `files` replaces all of its files."""
 
     revision: int = Field(ge=1, description="The revision that was edited.")
-    files: _Files | None = None
+    files: _Files | None = Field(None, description="Text by path.")
+    keep_files: bool | None = Field(None, description="Keep the files that are not in `files`.")
+    remove_files: list[str] | None = Field(None, description="The paths of files to remove.")
     sample_data: dict[str, Any] | None = None
     process: _Process | None = None
     base_version: _Version | None = None

@@ -80,6 +80,14 @@ def request_body_docs(
     return {**(extra or {}), "requestBody": body}
 
 
+def request_model_of(extra: Mapping[str, Any]) -> type[BaseModel] | None:
+    """Return the model from which `request_body_docs` made a route's `openapi_extra`, if any."""
+    if "requestBody" not in extra:
+        return None
+    reference: str = extra["requestBody"]["content"]["application/json"]["schema"]["$ref"]
+    return _REQUEST_MODELS[reference.rpartition("/")[2]]
+
+
 def request_models() -> tuple[type[BaseModel], ...]:
     """Return all request body models registered by `request_body_docs`."""
     return tuple(_REQUEST_MODELS.values())

@@ -1,1 +1,1 @@
-"""The Model Context Protocol endpoint, through which AI agents call processes as tools."""
+"""The Model Context Protocol endpoint, through which AI agents call and build processes."""

@@ -1,24 +1,28 @@
 """Offer each process with an `mcp` trigger as a tool named `ENVIRONMENT_PROCESS`.
 
-A process name has no underscore, so a tool's name is unambiguous.
+A process name has no underscore, so a tool's name is unambiguous. The tool `status` waits for
+a result as a submission does, so it has no operation from which it could be derived.
 """
 
 import contextlib
 import hashlib
 from typing import Any, Final
 
+from pydantic import Field
 from starlette.requests import Request
 
-from molecule.api.http import submissions
-from molecule.api.http.api_context import ApiContext, request_caller
+from molecule.api.http import bodies, submissions
+from molecule.api.http.api_context import ApiContext, request_caller, with_definite_errors
 from molecule.api.http.node_client import Caller
 from molecule.api.http.submissions import SubmissionTarget
 from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidInput, MoleculeError
 from molecule.model.operations import mcp
 from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
+from molecule.model.schemas.base_models import ClosedModel
 from molecule.wire.v1.door_pb2 import AwaitRequest, SubmitResult
 
+STATUS: Final = "status"
 _WAIT_MS: Final = 20_000
 """How long a call waits for its execution, which is below the usual timeouts of MCP clients."""
 _POLL_MS: Final = 500
@@ -36,21 +40,43 @@ _UNFINISHED: Final = (
 )
 
 
+class StatusArguments(ClosedModel):
+    """Get an execution's state and, once it has finished, its output documents or its error."""
+
+    execution: str = Field(min_length=1, max_length=128, description="Id of the execution.")
+
+
+def status_definition() -> dict[str, Any]:
+    """Return the tool `status` as `tools/list` shows it."""
+    return {
+        "name": STATUS,
+        "description": StatusArguments.__doc__,
+        "inputSchema": {**StatusArguments.model_json_schema(), "title": STATUS},
+        "annotations": {"readOnlyHint": True, "openWorldHint": False},
+    }
+
+
+async def status(api: ApiContext, request: Request, arguments: dict[str, Any]) -> dict[str, Any]:
+    """Run the tool `status`."""
+    execution = bodies.validate(arguments, StatusArguments).execution
+    pending = _fetch_result(api, request_caller(request), execution)
+    return _describe(await with_definite_errors(pending))
+
+
 def is_name(name: str) -> bool:
     """Return whether `name` has the form of a process's tool."""
     return all(name.rpartition("_"))
 
 
-async def definitions(api: ApiContext, request: Request) -> list[dict[str, Any]]:
-    """Return the tools of the processes that the caller may submit."""
-    response = await api.read(request, mcp.LIST_TOOLS)
+def definitions(tools: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Return the processes that the node has listed, as `tools/list` shows them."""
     return [
         {
             "name": f"{tool['environment']}_{tool['process']}",
             "description": tool["description"],
             "inputSchema": _input_schema(_without_header_hints(tool["schema"])),
         }
-        for tool in lossless_json.loads_stored(bytes(response.body))["tools"]
+        for tool in tools
     ]
 
 
@@ -98,11 +124,11 @@ async def call(
     if outcome.result is None:
         return outcome.to_json(), True
     result = await _wait_while_running(api, request, outcome.result)
-    value = outcome.to_json() | describe(result)
+    value = outcome.to_json() | _describe(result)
     return value, result.state not in (*ACTIVE, ExecutionState.COMPLETED)
 
 
-async def fetch_result(
+async def _fetch_result(
     api: ApiContext, caller: Caller, execution: str, *, wait_ms: int = 0
 ) -> SubmitResult:
     """Return an execution's state and the documents that the caller may read."""
@@ -113,7 +139,7 @@ async def fetch_result(
     return reply.results[0]
 
 
-def describe(result: SubmitResult) -> dict[str, Any]:
+def _describe(result: SubmitResult) -> dict[str, Any]:
     """Return an execution's result, with advice for the agent if it has not finished."""
     value = submissions.result_to_json(result)
     del value["repeated_key"]
@@ -130,5 +156,5 @@ async def _wait_while_running(
         for _ in range(_WAIT_MS // _POLL_MS):
             if result.state not in _RUNNING:
                 break
-            result = await fetch_result(api, caller, result.execution, wait_ms=_POLL_MS)
+            result = await _fetch_result(api, caller, result.execution, wait_ms=_POLL_MS)
     return result

@@ -4,7 +4,6 @@ The pages are public, because they contain no data of the cluster.
 """
 
 import asyncio
-import re
 import secrets
 from html import escape
 from itertools import pairwise
@@ -15,11 +14,8 @@ from fastapi import APIRouter
 from starlette.responses import HTMLResponse, Response
 
 from molecule.model.errors import NotFound
+from molecule.support import manual
 
-_PACKAGE: Final = Path(__file__).parents[2]
-_FOLDERS: Final = (_PACKAGE / "docs", _PACKAGE.parent / "docs")
-"""The location of the manual in a wheel, and in a source checkout."""
-_PAGE: Final = re.compile(r"([\w-]{1,64}/){0,4}[\w-]{1,64}\.md", re.ASCII)
 _STYLE: Final = (
     ":root{color-scheme:light dark}"
     "body{font:16px/1.5 system-ui,sans-serif;max-width:52em;margin:2em auto;padding:0 1em}"
@@ -54,13 +50,11 @@ def _render(page: str) -> str:
     # Most gateways never serve a page, so they do not pay for this import.
     from markdown_it import MarkdownIt
 
-    folder = next((folder for folder in _FOLDERS if folder.is_dir()), _FOLDERS[0])
-    if not _PAGE.fullmatch(page) or not (folder / page).is_file():
+    if (text := manual.read(page)) is None:
         raise NotFound("the manual has no such page; see /docs/README.md")
-    text = re.sub(r"(?m)^<!--.*-->$", "", (folder / page).read_text(encoding="utf-8"))
     markdown = MarkdownIt("js-default")  # This preset has tables, and escapes HTML.
     tokens = markdown.parse(text)
     for token, following in pairwise(tokens):
         if token.type == "heading_open":
-            token.attrSet("id", re.sub(r"[^\w -]", "", following.content.lower()).replace(" ", "-"))
+            token.attrSet("id", manual.anchor(following.content))
     return str(markdown.renderer.render(tokens, markdown.options, {}))

@@ -220,6 +220,8 @@ class ParsedRepository:
     findings: tuple[Finding, ...]
     warnings: tuple[Finding, ...]
     by_file: Mapping[str, ParsedProcess] = field(default_factory=dict)
+    connectors: Mapping[str, Component] = field(default_factory=dict)
+    """The connector of each connection, by the connection's name."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,6 +10,7 @@ from molecule.model.operations.parameters import Parameter
 from molecule.model.operations.placement import Local, Relayed
 from molecule.model.operations.routes import BaseRoute
 from molecule.model.operations.scopes import Scope
+from molecule.model.operations.tools import Tool
 from molecule.model.responses.sensitivity import Metadata
 
 ArgumentsT = TypeVar("ArgumentsT")
@@ -48,6 +49,8 @@ class Operation:
     route: BaseRoute | None = None
     """None if the operation is sent only for another protocol, such as MCP or SCIM."""
     other_routes: tuple[BaseRoute, ...] = ()
+    tool: Tool | None = None
+    """Offers `route` to AI assistants through MCP."""
     audit_as: str = ""
     """The action in the audit log, if the permission does not describe it."""
     scope: Scope = Scope.CLUSTER
@@ -72,6 +75,13 @@ class Operation:
     def __post_init__(self) -> None:
         if self.relay and self.response is None:
             raise TypeError(f"{self.name} is relayed, so it needs a response model to filter by")
+        if self.tool and self._changes_more_than_drafts():
+            raise TypeError(f"{self.name} cannot be a tool, which may only read or edit a draft")
+
+    def _changes_more_than_drafts(self) -> bool:
+        if not isinstance(self, ActionOperation):
+            return False
+        return self.audited is not Audited.AS_READ and self.runs is not Local.EDITING
 
     @property
     def routes(self) -> tuple[BaseRoute, ...]:

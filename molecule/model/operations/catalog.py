@@ -26,6 +26,16 @@ def all_operations() -> set[Operation]:
 
 
 @functools.cache
+def tool_operations() -> Mapping[str, Operation]:
+    """Return the operations that are MCP tools, by the tool's name."""
+    tools: dict[str, Operation] = {}
+    for operation in named_operations().values():
+        if operation.tool and tools.setdefault(operation.tool.name, operation) is not operation:
+            raise ValueError(f"two tools are called {operation.tool.name}")
+    return dict(sorted(tools.items()))
+
+
+@functools.cache
 def relayed_operations() -> Mapping[str, Operation]:
     """Return the operations that a hub can send to a site, by name."""
     ordered = sorted(all_operations(), key=lambda operation: operation.name)

@@ -16,12 +16,14 @@ from molecule.model.operations.parameters import (
 from molecule.model.operations.placement import Local
 from molecule.model.operations.routes import CustomRoute, Route
 from molecule.model.operations.scopes import Scope
+from molecule.model.operations.tools import Tool, ToolResult
 from molecule.model.responses.sensitivity import Metadata
 from molecule.model.schemas.triggers import OpenApiShape
 from molecule.model.schemas.versions import EnvironmentFiles, VersionSources
 
 Side = Literal["mine", "theirs"]
 SAVED_TESTS_BYTES_MAX: Final = 1024 * 1024
+_SHOWN_FILE_LENGTH_MAX: Final = 16_000
 
 
 class MergeArguments(TypedDict, total=False):
@@ -73,6 +75,17 @@ class RollbackArguments(ActivationArguments, total=False):
     accept_replay: str
 
 
+def _editable_files(version: ToolResult) -> ToolResult:
+    """Only name the large files, and the connections, whose settings may contain a secret."""
+    files = {
+        path: text
+        for path, text in version["files"].items()
+        if path.startswith("processes/")
+        or (not path.startswith("connections/") and len(text) <= _SHOWN_FILE_LENGTH_MAX)
+    }
+    return {**version, "files": files, "other_files": sorted(version["files"].keys() - files)}
+
+
 GET_VERSION = ReadOperation(
     "version",
     permission="version.read",
@@ -84,6 +97,12 @@ GET_VERSION = ReadOperation(
         "GET /processes/{process}/versions/{version}",
         "Get the source files of a version. A prefix of the version's hash is sufficient.",
         returns=VersionSources,
+    ),
+    tool=Tool(
+        "get-version",
+        "A draft needs the process's file, and only those other files that it changes.",
+        without=("fresh",),
+        shorten=_editable_files,
     ),
 )
 EXPORT_FILES = ReadOperation(

@@ -15,6 +15,7 @@ from molecule.model.operations.parameters import (
 from molecule.model.operations.placement import DRAFT_AT_SITE, Local
 from molecule.model.operations.routes import BaseRoute, CustomRoute, Route, Segment
 from molecule.model.operations.scopes import Scope
+from molecule.model.operations.tools import Tool, ToolResult
 from molecule.model.responses.sensitivity import Metadata
 from molecule.model.schemas.design.component_models import ComponentCatalog
 from molecule.model.schemas.design.drafts import DraftPage, DraftShape
@@ -28,6 +29,8 @@ from molecule.model.schemas.design.run_models import ExecutionTestCase
 
 DESIGN: Final = "process.design"
 """The permission to lint, evaluate and run text that is not deployed."""
+_EDITOR_DATA: Final = ("sample_data", "base_files")
+"""The parts of a draft that only the console edits. A save that omits them keeps them."""
 
 
 class TaskArguments(TypedDict):
@@ -38,7 +41,11 @@ class TaskArguments(TypedDict):
 
 
 def _task(
-    name: str, *, route: BaseRoute, other_routes: tuple[BaseRoute, ...] = ()
+    name: str,
+    *,
+    route: BaseRoute,
+    other_routes: tuple[BaseRoute, ...] = (),
+    tool: Tool | None = None,
 ) -> ActionOperation[TaskArguments]:
     return ActionOperation(
         name,
@@ -51,6 +58,7 @@ def _task(
         runs=Local.EDITING,
         route=route,
         other_routes=other_routes,
+        tool=tool,
         audited=Audited.AS_READ,
     )
 
@@ -87,7 +95,12 @@ LIST_COMPONENTS = ReadOperation(
     ),
 )
 INFER_SHAPES_ROUTE = CustomRoute("POST /lint/shapes")
-LINT = _task("lint", route=CustomRoute("POST /lint"), other_routes=(INFER_SHAPES_ROUTE,))
+LINT = _task(
+    "lint",
+    route=CustomRoute("POST /lint"),
+    other_routes=(INFER_SHAPES_ROUTE,),
+    tool=Tool("lint", "Only errors prevent a deployment.", takes_draft=True),
+)
 EVALUATE = _task("evaluate", route=CustomRoute("POST /expressions/evaluate"))
 PREVIEW_FILE = _task("preview_file", route=CustomRoute("POST /files/preview"))
 PREVIEW_SCHEDULE = _task("preview_schedule", route=CustomRoute("POST /schedules/preview"))
@@ -96,8 +109,21 @@ IMPORT_CONNECTOR = _task("import_connector", route=CustomRoute("POST /connectors
 IMPORT_BOOMI = _task("import_boomi", route=CustomRoute("POST /boomi/import"))
 DESCRIBE_SCHEMAS = _task("describe_schemas", route=CustomRoute("POST /schemas/describe"))
 IMPORT_SCHEMA = _task("import_schema", route=CustomRoute("POST /schemas/import"))
-RUN_DRAFT = _task("run_draft", route=CustomRoute("POST /draft-runs"))
-TEST_DRAFT = _task("test_draft", route=CustomRoute("POST /draft-runs/tests"))
+RUN_DRAFT = _task(
+    "run_draft",
+    route=CustomRoute("POST /draft-runs"),
+    tool=Tool("run-draft", "It shows each step's documents and each write.", takes_draft=True),
+)
+TEST_DRAFT = _task(
+    "test_draft",
+    route=CustomRoute("POST /draft-runs/tests"),
+    tool=Tool(
+        "test",
+        "Other systems are mocked. If `cases` is empty, nothing was tested. The guide "
+        "`how-to/test-a-process.md` shows the format.",
+        takes_draft=True,
+    ),
+)
 # The handler also requires `payload.read`, and every permission that deploying the files needs.
 RUN_STEP = _live_task(
     "run_step",
@@ -157,10 +183,17 @@ class DraftArguments(TypedDict, total=False):
     base_files: dict[str, str]
     sample_data: dict[str, Any]
     revision: int
+    keep_files: bool
+    remove_files: list[str]
 
 
 def _draft_action(
-    verb: str, *, idempotent: bool, route: BaseRoute, audited: Audited = Audited.AS_CHANGE
+    verb: str,
+    *,
+    idempotent: bool,
+    route: BaseRoute,
+    audited: Audited = Audited.AS_CHANGE,
+    tool: Tool | None = None,
 ) -> ActionOperation[DraftArguments]:
     return ActionOperation(
         f"{verb}_draft",
@@ -172,7 +205,12 @@ def _draft_action(
         runs=Local.EDITING,
         route=route,
         audited=audited,
+        tool=tool,
     )
+
+
+def _without_editor_data(draft: ToolResult) -> ToolResult:
+    return {name: value for name, value in draft.items() if name not in _EDITOR_DATA}
 
 
 LIST_DRAFTS = ReadOperation(
@@ -194,6 +232,7 @@ LIST_DRAFTS = ReadOperation(
         tag="design",
         returns=DraftPage,
     ),
+    tool=Tool("list-drafts", without=("fresh",), defaults={"limit": 20}),
 )
 # The handler withholds test cases and sample data from a caller without `payload.read`.
 GET_DRAFT = ReadOperation(
@@ -210,10 +249,35 @@ GET_DRAFT = ReadOperation(
         tag="design",
         returns=DraftShape,
     ),
+    tool=Tool(
+        "get-draft", without=("fresh",), defaults={"fresh": True}, shorten=_without_editor_data
+    ),
 )
-CREATE_DRAFT = _draft_action("create", idempotent=False, route=CustomRoute("POST /drafts"))
+CREATE_DRAFT = _draft_action(
+    "create",
+    idempotent=False,
+    route=CustomRoute("POST /drafts"),
+    tool=Tool(
+        "create-draft",
+        "Its files are `processes/PROCESS.yaml` and `tests/PROCESS.yaml`. To change a deployed "
+        "process, set `base_version` to its version. A person deploys the draft in the console, "
+        "at `/drafts/ID`.",
+        without=_EDITOR_DATA,
+        read_only=False,
+    ),
+)
 # Auditing autosave would flood the log. A draft records who saved it last.
 SAVE_DRAFT = _draft_action(
-    "save", idempotent=True, route=CustomRoute("PUT /drafts/{draft}"), audited=Audited.AS_READ
+    "save",
+    idempotent=True,
+    route=CustomRoute("PUT /drafts/{draft}"),
+    audited=Audited.AS_READ,
+    tool=Tool(
+        "save-draft",
+        "Send the whole text of each file that changes. The draft keeps its other files.",
+        without=(*_EDITOR_DATA, "keep_files"),
+        defaults={"keep_files": True},
+        read_only=False,
+    ),
 )
 DELETE_DRAFT = _draft_action("delete", idempotent=True, route=CustomRoute("DELETE /drafts/{draft}"))

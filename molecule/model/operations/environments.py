@@ -19,6 +19,7 @@ from molecule.model.operations.parameters import (
 from molecule.model.operations.placement import Local, Relayed
 from molecule.model.operations.routes import CustomRoute, JsonBody, Route
 from molecule.model.operations.scopes import Scope
+from molecule.model.operations.tools import Tool, item_fields
 from molecule.model.responses.environments import EnvironmentPage, EnvironmentShape
 from molecule.model.schemas.access.encryption import EnabledShape, EncryptionShape
 from molecule.model.schemas.access.environments import EnvironmentSwitches
@@ -72,6 +73,9 @@ LIST_ENVIRONMENTS = ReadOperation(
         "GET /environments",
         "List the environments that the caller may read.",
         name="list_environments",
+    ),
+    tool=Tool(
+        "list-environments", without=("fresh",), shorten=item_fields("environment", "processes")
     ),
 )
 GET_ENVIRONMENT = ReadOperation(

@@ -28,6 +28,7 @@ from molecule.model.operations.placement import (
 )
 from molecule.model.operations.routes import CustomRoute, JsonBody, Route
 from molecule.model.operations.scopes import Scope
+from molecule.model.operations.tools import Tool
 from molecule.model.responses.approvals import ApprovalPage, ApprovalShape, Taken
 from molecule.model.responses.balances import BalancePage, ExecutionBalance
 from molecule.model.responses.executions import (
@@ -221,6 +222,7 @@ LIST_EXECUTIONS = ReadOperation(
         "Search executions by text, process, state, environment, keys, cause and time.",
         name="find",
     ),
+    tool=Tool("search", without=("track.", "fresh"), defaults={"limit": 20}),
 )
 TRACE_RECORDS = ReadOperation(
     "records",
@@ -470,6 +472,11 @@ EXPLAIN_EXECUTION = ReadOperation(
         "GET /executions/{execution}/why",
         "Explain an execution's state and placement, with the log index of each decision.",
         allow_stale=True,
+    ),
+    tool=Tool(
+        "why",
+        "It says what an execution waits for, or why it failed.",
+        without=("fresh",),
     ),
 )
 LIST_APPROVALS = ReadOperation(

@@ -23,7 +23,7 @@ class ToolCallArguments(TypedDict):
     input: Any
 
 
-# The handler returns only the processes that the caller may submit.
+# The handler returns only the processes and the operations that the caller may use.
 LIST_TOOLS = ReadOperation(
     "tools", needs_worker=True, permission=SIGNED_IN, redact=False, runs=Local.GATEWAY
 )

@@ -19,6 +19,7 @@ from molecule.model.operations.placement import (
 )
 from molecule.model.operations.routes import CustomRoute, JsonBody, Route
 from molecule.model.operations.scopes import Scope
+from molecule.model.operations.tools import Tool, item_fields
 from molecule.model.responses.dry_runs import DryRunShape
 from molecule.model.responses.processes import ProcessPage, ProcessShape
 from molecule.model.responses.sensitivity import (
@@ -104,6 +105,13 @@ LIST_PROCESSES = ReadOperation(
     runs=Relayed(follows_environment=True, opt_in=None),
     query=(*DEPLOYMENT_FILTERS, *PAGE),
     route=Route("GET /processes", "List the deployed processes, ordered by name.", name="find"),
+    tool=Tool(
+        "list-processes",
+        "Read one with `get-version`.",
+        without=("fresh",),
+        defaults={"limit": 50},
+        shorten=item_fields("process", "environment", "version", "paused", "trigger_state"),
+    ),
 )
 GET_PROCESS = ReadOperation(
     "process",

@@ -7,6 +7,7 @@ from molecule.model.operations.deployments import MergeArguments
 from molecule.model.operations.placement import WORKER_REPLY, Local, NeedsOptIn, Relayed
 from molecule.model.operations.routes import CustomRoute
 from molecule.model.operations.scopes import Scope
+from molecule.model.operations.tools import Tool
 from molecule.model.responses.replays import ReplayPage
 from molecule.model.responses.sensitivity import Metadata
 
@@ -41,6 +42,14 @@ REPLAY = ActionOperation(
     response=ReplayPage,
     runs=Relayed(follows_environment=True, opt_in=None, within_s=WORKER_REPLY, files="design"),
     route=CustomRoute("POST /processes/{process}/replay"),
+    tool=Tool(
+        "replay",
+        "Nothing is sent to other systems. If the result has `next`, pass it as `cursor`.",
+        # Only a person may consent to `reads`, which reach real systems.
+        without=("reads", "repository", "choices", "on_conflict", "overwrite"),
+        takes_draft=True,
+        joins="examples",
+    ),
     audit_as="process.replay",
     audited=Audited.AS_READ,
 )

@@ -12,7 +12,7 @@ from typing import Any, Final
 from molecule.access import policy
 from molecule.access.policy import Actor
 from molecule.model.codec import lossless_json
-from molecule.model.errors import Conflict, NotFound
+from molecule.model.errors import Conflict, InvalidInput, NotFound
 from molecule.model.operations import design
 from molecule.node.access import visibility
 from molecule.node.access.draft_records import Draft
@@ -144,9 +144,9 @@ async def _content(
     chunks = dict(before.chunks) if before else {"sample_data": await pack("sample_data", {})}
     files = {path: content.decode() for path, content in call.files.items()}
     sample_data = call.arguments.get("sample_data")
-    base = call.arguments.get("base_files")
+    base, removed = call.arguments.get("base_files"), call.arguments.get("remove_files", [])
     if not policy.allows(call.actor, READ_PAYLOADS, draft.resource):
-        if sample_data or _tests(files):
+        if sample_data or any(path.startswith(_TESTS) for path in (*files, *removed)):
             raise policy.denial(call.actor, READ_PAYLOADS, "to save test cases or sample data")
         sample_data = None
         if files and before:
@@ -155,6 +155,12 @@ async def _content(
             base = _without_tests(base) | (
                 _tests(await before.part("base_files")) if before else {}
             )
+    if before and (removed or call.arguments.get("keep_files")):
+        if call.arguments.get("keep_files") or not files:
+            files = await before.part("files") | files
+        files = {path: text for path, text in files.items() if path not in removed}
+        if not files:
+            raise InvalidInput("a draft needs a file: keep one, or delete the draft", field="files")
     if tests:
         base = {path: text for path, text in tests.items() if path not in files}
         fits = len(lossless_json.dumps(files | base)) <= PART_BYTES_MAX

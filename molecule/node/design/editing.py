@@ -7,7 +7,10 @@ from molecule.access import policy
 from molecule.cluster.rules.scheduling import placement
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.design_tasks import Task
-from molecule.model.operations import design
+from molecule.model.errors import NotFound
+from molecule.model.operations import design, guidance
+from molecule.node.access.request_guard import current_caller
+from molecule.node.design import component_search
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action, handles_read
 from molecule.node.queries.deployed_files import DeployedFiles
@@ -18,6 +21,16 @@ class EditingActions:
 
     def __init__(self, tasks: WorkerTasks, deployed: DeployedFiles) -> None:
         self._tasks, self._deployed = tasks, deployed
+
+    @handles_read(guidance.LIST_USABLE_CONNECTIONS)
+    async def _connections(self, environment: str, _query: Mapping[str, str]) -> View:
+        deployed = await self._deployed.under(current_caller(), environment, {})
+        if not deployed.settings:
+            raise NotFound(
+                f"there is no environment {environment}: list the environments, or give the "
+                "draft its own connection and environment files"
+            )
+        return await self._tasks.run(Task.LIST_USABLE_CONNECTIONS, {}, {}, deployed)
 
     @handles_action(design.LINT, catch_up=CatchUp.SKIP)
     @handles_action(design.EVALUATE, catch_up=CatchUp.SKIP)
@@ -61,3 +74,11 @@ class ComponentQueries:
             for item in self._catalog["items"]
         ]
         return {**self._catalog, "items": items}
+
+    @handles_read(guidance.FIND_COMPONENTS)
+    async def _find(self, name: str, query: Mapping[str, str]) -> View:
+        return component_search.find(await self.components(name, query), query)
+
+    @handles_read(guidance.GET_COMPONENT)
+    async def _get(self, name: str, query: Mapping[str, str]) -> View:
+        return component_search.describe(await self.components(name, query), name, query)

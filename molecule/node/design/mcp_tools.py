@@ -1,4 +1,4 @@
-"""List the processes with an `mcp` trigger, and check the calls to them.
+"""List the MCP tools that a caller may use, and check the calls to processes' tools.
 
 Workers parse the files and apply the schemas, so that users' text cannot stall the node process.
 """
@@ -7,13 +7,15 @@ from collections.abc import Callable, Mapping
 
 from molecule.access import policy
 from molecule.access.grants import Resource
+from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.model.codec import lossless_json
 from molecule.model.design_tasks import Task
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations import mcp
-from molecule.model.operations.base import SUBMIT
+from molecule.model.operations.base import SIGNED_IN, SUBMIT, Operation
+from molecule.model.operations.catalog import all_operations
 from molecule.node.access.request_guard import current_caller
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
@@ -46,7 +48,8 @@ class ToolHandlers:
             for environment, version in permitted
             if (tool := await self._tools.get(version)) is not None
         ]
-        return {"tools": tools}
+        operations = sorted(each.name for each in all_operations() if _may_use(actor, each))
+        return {"tools": tools, "operations": operations}
 
     @handles_action(mcp.CHECK_TOOL_CALL)
     async def _check(self, call: ActionCall[mcp.ToolCallArguments]) -> View:
@@ -67,3 +70,10 @@ class ToolHandlers:
         # Most processes cannot be tools, which saves parsing them.
         text = (await self._sources.describe(package)).get("tool") if b"mcp" in package else ""
         return lossless_json.loads_stored(text) if text else None
+
+
+def _may_use(actor: Actor, operation: Operation) -> bool:
+    """Return whether the actor has the permission for anything. Each call is still authorized."""
+    caller = policy.at_any_site(actor) if operation.relay else actor
+    permission = operation.permission
+    return permission == SIGNED_IN or policy.allows_somewhere(caller, permission)

@@ -11,6 +11,7 @@ from molecule.node.design.draft_writes import DraftWrites
 from molecule.node.design.drafts import DraftHandlers
 from molecule.node.design.editing import ComponentQueries, EditingActions
 from molecule.node.design.execution_cases import ExecutionCaseQueries
+from molecule.node.design.guides import GuideQueries
 from molecule.node.design.live_tasks import LiveTasks
 from molecule.node.design.mcp_tools import ToolHandlers
 from molecule.node.design.replay.candidates import Candidates
@@ -65,6 +66,7 @@ def build_design_handlers(
             state, ask_worker, sources, deployed, records=records, store=store, limits=limits
         ),
         ComponentQueries(tasks, state),
+        GuideQueries(),
         EditingActions(tasks, deployed),
         live,
         DraftWrites(live, tasks, records, wall_ms),

@@ -151,7 +151,7 @@ async def test_lint_passes_the_files_on(http, node_client):
 async def test_the_official_client_uses_each_revision(http, node_client, mode, version):
     schema = {"type": "object", "properties": {"a": {"type": "integer", "x-mcp-header": "A"}}}
     echo = {"environment": "dev", "process": "echo", "description": "Echo.", "schema": schema}
-    node_client.resources[mcp.LIST_TOOLS.name] = {"tools": [echo]}
+    node_client.resources[mcp.LIST_TOOLS.name] = {"tools": [echo], "operations": []}
     transport = streamable_http_client("https://gateway.test/mcp", http_client=http)
     async with Client(transport, mode=mode) as agent:
         listed = (await agent.list_tools()).tools[0]

@@ -273,7 +273,10 @@ class Candidates:
         state = self._state()
         deployment = state.deployments.get((environment, ProcessName(process)))
         if deployment is None or deployment.is_deleted:
-            raise NotFound(f"{process} is not deployed in {environment}")
+            raise NotFound(
+                f"{process} is not deployed in {environment}, and a replay needs its active "
+                "version: check a new process with test cases instead"
+            )
         return state.versions[deployment.process, deployment.version]
 
     def _only_environment(self, process: str) -> str:

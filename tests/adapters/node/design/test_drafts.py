@@ -37,6 +37,21 @@ async def test_a_save_needs_the_revision_that_was_edited(api):
     assert not event_fields.is_change(ApiCall(design.SAVE_DRAFT, "", {}, None))
 
 
+async def test_a_save_can_change_some_files_and_keep_the_others(api):
+    files = {PATH: GREET, "tests/greet.yaml": "a", "tables/old.csv": "b"}
+    url = f"drafts/{(await api('POST drafts', NEW | {'files': files}))['id']}"
+    editor = Actor(ActorKind.USER, "eve", rights=(Right(("draft.save",)),))
+    edit = {"revision": 1, "files": {PATH: "new"}, "keep_files": True}
+
+    await api(f"PUT {url}", edit, actor=editor)
+    assert (await api(f"GET {url}"))["files"] == files | {PATH: "new"}
+    await api(f"PUT {url}", {"revision": 2, "remove_files": list(files)}, status=400)
+    removal = {"revision": 2, "remove_files": ["tests/greet.yaml", "tables/old.csv"]}
+    await api(f"PUT {url}", removal, actor=editor, status=403)
+    await api(f"PUT {url}", removal)
+    assert (await api(f"GET {url}"))["files"] == {PATH: "new"}
+
+
 async def test_a_large_draft_is_kept_whole_and_deleted_whole(api, monkeypatch):
     large = {PATH: random.Random(1).randbytes(100_000).hex()}
     url = f"drafts/{(await api('POST drafts', NEW | {'files': large}))['id']}"
