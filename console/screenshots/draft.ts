@@ -50,7 +50,6 @@ steps:
         connection: crm
         method: PUT
         path: /invoices/\${number}
-        timeout: 10s
     else:
       - {id: note, type: log, message: "Nothing is due for \${number}"}
 `;

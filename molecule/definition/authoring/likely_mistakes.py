@@ -14,7 +14,6 @@ from typing import Final
 from molecule.component.contract import Table
 from molecule.component.purposes import Purpose
 from molecule.component.spec import FieldKind
-from molecule.config import Limits
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings, did_you_mean
@@ -45,7 +44,6 @@ class MistakeChecker:
     root: YamlNode
     findings: Findings
     tables: Mapping[str, Table]
-    limits: Limits
     reported: Container[str] = ()
     """The fields of the YAML about whose shapes there is already a warning."""
 
@@ -127,17 +125,6 @@ class MistakeChecker:
         return combined
 
     def _check_step(self, step: StepNode, node: YamlNode, where: str, fields: KnownFields) -> None:
-        is_effect = step.effect is not Effect.PURE and step.connection is not None
-        # The default timeout of a table write starts again with each batch, so it is the best one.
-        if is_effect and "timeout" not in node.items and not step.joins_rows:
-            default_s = self.limits.operation_timeout_default_ms // 1_000
-            what = (
-                "this step has an external effect but no timeout, so each attempt may take "
-                f"the default of {default_s} seconds"
-            )
-            self.findings.warn(
-                (node.line, node.column), where, what, "set one explicitly, such as `timeout: 5s`"
-            )
         if receiver := self._receiver_of_several(step):
             what = f"the replies to all partners of {receiver.type} are sent to {step.connection}"
             hint = "give this step the same `more_connections`"

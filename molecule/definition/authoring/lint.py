@@ -90,7 +90,7 @@ def lint_parsed(
             if warning.file == definition.file
         }
         checker = MistakeChecker(
-            definition, roots[definition.file], findings, read.tables, limits, reported
+            definition, roots[definition.file], findings, read.tables, reported
         )
         checker.check(input_fields.get(definition.name))
         list_mistakes.warn(definition, roots[definition.file], findings)

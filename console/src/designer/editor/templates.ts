@@ -46,11 +46,7 @@ export function listsFor(step: Step, block: Component): KeyPath[] {
 
 /** Return the settings that suit most new uses. A file that omits them keeps its meaning. */
 function startingSettings(component: Component): Fields {
-  const { kind, type, fields, effect, connector, reads_outside: isRead } = component;
-  // A write without a timeout gets a warning. A read keeps the default, which applies per batch.
-  const mayWrite =
-    kind === "operation" && effect !== "pure" && (!isRead || type === "http.request");
-  if (mayWrite && connector && !fields.properties?.timeout) return { timeout: "30s" };
+  const { kind, type, fields } = component;
   if (type === "try") return { each: true };
   // By default, the row replaces the document, and a document without a row is dropped.
   if (type === "sql.lookup") return { output: { into: "row" } };

@@ -118,19 +118,15 @@ def test_a_minus_in_the_name_of_a_field_is_a_subtraction() -> None:
     ) == [f"5:31 {what} (put the field name in backticks: `order-id`)"]
 
 
-def test_an_effect_wants_a_timeout_and_a_verify() -> None:
+def test_an_effect_wants_a_verify_but_no_timeout() -> None:
     step = "- {id: tell, type: http.request, connection: desk, method: POST%s}"
     assert [result.split(" (")[0] for result in lint_warnings(step % "")] == [
         (
             "5:3 this step runs at most once and has no `verify`, so a request that gets no "
             "response must be resolved by an operator"
         ),
-        (
-            "5:3 this step has an external effect but no timeout, so each attempt may take "
-            "the default of 30 seconds"
-        ),
     ]
-    assert len(lint_warnings(step % ", timeout: 5s")) == 1
+    assert lint_warnings(step.replace("POST", "PUT") % "") == []
     assert lint_warnings("- {id: ask, type: http.request, connection: desk}") == []
 
 

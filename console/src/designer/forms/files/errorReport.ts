@@ -95,7 +95,6 @@ export function addReport(text: string, step: Step, report: Report): string {
       ...(connection && { connection }),
       path: `errors/\${$execution.id}-${id}.${isTable ? "csv" : "jsonl"}`,
       format: "bytes",
-      timeout: "60s",
     },
     // The file would otherwise continue to the steps after the block, with the good documents.
     { id: "end-errors", type: "stop" },
