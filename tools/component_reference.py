@@ -27,13 +27,6 @@ _INPUT: Final = {
     "block": "Contains nested steps.",
 }
 _PAGE_OF_PACKAGE: Final = {"data": "xml"}
-_EVERYDAY_FIELDS: Final = frozenset(
-    {
-        *("ambiguous_dates", "generated_columns", "if_duplicate", "max_snapshots", "per"),
-        *("on_error_scope", "protect", "rounding", "shape", "unbounded_decimals", "zero_dates"),
-    }
-)
-"""Fields whose default depends on the language version, but which new processes also set."""
 _MIN_WORDS_TO_CROSS_REFERENCE: Final = 15
 _KIND_ORDER: Final = {"connector": 0, "trigger": 1}
 
@@ -161,7 +154,8 @@ def _bullet(doc: FieldDoc) -> str:
 
 
 def _is_for_compatibility(component: Component, name: str) -> bool:
-    return name in language_versions.of_component(component) and name not in _EVERYDAY_FIELDS
+    row = language_versions.of_component(component).get(name)
+    return row is not None and row.is_for_compatibility
 
 
 def _fields(component: Component) -> list[FieldDoc]:

@@ -413,6 +413,10 @@ class Spec:
     """For the built-in sync: `source` and `target` name its connections, and the parser reads its
     `records` into the value `declaration`.
     """
+    main_fields: tuple[str, ...] | None = field(default=None, kw_only=True)
+    """The optional fields that most users fill in. The console shows them after the required ones,
+    and folds the others away. By default, it shows the first five.
+    """
 
     def __post_init__(self) -> None:
         """Keep `returns` and its former name equal, and clear the effect of an operation."""

@@ -2,6 +2,7 @@
 
 import inspect
 import re
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any, Final
 
@@ -10,6 +11,7 @@ from molecule.component.registry import Component, Registry
 from molecule.component.spec import ConnectorSpec, Spec
 from molecule.definition.authoring import process_schema
 from molecule.definition.authoring.process_schema import Schema
+from molecule.definition.process import language_versions
 from molecule.definition.process.model import Options
 from molecule.design import expression_reference
 from molecule.design.task_input import TaskInput
@@ -49,6 +51,8 @@ def list_components(task: TaskInput) -> dict[str, Any]:
             **options["properties"][name],
             "default": getattr(defaults, name),
         }
+    rows = language_versions.defaults_of("options", "", options["properties"])
+    _mark_compatibility(options["properties"], rows)
     return {
         "items": [describe(component, registry) for component in registry.components()],
         "common": _object(process_schema.common_field_schemas(), ["id"]),
@@ -61,6 +65,14 @@ def list_components(task: TaskInput) -> dict[str, Any]:
 
 def _object(properties: dict[str, Schema], required: list[str]) -> Schema:
     return {"type": "object", "properties": properties, "required": required}
+
+
+def _mark_compatibility(
+    fields: dict[str, Schema], rows: Iterable[language_versions.Default]
+) -> None:
+    for row in rows:
+        if row.is_for_compatibility and row.path in fields:
+            fields[row.path] = {**fields[row.path], "x-compatibility": True}
 
 
 def describe(component: Component, registry: Registry) -> dict[str, Any]:
@@ -83,6 +95,7 @@ def describe(component: Component, registry: Registry) -> dict[str, Any]:
         "connector": _connector(component, registry),
         "requires": sorted(requires),
         "fields": _fields(component),
+        "main_fields": _main_fields(component),
         "sync_side": _sync_side(component),
         "common_fields": process_schema.common_field_names(component),
         "addresses": spec.addresses if isinstance(spec, ConnectorSpec) else (),
@@ -155,6 +168,12 @@ def _flow(spec: Spec) -> dict[str, Any]:
     }
 
 
+def _main_fields(component: Component) -> tuple[str, ...] | None:
+    spec = component.spec
+    # An imported operation has fields of its own in a spec that is derived from another one.
+    return spec.main_fields if isinstance(spec, Spec) and not component.imported_for else None
+
+
 def _sync_side(component: Component) -> Schema | None:
     side = sync_side_of(component.build) if component.kind == "connector" else None
     if side is None:
@@ -174,6 +193,7 @@ def _fields(component: Component) -> Schema:
             schema["required"] += [name] if declared.required else []
         if declared.of_answer:
             fields[name]["x-of-response"] = True
+    _mark_compatibility(fields, language_versions.of_component(component).values())
     if isinstance(spec, Spec):
         first = component.connector if spec.connection else spec.may_name
         for name, connector in (("connection", first), ("to_connection", spec.second)):

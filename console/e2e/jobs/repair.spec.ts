@@ -70,9 +70,18 @@ test("an operator repairs a load and corrects its rows", async ({
   await page.getByRole("link", { name: "Show 3 dead letters" }).click();
   const load = new URL(page.url()).pathname.split("/").at(-1)!;
 
+  await user.press("Repair these");
+  const plan = page.getByRole("dialog");
+  await expect(plan).toContainText(/Records: (id 00[234](; )?){3}/);
+  await expect(plan).not.toContainText(/--|molecule /);
+  await plan.getByText("Leave out steps").click();
+  await plan.getByLabel("Step send sends none of these records").check();
+  await expect(plan).toContainText("step send will leave out");
+  await user.press("Cancel");
+
   await user.press("Correct rows");
-  await page.getByLabel("email of Record 3").fill("003@example.com");
-  await page.getByLabel("email of Record 2").fill("002@example.com");
+  await page.getByLabel("email of id 003").fill("003@example.com");
+  await page.getByLabel("email of id 002").fill("002@example.com");
   await user.press("Review corrections");
   await expect(page.getByText("Continues at step check")).toHaveCount(2);
   await expectAccessible(page);

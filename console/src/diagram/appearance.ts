@@ -3,6 +3,7 @@
 import { Construction } from "lucide-react";
 import type { LucideIcon } from "lucide-react";
 import type { Schema } from "@/api/client";
+import { describeCondition } from "@/designer/forms/conditions/conditions";
 import type { Fields } from "@/process/document";
 import { PLACEHOLDER } from "@/process/model";
 import type { StepList } from "@/process/model";
@@ -64,6 +65,11 @@ function brief(value: unknown): string {
   return value == null || typeof value === "object" ? "" : String(value);
 }
 
+function briefSetting(fields: Fields, name: string): string {
+  const text = brief(fields[name]);
+  return ["if", "until"].includes(name) ? describeCondition(text) : text;
+}
+
 const DETAILS = "connection if until process queue table signal cron every path by status format";
 
 /** Return the one setting that says most about a step or trigger, and does not repeat its kind. */
@@ -73,14 +79,14 @@ export function detailOf(fields: Fields, kind = ""): string {
   if (repeat === "weekdays") return `Mon–Fri at ${time}`;
   return (
     DETAILS.split(" ")
-      .map((name) => brief(fields[name]))
+      .map((name) => briefSetting(fields, name))
       .find((detail) => detail && detail.toLowerCase() !== kind.toLowerCase()) ?? ""
   );
 }
 
 export function captionOf(list: StepList): string {
   const { settings } = list;
-  const condition = brief(settings.if ?? settings.is ?? settings.errors);
+  const condition = briefSetting(settings, "if") || brief(settings.is ?? settings.errors);
   return condition ? `${list.name}: ${condition}` : list.name;
 }
 

@@ -1,4 +1,5 @@
 import { useSyncExternalStore } from "react";
+import { withControlNames } from "./controlNames";
 
 interface Toast {
   id: number;
@@ -14,7 +15,7 @@ let notify = () => {};
 /** Show a short message that confirms an action. */
 export function toast(message: string, tone: Toast["tone"] = "success"): void {
   const id = ++lastId;
-  toasts = [...toasts.slice(-2), { id, message, tone }];
+  toasts = [...toasts.slice(-2), { id, message: withControlNames(message), tone }];
   notify();
   setTimeout(() => {
     toasts = toasts.filter((each) => each.id !== id);

@@ -4,6 +4,8 @@ import type { ComponentProps, ReactNode } from "react";
 interface Labelled {
   label: string;
   hideLabel?: boolean;
+  /** Shown beside the label, but not a part of the control's name. */
+  aside?: ReactNode;
   hint?: ReactNode;
   error?: string;
 }
@@ -22,14 +24,24 @@ interface Attributes {
 
 /** Label a control, and show its hint or error below it. */
 export function Field(props: Labelled & { children: (attributes: Attributes) => ReactNode }) {
-  const { label, hideLabel, hint, error, children } = props;
+  const { label, hideLabel, aside, hint, error, children } = props;
   const id = useId();
   const note = error || hint;
+  const caption = (
+    <label htmlFor={id} className={hideLabel ? "visually-hidden" : undefined}>
+      {label}
+    </label>
+  );
   return (
     <div className="field">
-      <label htmlFor={id} className={hideLabel ? "visually-hidden" : undefined}>
-        {label}
-      </label>
+      {aside ? (
+        <div className="field-caption">
+          {caption}
+          {aside}
+        </div>
+      ) : (
+        caption
+      )}
       {children({
         id,
         "aria-describedby": note ? `${id}-note` : undefined,
@@ -44,9 +56,10 @@ export function Field(props: Labelled & { children: (attributes: Attributes) => 
   );
 }
 
-export function TextField({ label, hideLabel, hint, error, onChange, ...rest }: Control<"input">) {
+export function TextField(props: Control<"input">) {
+  const { label, hideLabel, aside, hint, error, onChange, ...rest } = props;
   return (
-    <Field {...{ label, hideLabel, hint, error }}>
+    <Field {...{ label, hideLabel, aside, hint, error }}>
       {(attributes) => (
         <input {...attributes} {...rest} onChange={(event) => onChange(event.target.value)} />
       )}
@@ -55,9 +68,9 @@ export function TextField({ label, hideLabel, hint, error, onChange, ...rest }: 
 }
 
 export function TextArea(props: Control<"textarea">) {
-  const { label, hideLabel, hint, error, onChange, ...rest } = props;
+  const { label, hideLabel, aside, hint, error, onChange, ...rest } = props;
   return (
-    <Field {...{ label, hideLabel, hint, error }}>
+    <Field {...{ label, hideLabel, aside, hint, error }}>
       {(attributes) => (
         <textarea {...attributes} {...rest} onChange={(event) => onChange(event.target.value)} />
       )}
@@ -68,9 +81,9 @@ export function TextArea(props: Control<"textarea">) {
 type Option = string | { value: string; label: string; disabled?: boolean };
 
 export function Select(props: Control<"select"> & { options: readonly Option[] }) {
-  const { label, hideLabel, hint, error, onChange, options, ...rest } = props;
+  const { label, hideLabel, aside, hint, error, onChange, options, ...rest } = props;
   return (
-    <Field {...{ label, hideLabel, hint, error }}>
+    <Field {...{ label, hideLabel, aside, hint, error }}>
       {(attributes) => (
         <select {...attributes} {...rest} onChange={(event) => onChange(event.target.value)}>
           {options

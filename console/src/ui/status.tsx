@@ -4,6 +4,7 @@ import type { LucideIcon } from "lucide-react";
 import type { ReactNode } from "react";
 import { hubFields, useUnansweredSites } from "@/api/fanout";
 import { Button } from "./Button";
+import { withControlNames } from "./controlNames";
 import { capitalize } from "./format";
 import { describeUnanswered, siteList, siteName } from "./siteNames";
 
@@ -41,7 +42,7 @@ export function ErrorNotice({ error, retry }: { error: Error | null; retry?: () 
   );
   return (
     <Notice tone="danger" action={action}>
-      {withCode(error.message.replace(/^[a-z]+ /, capitalize))}
+      {withCode(withControlNames(error.message).replace(/^[a-z]+ /, capitalize))}
       {results && (
         <ul aria-label="Result at each site">
           {results.map(({ site, outcome, error }) => (

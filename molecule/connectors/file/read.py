@@ -229,6 +229,7 @@ class BaseRead(CoreCapabilities):
     "file.read",
     Spec(
         title="Read a file",
+        main_fields=("format", "charset"),
         search_terms=("csv", "excel", "xlsx", "json", "xml", "parquet", "avro", "import"),
         summary="Read a file and output its records.",
         fields=FIELDS,

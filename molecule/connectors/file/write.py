@@ -137,6 +137,7 @@ class BaseWrite(CoreCapabilities):
     "file.write",
     Spec(
         title="Write a file",
+        main_fields=("format", "content", "if_exists"),
         search_terms=(
             "csv",
             "excel",

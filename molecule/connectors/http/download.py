@@ -51,6 +51,7 @@ _OK, _PARTIAL_CONTENT, _RANGE_NOT_SATISFIABLE = 200, 206, 416
     "http.download",
     Spec(
         title="Download a file",
+        main_fields=("path", "query", "url"),
         summary="Download a response of any size to a file.",
         fields={
             **REQUEST_HEAD_FIELDS,

@@ -113,6 +113,18 @@ PAGING_FIELDS: Final = {
     "http.paginate",
     Spec(
         title="Fetch all pages",
+        main_fields=(
+            "method",
+            "path",
+            "body",
+            "query",
+            "by",
+            "next",
+            "items",
+            "parameter",
+            "cursor",
+            "cursor_parameter",
+        ),
         search_terms=("pagination", "paged", "cursor", *saved_cursors.SEARCH_TERMS),
         summary="Fetch all pages of a paginated list and output its items.",
         fields={

@@ -44,6 +44,7 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
     "http.request",
     Spec(
         title="HTTP request",
+        main_fields=("method", "path", "body", "query", "headers"),
         category="http",
         search_terms=("api", "get", "post", "put", "call", "send", "webhook"),
         summary="Send an HTTP request for each document.",

@@ -28,6 +28,7 @@ from molecule.model.types.field_types import NO_TYPES
     "kafka.publish",
     Spec(
         title="Publish a message",
+        main_fields=("key", "content", "format", "headers"),
         search_terms=("send", "produce"),
         summary="Publish each document to a topic.",
         fields={

@@ -54,6 +54,7 @@ days after the last commit, and a predecessor's delayed commit could move them b
     "kafka",
     Spec(
         title="New message",
+        main_fields=("format", "from", "group"),
         search_terms=("consume",),
         summary="Start an execution for each message in Kafka topics.",
         fields={

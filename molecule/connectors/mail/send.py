@@ -33,6 +33,7 @@ _ADDRESS_FIELDS: Final = ("to", "cc", "bcc", "reply_to")
     "mail.send",
     Spec(
         title="Send an email",
+        main_fields=("to", "cc", "text", "html", "attachments"),
         search_terms=("attachment",),
         summary="Send an email for each document.",
         fields={

@@ -31,6 +31,7 @@ _CHUNK_BYTES: Final = 256 * 1024
     "object.get",
     Spec(
         title="Read an object",
+        main_fields=("format", "charset"),
         search_terms=("csv", "excel", "xlsx", "json", "xml", "parquet", "avro", "download"),
         summary="Read an object and output its records.",
         fields=FIELDS,

@@ -39,6 +39,7 @@ _CONDITIONAL_BYTES_MAX: Final = 128 * 1024 * 1024
     "object.put",
     Spec(
         title="Write an object",
+        main_fields=("format", "content", "if_exists"),
         search_terms=("csv", "excel", "xlsx", "json", "xml", "parquet", "avro", "upload"),
         summary="Write an object for each document, or one for all after a `combine` step.",
         fields={

@@ -12,6 +12,7 @@ from molecule.connectors.object.watched_folder import ObjectFolder
     "object.watch",
     Spec(
         title="New object",
+        main_fields=("format", "charset", "per"),
         search_terms=("csv", "excel", "xlsx", "json", "xml", "parquet", "avro", "poll"),
         summary=(
             "Watch a bucket for new objects, and start one execution per record or per object."

@@ -28,6 +28,7 @@ def read_spec(connector: str) -> Spec:
     """Return the spec of the `read` operation for a connector type."""
     return Spec(
         title="Read a file",
+        main_fields=("format", "charset"),
         search_terms=("csv", "excel", "xlsx", "json", "xml", "parquet", "avro", "download"),
         summary="Read a file on the server and output its records.",
         fields=FIELDS,

@@ -19,6 +19,7 @@ def watch_spec(connector: str) -> Spec:
     """Return the spec of the `watch` trigger for a connector type."""
     return Spec(
         title="New file",
+        main_fields=("format", "charset", "per"),
         search_terms=("csv", "excel", "xlsx", "json", "xml", "parquet", "avro", "poll"),
         summary=(
             "Watch a remote folder for new files, and start one execution per record or per file."

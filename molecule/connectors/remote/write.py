@@ -22,6 +22,7 @@ def write_spec(connector: str) -> Spec:
     """Return the spec of the `write` operation for a connector type."""
     return Spec(
         title="Write a file",
+        main_fields=("format", "content", "if_exists"),
         search_terms=("csv", "excel", "xlsx", "json", "xml", "parquet", "avro", "upload"),
         summary="Upload a file for each document, or one for all after a `combine` step.",
         fields={**FIELDS, "if_exists": existing_files.field()},

@@ -41,6 +41,7 @@ _NAME_PARTS_MAX: Final = 2
     "sql.call",
     Spec(
         title="Call a stored procedure",
+        main_fields=("parameters", "arguments", "rows"),
         search_terms=("function",),
         summary="Call a stored function or procedure for each document.",
         fields={

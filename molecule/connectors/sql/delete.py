@@ -23,6 +23,7 @@ from molecule.model.errors import StepError
     "sql.delete",
     Spec(
         title="Delete rows",
+        main_fields=("values",),
         summary="Delete the rows that match each document.",
         fields={
             "table": Field.text("Table to delete from, as `name` or `schema.name`."),

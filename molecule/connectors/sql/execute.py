@@ -37,6 +37,7 @@ _NAMING_ROWS_MAX: Final = 100
     "sql.execute",
     Spec(
         title="Run a statement",
+        main_fields=("parameters", "exactly_once"),
         summary="Run a statement for each document.",
         fields={
             "statement": Field.text("SQL statement with `:name` placeholders."),

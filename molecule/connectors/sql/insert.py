@@ -25,6 +25,7 @@ from molecule.model.effect import Effect, WriteKind
     "sql.insert",
     Spec(
         title="Insert rows",
+        main_fields=("values", "create", "new_columns", "exactly_once"),
         search_terms=("write", "load"),
         summary="Insert each document as a row, or a list of rows in one transaction.",
         fields={

@@ -31,6 +31,7 @@ from molecule.model.types.field_types import NO_TYPES, FieldTypes, item_type, ne
     "sql.lookup",
     Spec(
         title="Look up rows",
+        main_fields=("parameters",),
         search_terms=("enrich", "cross-reference", "select"),
         summary="Look up a row for each document, or for each item of a list, in few queries.",
         fields={

@@ -35,6 +35,7 @@ _LOOKUP_S_MAX: Final = 1.0
     "sql.query",
     Spec(
         title="Query rows",
+        main_fields=("parameters", "rows", "cursor"),
         search_terms=("select", "read", *SEARCH_TERMS),
         summary="Run a query and output its rows.",
         fields={

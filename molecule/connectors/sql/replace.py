@@ -36,6 +36,7 @@ from molecule.model.errors import InvalidConfig, StepError
     "sql.replace",
     Spec(
         title="Replace rows",
+        main_fields=("values", "where", "create", "new_columns"),
         search_terms=("full refresh", "truncate", "overwrite", "load"),
         summary="Replace all rows of a table, or those of some parents, in one transaction.",
         fields={

@@ -19,6 +19,7 @@ from molecule.model.effect import Effect, WriteKind
     "sql.upsert",
     Spec(
         title="Insert or update rows",
+        main_fields=("values", "create", "new_columns"),
         search_terms=("merge", "write", "load"),
         summary="Update or insert a row, or a list of rows, for each document.",
         fields={

@@ -48,6 +48,7 @@ _ROWS_MAX: Final = 1_000
     "sql.watch",
     Spec(
         title="Changed row",
+        main_fields=("watermark", "from", "mark", "per"),
         search_terms=("poll",),
         summary=(
             "Start executions for new and changed rows of a table, or for the rows of a "

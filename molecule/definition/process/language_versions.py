@@ -30,6 +30,14 @@ _RESHAPING: Final = (
     *("aggregate", "call", "dispatch", "message", "running_total", "split"),
     *("cache.put", "queue.put", "signal.send", "site.send", "table.put"),
 )
+_EVERYDAY_FIELDS: Final = frozenset(
+    {
+        *("ambiguous_dates", "generated_columns", "if_duplicate", "max_snapshots", "per"),
+        *("on_error_scope", "protect", "rounding", "shape", "unbounded_decimals", "zero_dates"),
+        *("missing_fields", "outage_wait"),
+    }
+)
+"""Fields whose default depends on the language version, but which new processes also set."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,6 +65,11 @@ class Default:
         """The keys that lead to the setting from its step or trigger, or from the process."""
         keys = tuple(self.path.split("."))
         return ("options", *keys) if self.owner == "options" else keys
+
+    @property
+    def is_for_compatibility(self) -> bool:
+        """Whether only a process that keeps an earlier behaviour needs the setting."""
+        return self.path not in _EVERYDAY_FIELDS
 
     def value_in(self, version: int) -> Value:
         """Return the default in a language version."""

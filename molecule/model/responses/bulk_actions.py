@@ -42,12 +42,20 @@ class BulkSample(FromSite):
     track: BusinessKey[dict[str, str] | None]
 
 
+class NamedItem(FromSite):
+    """An execution or a dead letter that a plan mentions, with its business key if known."""
+
+    id: Metadata[str]
+    record: BusinessKey[str]
+
+
 class BulkShape(FromSite, Combined, AppliedAtSites):
     """A bulk action, or its preview if `plan` was set.
 
     A preview has only `action`, `items`, `matching`, `is_partial` (more may match), `kinds`,
-    `samples` and `effects` (the possible consequences). In a started action, `state` is `running`,
-    `done` or `stopped`, and each item is `done`, `refused` or still `open`.
+    `samples`, `effects` (the possible consequences), `mentioned` (the items in `effects`) and
+    `skippable` (the steps that the option `skip` accepts). In a started action, `state` is
+    `running`, `done` or `stopped`, and each item is `done`, `refused` or still `open`.
     """
 
     action: Metadata[str]
@@ -56,6 +64,8 @@ class BulkShape(FromSite, Combined, AppliedAtSites):
     is_partial: NotRequired[Metadata[bool]]
     kinds: NotRequired[list[BulkKind]]
     effects: NotRequired[Metadata[list[str]]]
+    mentioned: NotRequired[list[NamedItem]]
+    skippable: NotRequired[Metadata[list[str]]]
     id: NotRequired[Metadata[str]]
     state: NotRequired[Metadata[str]]
     filter: NotRequired[SearchFilter[str]]

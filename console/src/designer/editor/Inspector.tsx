@@ -1,14 +1,14 @@
 import { Trash2, Workflow } from "lucide-react";
-import { useDeferredValue } from "react";
+import { useDeferredValue, useState } from "react";
 import type { ReactNode } from "react";
 import { appearanceOf, fullTitle, namesOf, PLACEHOLDER_APPEARANCE } from "@/diagram/appearance";
 import type { Fields, KeyPath } from "@/process/document";
 import { isLong, PLACEHOLDER, startsWith, TRIGGER } from "@/process/model";
 import type { Step } from "@/process/model";
 import { Button, IconButton, Notice } from "@/ui";
-import type { Catalog } from "../forms/components";
+import type { Catalog, Component } from "../forms/components";
 import { Prose } from "../forms/Hint";
-import { fieldsOf, findComponent } from "../forms/sections";
+import { fieldsOf, findComponent, settingsIn } from "../forms/sections";
 import { StepForm } from "../forms/StepForm";
 import { remove } from "./actions";
 import type { Editing } from "./actions";
@@ -47,6 +47,21 @@ function subjectOf({ process, selected }: Snapshot): Subject {
   if (selected !== TRIGGER) return { kind: "process", keyPath: [], value: process.data };
   const value = process.trigger ?? { type: "manual" };
   return { kind: "trigger", keyPath: ["trigger"], value };
+}
+
+/** Return the names of the settings that the form of a subject has. */
+function settingNames(
+  catalog: Catalog | undefined,
+  component: Component | undefined,
+  kind: Subject["kind"],
+) {
+  if (!catalog) return [];
+  const schemas =
+    kind === "process" ? [catalog.process, catalog.options] : [component?.fields ?? {}];
+  const common = fieldsOf(catalog.common, {}).filter(({ name }) =>
+    component?.common_fields.includes(name),
+  );
+  return [...schemas.flatMap((schema) => fieldsOf(schema, {})), ...common].map(({ name }) => name);
 }
 
 /** The settings of the selected step or trigger, or else of the process. */
@@ -90,6 +105,8 @@ export function Inspector(props: Props) {
   const problems = own
     .filter(isAtField)
     .map((each) => ({ path: each.keyPath.slice(keyPath.length), message: each.message }));
+  const [sought, seek] = useState<{ name: string; selection: unknown }>();
+  const settings = settingNames(catalog, component, kind);
   const onChange = (path: KeyPath, next: unknown) =>
     editing.store.setField([...keyPath, ...path], next);
   return (
@@ -158,6 +175,7 @@ export function Inspector(props: Props) {
           {!isPending && !isPlaceholder && (
             <StepForm
               {...{ kind, value, onChange, environment, problems }}
+              sought={sought?.selection === snapshot.selectionKey ? sought : undefined}
               language={snapshot.process.data.molecule}
               placement={step && { step, store: editing.store }}
               next={step?.list.steps[step.index + 1]?.data}
@@ -170,6 +188,16 @@ export function Inspector(props: Props) {
           {notices.map(({ severity, message }, index) => (
             <Notice key={index} tone={severity === "error" ? "danger" : "warning"}>
               <Prose text={message} />
+              {settingsIn(message, settings).map((name) => (
+                <Button
+                  key={name}
+                  small
+                  variant="quiet"
+                  onClick={() => seek({ name, selection: snapshot.selectionKey })}
+                >
+                  Go to <code>{name}</code>
+                </Button>
+              ))}
             </Notice>
           ))}
         </footer>

@@ -4,10 +4,15 @@ import type { ReactNode } from "react";
 import { Badge } from "@/ui";
 import styles from "./forms.module.css";
 
-export function Fold({ title, count, hasProblem, children }: FoldProps) {
+export function Fold({ title, count, hasProblem, sought, children }: FoldProps) {
   const [chosen, setOpen] = useState<boolean>();
   // A problem opens the section, which then stays open while the user fixes it.
   if (hasProblem && chosen === undefined) setOpen(true);
+  const [opened, setOpened] = useState<object>();
+  if (sought && sought !== opened) {
+    setOpened(sought);
+    setOpen(true);
+  }
   const isOpen = chosen ?? false;
   return (
     <div className={styles.section}>
@@ -31,5 +36,7 @@ interface FoldProps {
   title: string;
   count: number;
   hasProblem?: boolean;
+  /** Opens the section whenever it becomes another object. */
+  sought?: object;
   children: ReactNode;
 }

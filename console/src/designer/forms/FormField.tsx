@@ -14,6 +14,7 @@ import type { Editor, KeyPath, OnChange } from "./editors";
 import styles from "./forms.module.css";
 import { Hint, Prose } from "./Hint";
 import { nestedLabel } from "./labels";
+import { OutputControl } from "./OutputControl";
 import { Picker } from "./Picker";
 import {
   AmountControl,
@@ -22,6 +23,7 @@ import {
   CodeControl,
   ConditionControl,
   ExpressionControl,
+  SettingName,
   TextControl,
   useText,
   YamlControl,
@@ -53,6 +55,8 @@ function Control({ editor, ...props }: ControlProps & { editor: Editor }) {
       return <ExpressionControl {...props} isTemplate={editor.is === "template"} />;
     case "condition":
       return <ConditionControl {...props} />;
+    case "output":
+      return <OutputControl {...props} />;
     case "types":
       return <TypeRules {...props} />;
     case "code":
@@ -86,7 +90,7 @@ function useProblems(path: KeyPath, editor: Editor, value: unknown): string[] {
 
 /** Show a field with its label, editor, problems and hint. */
 export function FormField({ hideLabel, ...props }: ControlProps & { hideLabel?: boolean }) {
-  const { label, schema, path, value, isRequired } = props;
+  const { label, name, schema, path, value, isRequired } = props;
   const hintId = useId();
   const modes = modesOf(schema, value);
   // A chosen mode that does not fit the value starts empty, and replaces it only when edited.
@@ -111,10 +115,16 @@ export function FormField({ hideLabel, ...props }: ControlProps & { hideLabel?: 
     isEmptied.current = false;
   }
   return (
-    <div className={styles.field} data-bare={hideLabel || undefined} onBlur={removeIfEmptied}>
+    <div
+      className={styles.field}
+      data-bare={hideLabel || undefined}
+      data-setting={name && path.join(".")}
+      onBlur={removeIfEmptied}
+    >
       {!hideLabel && mode.editor.is !== "boolean" && (
         <span className={styles.label} aria-hidden>
           {label}
+          <SettingName {...{ label, name }} />
           {isRequired && <small data-tone={value == null ? "warning" : undefined}>Required</small>}
         </span>
       )}
@@ -159,6 +169,7 @@ function ObjectControl({ label, schema, path, value, onChange }: ControlProps) {
         <FormField
           key={field.key}
           label={field.schema.label ?? toLabel(field.name)}
+          name={field.key}
           schema={field.schema}
           path={[...path, field.key]}
           value={valueAt(value, [field.key])}

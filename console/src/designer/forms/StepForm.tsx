@@ -1,4 +1,4 @@
-import { useState } from "react";
+import { useEffect, useRef, useState } from "react";
 import { valueAt } from "@/process/document";
 import { Loaded, Notice } from "@/ui";
 import { RowSample } from "../lookups/RowSample";
@@ -42,6 +42,8 @@ export interface StepFormProps {
   placement?: Placement;
   /** The file's language version, on which some defaults depend. */
   language?: unknown;
+  /** A setting to unfold and focus. Each request is a new object. */
+  sought?: { name: string };
 }
 
 function FormSection({ section, ...form }: StepFormProps & { section: Section }) {
@@ -53,6 +55,7 @@ function FormSection({ section, ...form }: StepFormProps & { section: Section })
     <FormField
       key={key}
       label={schema.label ?? labelOf(name)}
+      name={key}
       schema={schema}
       path={[...base, key]}
       value={valueAt(values, [key])}
@@ -78,7 +81,8 @@ function FormSection({ section, ...form }: StepFormProps & { section: Section })
   const hasProblem = !!form.problems?.some(({ path }) =>
     fields.some(({ key }) => [...base, key].every((each, at) => path[at] === each)),
   );
-  return <Fold {...{ title, count, hasProblem }}>{controls}</Fold>;
+  const sought = fields.some(({ key }) => key === form.sought?.name) ? form.sought : undefined;
+  return <Fold {...{ title, count, hasProblem, sought }}>{controls}</Fold>;
 }
 
 function Sections({ catalog, ...given }: StepFormProps & { catalog: Catalog }) {
@@ -91,7 +95,7 @@ function Sections({ catalog, ...given }: StepFormProps & { catalog: Catalog }) {
   };
   const { value, onChange } = form;
   // Fields that are set when the form opens stay unfolded, even after they are cleared.
-  const [pinned] = useState(() => Object.keys(value));
+  const [pinned] = useState(() => Object.keys((kind === "process" ? value.options : value) ?? {}));
   const { environment, files } = useSamples();
   const imported = useImported(environment, files);
   const errorFile = placement && <FailedDocuments placement={placement} />;
@@ -126,7 +130,7 @@ function Sections({ catalog, ...given }: StepFormProps & { catalog: Catalog }) {
     });
   const sections = refined
     ? componentSections(catalog, refined, value, pinned)
-    : processSections(catalog, value);
+    : processSections(catalog, value, pinned);
   const isMap = kind === "step" && component?.type === "map";
   return (
     <>
@@ -151,13 +155,24 @@ function Sections({ catalog, ...given }: StepFormProps & { catalog: Catalog }) {
 
 /** Edit a step, trigger, connection or process with a form generated from its component's spec. */
 export function StepForm(props: StepFormProps) {
-  const { kind, value, problems = [] } = props;
+  const { kind, value, sought, problems = [] } = props;
   const samples = useSamples();
   const environment = props.environment ?? samples.environment;
   const step = kind === "step" ? String(value.id) : undefined;
+  const form = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    if (!sought) return;
+    const field = form.current?.querySelector(
+      `[data-setting="${sought.name}"], [data-setting="options.${sought.name}"]`,
+    );
+    field
+      ?.querySelector<HTMLElement>("[aria-label]:is(input, select, textarea, [role=textbox])")
+      ?.focus();
+    field?.scrollIntoView({ block: "center" });
+  }, [sought]);
   return (
     <FormContext value={{ environment, step, problems }}>
-      <div className={styles.form}>
+      <div ref={form} className={styles.form}>
         <Loaded query={useComponents()}>
           {(catalog) => <Sections key={String(value.type)} catalog={catalog} {...props} />}
         </Loaded>

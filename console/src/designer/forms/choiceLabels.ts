@@ -58,6 +58,12 @@ const CHOICES: Record<string, Record<string, string>> = {
   zero_dates: { set_null: "Store null", fail: "Fail the row" },
 };
 
+/** Add the value that files, warnings and the manual use to a label that does not contain it. */
+export function withValue(label: string, value: string): string {
+  const words = (text: string) => ` ${text.toLowerCase().replace(/[^a-z0-9]+/g, " ")} `;
+  return words(label).includes(words(value)) ? label : `${label} (${value})`;
+}
+
 export function choiceLabel(setting: string, value: string): string | undefined {
   const labels = Object.hasOwn(CHOICES, setting) ? CHOICES[setting]! : {};
   return Object.hasOwn(labels, value) ? labels[value] : undefined;

@@ -18,6 +18,10 @@ export interface Refinement {
   isCondition?: boolean;
   /** Whether the value holds types and constraints for the fields of the step's input. */
   isTypeRules?: boolean;
+  /** Whether the value says where a step's result goes. */
+  isOutput?: boolean;
+  /** Whether a template starts as a map of fields instead of a text. */
+  prefersFields?: boolean;
   /** Whether an optional field comes before the others, and is never folded. */
   isProminent?: boolean;
   /** Whether the value of another field calls for this one, so that it is never folded. */

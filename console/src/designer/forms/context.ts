@@ -42,6 +42,8 @@ export const DeployContext = createContext<(() => void) | undefined>(undefined);
 export interface ControlProps {
   /** The accessible name. */
   label: string;
+  /** The name of a setting in the file. An item of a list or a map has none. */
+  name?: string;
   schema: FieldSchema;
   path: KeyPath;
   value: unknown;

@@ -10,7 +10,7 @@ export type OnChange = (keyPath: KeyPath, value: unknown) => void;
 
 export type Editor =
   | { is: "text" | "number" | "boolean" | "duration" | "expression" | "template" | "code" | "yaml" }
-  | { is: "condition" | "schema" | "types" }
+  | { is: "condition" | "output" | "schema" | "types" }
   | { is: "choice"; choices: readonly string[] }
   | { is: "picker"; of: "connection" | "table" | "process" | "credential" }
   | { is: "list"; item: FieldSchema; acceptsOne: boolean; hasSteps?: boolean }
@@ -78,7 +78,8 @@ function editorsOfKind(schema: FieldSchema): Editor[] | undefined {
       const editors: Editor[] = [{ is: "template" }, { is: "map", item: TEMPLATE }];
       // A template's schema accepts any value, so only its description tells that it is a map.
       return [
-        ...(/\bmap of\b|\bby name\b|^Query parameters/.test(schema.description ?? "")
+        ...(schema.prefersFields ||
+        /\bmap of\b|\bby name\b|^Query parameters/.test(schema.description ?? "")
           ? editors.reverse()
           : editors),
         YAML,
@@ -110,6 +111,7 @@ function valueSchema({ additionalProperties }: FieldSchema): FieldSchema | undef
 
 function editorsOf(schema: FieldSchema): Editor[] {
   if (schema.isTypeRules) return [{ is: "types" }, YAML];
+  if (schema.isOutput) return [{ is: "output" }];
   const ofKind = editorsOfKind(schema);
   if (ofKind) return ofKind;
   if (schema.enum) return [{ is: "choice", choices: schema.enum }];
@@ -131,6 +133,8 @@ function editorsOf(schema: FieldSchema): Editor[] {
 export function fits(editor: Editor, value: unknown): boolean {
   if (value == null || editor.is === "yaml") return true;
   const isScalar = typeof value !== "object";
+  if (editor.is === "output")
+    return isRecord(value) ? /^(into|property)$/.test(String(Object.keys(value))) : isScalar;
   if (["map", "object", "types"].includes(editor.is)) return isRecord(value);
   if (editor.is === "list") return Array.isArray(value) || (editor.acceptsOne && isScalar);
   if (editor.is === "boolean" || editor.is === "number") return typeof value === editor.is;

@@ -54,6 +54,7 @@ const LABELS: Record<string, string> = {
   once_per: "Send only once for each",
   optional: "Output null if it is missing",
   ordered: "Keep the input order",
+  output: "What to do with the result",
   per: "Start one execution for",
   rate: "Rate limit",
   returning: "Columns to return",
@@ -198,6 +199,12 @@ export function fieldLabel({ type, kind }: { type: string; kind: string }, name:
     find(LABELS, name) ??
     labelOf(name.replace(/^(.+)_max$/, "maximum_$1"))
   );
+}
+
+/** Return the name that files, warnings and the manual use, unless the label already spells it. */
+export function nameBeside(label: string, name: string): string | undefined {
+  const words = (text: string) => text.toLowerCase().replaceAll("_", " ");
+  return words(label) === words(name) || label === labelOf(name) ? undefined : name;
 }
 
 export function nestedLabel(name: string): string {

@@ -45,9 +45,12 @@ const WORDING: FieldChanges = {
   "sql.query.cursor": CURSOR,
   "http.paginate.cursor": API_CURSOR,
   "http.paginate.cursor_parameter": CURSOR_PARAMETER,
-  "http.paginate.items": { isProminent: true },
-  "http.paginate.query": { isProminent: true },
-  "http.paginate.path": { isProminent: true },
+  "http.paginate.body": { prefersFields: true },
+  "http.request.body": {
+    prefersFields: true,
+    description:
+      "Without a body, the whole document is sent. It is encoded as the `Content-Type` header says: JSON (the default), form, multipart, XML, CSV or text.",
+  },
   paginate_cursor: API_CURSOR,
   paginate_cursor_parameter: CURSOR_PARAMETER,
   paginate_lookback: { label: "Lookback" },
@@ -72,7 +75,7 @@ const WORDING: FieldChanges = {
     description: "A run is missed if it cannot start in time, as during an outage.",
   },
   "schedule.calendar": { label: "Days off" },
-  "http.paginate.by": { label: "Paging", choiceLabels: PAGING_LABELS, isProminent: true },
+  "http.paginate.by": { label: "Paging", choiceLabels: PAGING_LABELS },
   paginate: {
     label: "Paging",
     choiceLabels: PAGING_LABELS,
@@ -113,7 +116,12 @@ const SELF_EVIDENT =
 const PRECONDITION = /^(?:For|With) ((?:`\w+: \w+`(?: and | or )?)+)(:|,) /;
 
 function isRelevant(name: string, field: FieldSchema, current: (name: string) => unknown) {
+  if (name === "parameter" && current("by"))
+    return !["link", "next"].includes(String(current("by")));
   if (name === "paginate_next") return ["next", "cursor"].includes(String(current("paginate")));
+  if (name === "next" && current("by")) return ["next", "cursor"].includes(String(current("by")));
+  if (name === "body" && field["x-kind"] === "template")
+    return !["GET", "HEAD", "OPTIONS"].includes(String(current("method")));
   if (name === "cursor_parameter") return !!current("cursor");
   if (/^paginate_(cursor_parameter|lookback|since)$/.test(name))
     return !!current("paginate_cursor");
@@ -159,6 +167,7 @@ export function refine(component: Component, value: Fields, changes: FieldChange
         ...field,
         description: applies ? withoutPrecondition(field.description) : field.description,
         isNeeded: field.default == null && PRECONDITION.test(field.description ?? ""),
+        isProminent: component.main_fields?.includes(name),
         isHidden: !isSet && (!applies || layout === null),
         ...(name === "format" && { choiceLabels: FORMAT_LABELS }),
         ...(SELF_EVIDENT.test(field.description ?? "") && { description: undefined }),
@@ -172,5 +181,8 @@ export function refine(component: Component, value: Fields, changes: FieldChange
       },
     ];
   });
+  const main = component.main_fields ?? [];
+  const rank = (name: string) => (main.includes(name) ? main.indexOf(name) : main.length);
+  entries.sort(([a], [b]) => rank(a) - rank(b));
   return { ...component, fields: { ...component.fields, properties: Object.fromEntries(entries) } };
 }

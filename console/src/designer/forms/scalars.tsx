@@ -10,10 +10,11 @@ import { useStepSample } from "../samples/SampleProvider";
 import { Combo } from "./Combo";
 import { ConditionBuilder } from "./conditions/ConditionBuilder";
 import { FormContext } from "./context";
-import { choiceLabel } from "./choiceLabels";
+import { choiceLabel, withValue } from "./choiceLabels";
 import type { ControlProps } from "./context";
 import { fromText } from "./editors";
 import styles from "./forms.module.css";
+import { nameBeside } from "./labels";
 import { useDraft } from "./useDraft";
 
 const DURATION = /^\d{1,9}(ms|s|m|h|d)$/;
@@ -130,27 +131,37 @@ export function ChoiceControl(props: ControlProps & { choices: readonly string[]
     >
       <option value="">{isRequired ? "Choose…" : fallback}</option>
       {[...new Set([...choices, value])].filter(Boolean).map((choice) => (
-        <option key={choice} value={choice} title={choice}>
-          {nameOf(choice)}
+        <option key={choice} value={choice}>
+          {withValue(nameOf(choice), choice)}
         </option>
       ))}
     </select>
   );
 }
 
-export function BooleanControl({ label, schema, value, onChange, describedBy }: ControlProps) {
+/** Show a setting's name in the file beside its label, if the two differ. */
+export function SettingName({ label, name }: Pick<ControlProps, "label" | "name">) {
+  const shown = name && nameBeside(label, name);
+  return shown && <code className={styles.name}>{shown}</code>;
+}
+
+export function BooleanControl(props: ControlProps) {
+  const { label, name, schema, value, onChange, describedBy } = props;
   const fallback = schema.default === true;
   return (
     <label className="checkbox">
       <input
         type="checkbox"
+        aria-label={label}
         aria-describedby={describedBy}
         checked={typeof value === "boolean" ? value : fallback}
         onChange={({ target }) =>
           onChange([], target.checked === fallback ? undefined : target.checked)
         }
       />
-      {label}
+      <span>
+        {label} <SettingName {...{ label, name }} />
+      </span>
     </label>
   );
 }

@@ -28,10 +28,15 @@ export interface Section {
 const OPTIONAL_FIELDS_SHOWN = 5;
 const COMMON_SECTIONS = {
   "Once per record": ["once_per", "once_for"],
-  "Condition and output": ["when", "when_empty", "output"],
+  Conditions: ["when", "when_empty"],
   "Error handling": ["timeout", "retry", "on_error"],
 };
 const CONDITIONS = /^(if|when|until|that|(paginate_)?more|others|tombstone|(not_)?done_if)$/;
+const COMPATIBILITY = "Compatibility with earlier releases";
+const OUTPUT: FieldSchema = {
+  isOutput: true,
+  description: "By default, a read replaces the document, and most writes keep it.",
+};
 const IDENTITY = ["id", "label"];
 const STRUCTURE = ["type", "connection", "connector", "molecule", "trigger", "steps", "options"];
 
@@ -48,6 +53,14 @@ export function fieldsOf(schema: FieldSchema, value: unknown): FormField[] {
   return fields
     .filter(({ schema }) => !holdsSteps(schema) && !schema.isHidden)
     .sort((a, b) => rank(a) - rank(b));
+}
+
+/** Return the settings among `names` that a message quotes, as in "set `output: replace`". */
+export function settingsIn(message: string, names: readonly string[]): string[] {
+  const quoted = [...message.matchAll(/`(?:options\.)?(\w+)(?::[^`]*)?`/g)].map(
+    ([, name]) => name!,
+  );
+  return [...new Set(quoted)].filter((name) => names.includes(name));
 }
 
 /** Return the keys that a schema does not declare, so that the user can see and remove them. */
@@ -71,15 +84,26 @@ export function findComponent(catalog: Catalog, kind: FormKind, value: Record<st
   return catalog.items.find((item) => item.type === type && kinds.includes(item.kind));
 }
 
+/** Split fields into the usual ones, and those that only keep an earlier release's behaviour. */
+function byCompatibility(fields: FormField[], pinned: readonly string[]) {
+  const old = fields.filter(
+    ({ key, schema }) => schema["x-compatibility"] && !pinned.includes(key),
+  );
+  return [fields.filter((field) => !old.includes(field)), old] as const;
+}
+
 /** Split fields into those shown at once and the rest. Fields in `pinned` are always shown. */
-function fold(fields: FormField[], pinned: readonly string[]): [FormField[], FormField[]] {
+function fold(fields: FormField[], component: Component, pinned: readonly string[]) {
   const optional = fields.filter((field) => !field.isRequired);
   // A layout that is not a section of its own has settings that its format requires.
   const isKept = ({ key, schema }: FormField) =>
-    pinned.includes(key) || schema.isProminent || schema.isNeeded || schema["x-kind"] === "layout";
-  const count = optional.length > OPTIONAL_FIELDS_SHOWN + 1 ? OPTIONAL_FIELDS_SHOWN : Infinity;
-  const folded = optional.slice(count).filter((field) => !isKept(field));
-  return [fields.filter((field) => !folded.includes(field)), folded];
+    pinned.includes(key) ||
+    schema.isProminent ||
+    schema.isNeeded ||
+    (schema["x-kind"] === "layout" && !!component.fields.properties?.format);
+  const guessed = optional.length > OPTIONAL_FIELDS_SHOWN + 1 ? OPTIONAL_FIELDS_SHOWN : Infinity;
+  const folded = optional.slice(component.main_fields ? 0 : guessed).filter((f) => !isKept(f));
+  return [fields.filter((field) => !folded.includes(field)), folded] as const;
 }
 
 function labelled(owner: { type: string; kind: string }) {
@@ -103,41 +127,64 @@ export function componentSections(
     (f) => !component.addresses.includes(f.name),
   );
   const isSection = ({ key, schema }: FormField) => schema.isSection && isRecord(value[key] ?? {});
-  const [main, more] = fold(
+  const [usual, old] = byCompatibility(
     own.filter((field) => !isSection(field)),
     pinned,
   );
+  const [main, more] = fold(usual, component, pinned);
   const common = fieldsOf(catalog.common, value).filter(
     ({ name }) => component.common_fields.includes(name) && !component.fields.properties?.[name],
   );
   const named = (names: string[]) =>
     common.filter(({ name }) => names.includes(name)).map(labelled(component));
-  const grouped = [...IDENTITY, ...Object.values(COMMON_SECTIONS).flat()];
+  const output = named(["output"]).map((field) => ({
+    ...field,
+    schema: {
+      ...field.schema,
+      ...OUTPUT,
+      ...(component.kind !== "operation" && { description: undefined }),
+    },
+  }));
+  const showsOutput = component.reads_outside || pinned.includes("output");
+  const grouped = [...IDENTITY, "output", ...Object.values(COMMON_SECTIONS).flat()];
   const known = [...STRUCTURE, ...component.common_fields];
   return [
     { isRow: true, fields: named(IDENTITY).map(withoutHint) },
-    { fields: [...main, ...unknownFields(value, [component.fields], known)] },
+    {
+      fields: [
+        ...main,
+        ...(showsOutput ? output : []),
+        ...unknownFields(value, [component.fields], known),
+      ],
+    },
     ...own.filter(isSection).map(({ key, schema }) => ({
       title: schema.label,
       under: key,
       fields: [...fieldsOf(schema, value[key]), ...unknownFields(value[key], [schema])],
     })),
-    { title: "More settings", fields: more },
+    { title: "More settings", fields: [...more, ...(showsOutput ? [] : output)] },
     ...Object.entries(COMMON_SECTIONS).map(([title, names]) => ({ title, fields: named(names) })),
     {
       title: "Effects",
       fields: common.filter(({ name }) => !grouped.includes(name)).map(labelled(component)),
     },
+    { title: COMPATIBILITY, fields: old },
   ].filter((section) => section.fields.length);
 }
 
-export function processSections(catalog: Catalog, value: Record<string, unknown>): Section[] {
-  const options = [
-    ...fieldsOf(catalog.options, value.options).map(labelled({ type: "options", kind: "options" })),
-    ...unknownFields(value.options, [catalog.options]),
-  ];
+export function processSections(
+  catalog: Catalog,
+  value: Record<string, unknown>,
+  pinned: readonly string[],
+): Section[] {
+  const [usual, old] = byCompatibility(
+    fieldsOf(catalog.options, value.options).map(labelled({ type: "options", kind: "options" })),
+    pinned,
+  );
+  const options = [...usual, ...unknownFields(value.options, [catalog.options])];
   return [
     { fields: fieldsOf(catalog.process, value) },
     { title: "Options", under: "options", fields: options },
-  ];
+    { title: COMPATIBILITY, under: "options", fields: old },
+  ].filter((section) => section.fields.length);
 }

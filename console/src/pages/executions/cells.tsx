@@ -3,6 +3,7 @@
 import { Link } from "wouter";
 import { MESSAGE_NOT_SHARED, NOT_SHARED } from "@/api/site";
 import { useNow } from "@/ui";
+import { withControlNames } from "@/ui/controlNames";
 import { formatDuration } from "@/ui/format";
 import { placeName } from "@/ui/siteNames";
 import { durationMs } from "./execution";
@@ -47,6 +48,7 @@ export function Guarded({ text }: { text: string }) {
 
 /** Show an error in a table: its step and code, above one line of its message. */
 export function ErrorCell(props: { step?: string | null; code?: string | null; text: string }) {
+  const text = withControlNames(props.text);
   return (
     <span className={`${styles.lines} ${styles.error}`}>
       <span className="truncate">
@@ -54,8 +56,8 @@ export function ErrorCell(props: { step?: string | null; code?: string | null; t
         {props.step && props.code && " · "}
         <code>{props.code}</code>
       </span>
-      <small className="truncate" title={props.text}>
-        <Guarded text={props.text} />
+      <small className="truncate" title={text}>
+        <Guarded text={text} />
       </small>
     </span>
   );

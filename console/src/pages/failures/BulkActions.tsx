@@ -8,6 +8,7 @@ import { ActionButton, Badge, Button, Card, DataTable, Dialog, EmptyList, Time }
 import type { Column } from "@/ui";
 import { capitalize, formatCount, plural } from "@/ui/format";
 import { Paged } from "@/ui/Paged";
+import { ErrorText } from "./Advice";
 import { BULK_ACTIONS, parseFilter } from "./bulk";
 import type { BulkAction } from "./bulk";
 import styles from "./failures.module.css";
@@ -87,10 +88,10 @@ function Items({ bulk }: { bulk: Bulk }) {
   const target = { path: { bulk: bulk.id ?? "" }, query: { limit: 100 }, site: bulk.site };
   const { noun } = BULK_ACTIONS[bulk.action as BulkAction];
   const columns: Column<Schema<"BulkItem">>[] = [
+    { header: "Record", cell: ({ record }) => (record ? <Guarded text={record} /> : "–") },
     {
       header: capitalize(noun),
-      cell: ({ item }) =>
-        DEAD_LETTER_ID.test(item) ? <code>{item}</code> : <ExecutionLink id={item} />,
+      cell: ({ item }) => (DEAD_LETTER_ID.test(item) ? "Dead letter" : <ExecutionLink id={item} />),
     },
     {
       header: "Outcome",
@@ -103,11 +104,10 @@ function Items({ bulk }: { bulk: Bulk }) {
           <Badge tone="danger">Rejected: {outcome}</Badge>
         ),
     },
-    { header: "Record", cell: ({ record }) => record && <Guarded text={record} /> },
     {
       header: "New execution or reason",
       cell: ({ execution, detail }) =>
-        execution ? <ExecutionLink id={execution} /> : <Guarded text={detail} />,
+        execution ? <ExecutionLink id={execution} /> : <ErrorText text={detail} />,
     },
   ];
   return (

@@ -1,4 +1,4 @@
-import { useQuery } from "@tanstack/react-query";
+import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import type { ReactNode } from "react";
 import { useLocation } from "wouter";
@@ -6,8 +6,7 @@ import { request } from "@/api/client";
 import type { Schema } from "@/api/client";
 import { READ_ONCE } from "@/api/queries";
 import { useCan } from "@/app/session";
-import { ProcessName } from "@/pages/executions/cells";
-import { sentence } from "@/pages/executions/execution";
+import { Guarded, ProcessName } from "@/pages/executions/cells";
 import {
   ActionDialog,
   Button,
@@ -20,11 +19,14 @@ import {
   UnansweredSites,
 } from "@/ui";
 import type { ButtonProps } from "@/ui/Button";
+import { CONTROLS } from "@/ui/controlNames";
 import { formatCount, plural } from "@/ui/format";
+import { Advice } from "./Advice";
 import { BULK_ACTIONS } from "./bulk";
 import type { BulkAction } from "./bulk";
 import { Consents } from "./Consents";
 import type { Consent } from "./Consents";
+import { planLines } from "./planWording";
 
 const RATES = [
   { value: "", label: "As fast as possible" },
@@ -78,8 +80,9 @@ function BulkDialog({
   const [rate, setRate] = useState("");
   const [consent, setConsent] = useState<Consent>({});
   const [dismiss, setDismiss] = useState(false);
+  const [skip, setSkip] = useState<string[]>([]);
   const isPlanned = ["repair", "retry", "redrive"].includes(action);
-  const options = dismiss ? { dismiss } : consent;
+  const options = dismiss ? { dismiss } : { ...consent, ...(skip.length > 0 && { skip }) };
   // Items that appear while the dialog is open must not join the selection.
   const [until] = useState(
     () => props.filter.until || (props.filter.execution ? "" : String(Date.now())),
@@ -91,6 +94,7 @@ function BulkDialog({
     queryKey: ["bulk-plan", action, filter, options, site],
     queryFn: () =>
       request("post", "/bulk-actions", { body: { action, filter, options, plan: true }, site }),
+    placeholderData: keepPreviousData,
     ...READ_ONCE,
   });
   const count = plan.data?.items ?? 0;
@@ -105,8 +109,8 @@ function BulkDialog({
       size="wide"
       title={`${verb} ${noun}s`}
       label={count ? `${dismiss ? "Dismiss" : verb} ${plural(count, noun)}` : verb}
-      isDestructive={isDestructive || Object.values(options).includes(true)}
-      isBlocked={!count}
+      isDestructive={isDestructive || Object.values(options).some(Boolean)}
+      isBlocked={!count || plan.isPlaceholderData}
       requiresReason={action === "discard" || dismiss}
       run={start}
       done={({ items }) => `Started a bulk action on ${plural(items, noun)}.`}
@@ -120,10 +124,13 @@ function BulkDialog({
           {!dismiss && <Consents value={consent} onChange={setConsent} />}
           {action === "repair" && (
             <Checkbox
-              label="Run nothing: close these failures and discard their dead letters"
+              label={`${CONTROLS.dismiss}: run nothing, close these failures and discard their dead letters`}
               checked={dismiss}
               onChange={setDismiss}
             />
+          )}
+          {!dismiss && (
+            <SkippedSteps steps={plan.data?.skippable} value={skip} onChange={setSkip} />
           )}
         </div>
       )}
@@ -138,9 +145,38 @@ function BulkDialog({
   );
 }
 
+interface SkippedProps {
+  steps?: string[];
+  value: string[];
+  onChange: (value: string[]) => void;
+}
+
+function SkippedSteps({ steps = [], value, onChange }: SkippedProps) {
+  const offered = [...new Set([...steps, ...value])];
+  if (!offered.length) return null;
+  return (
+    <details>
+      <summary>{CONTROLS.skip}</summary>
+      {offered.map((step) => (
+        <div key={step}>
+          <Checkbox
+            label={`Step ${step} sends none of these records`}
+            checked={value.includes(step)}
+            onChange={(checked) =>
+              onChange(checked ? [...value, step] : value.filter((each) => each !== step))
+            }
+          />
+        </div>
+      ))}
+    </details>
+  );
+}
+
 function Plan(props: { plan: Schema<"BulkShape">; noun: string; isPlanned: boolean }) {
   const { plan, noun, isPlanned } = props;
-  const { items, matching = 0, kinds = [], effects = [] } = plan;
+  const { items, matching = 0, kinds = [], samples = [] } = plan;
+  const lines = planLines(plan);
+  const records = [...new Set(samples.flatMap(({ record }) => record || []))];
   if (!items) return <Notice>No {noun} is selected, so there is nothing to do.</Notice>;
   return (
     <>
@@ -149,6 +185,12 @@ function Plan(props: { plan: Schema<"BulkShape">; noun: string; isPlanned: boole
         {matching > items && `These are the oldest of ${formatCount(matching)} that match. `}
         Any that appear from now on are not included.
       </p>
+      {records.length > 0 && (
+        <p>
+          {items > records.length ? "The records include" : "Records"}:{" "}
+          <Guarded text={records.join("; ")} />
+        </p>
+      )}
       <Card flush>
         <DataTable
           label="Selection"
@@ -163,9 +205,13 @@ function Plan(props: { plan: Schema<"BulkShape">; noun: string; isPlanned: boole
           empty={null}
         />
       </Card>
-      {effects.length > 0 && (
+      {lines.length > 0 && (
         <Notice tone={isPlanned ? "info" : "warning"} title={isPlanned ? "Plan" : "Consequences"}>
-          {effects.map(sentence).join("\n")}
+          {lines.map((line, at) => (
+            <p key={at}>
+              <Advice text={line} />
+            </p>
+          ))}
         </Notice>
       )}
     </>

@@ -1,9 +1,9 @@
 import { Checkbox } from "@/ui";
+import { CONTROLS } from "@/ui/controlNames";
 
-/** The labels name the CLI's flags, because the planner's messages do. */
 const LABELS = {
-  repeat: "Allow effects that have already happened to happen again (--repeat)",
-  overwrite: "Allow old or partial data to replace what a target holds (--overwrite)",
+  repeat: `${CONTROLS.repeat}: effects that have already happened may happen again`,
+  overwrite: `${CONTROLS.overwrite}: old or partial data may replace what a target holds`,
 };
 
 type Risk = keyof typeof LABELS;

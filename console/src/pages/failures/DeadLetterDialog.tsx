@@ -3,11 +3,12 @@ import { useState } from "react";
 import { request } from "@/api/client";
 import type { Schema } from "@/api/client";
 import { READ_ONCE, useRead } from "@/api/queries";
-import { ExecutionLink, Guarded } from "@/pages/executions/cells";
+import { ExecutionLink } from "@/pages/executions/cells";
 import { needs } from "@/pages/executions/execution";
 import { ActionButton, Badge, Button, Dialog, Facts, JsonView, Loaded, Masked } from "@/ui";
 import { Notice, Time } from "@/ui";
 import { JsonField } from "@/ui/JsonField";
+import { ErrorText } from "./Advice";
 import { NextStep } from "./NextStep";
 import { RedriveDialog } from "./RedriveDialog";
 
@@ -37,9 +38,9 @@ export function DeadLetterDialog({ deadLetter, onClose }: Props) {
     onClose();
   }
   return (
-    <Dialog title={`Dead letter ${id}`} size="wide" onClose={onClose}>
+    <Dialog title="Dead letter" size="wide" onClose={onClose}>
       <Notice tone="danger" title={`Failed in step ${deadLetter.step}`}>
-        <Guarded text={deadLetter.error} />{" "}
+        <ErrorText text={deadLetter.error} execution={deadLetter.execution} />{" "}
         <span className="muted">
           (error class {deadLetter.error_class}, code {deadLetter.error_code})
         </span>
@@ -54,6 +55,7 @@ export function DeadLetterDialog({ deadLetter, onClose }: Props) {
           Resolved: resolvedMs ? <Time ms={resolvedMs} exact /> : null,
           "Resolved by": deadLetter.settled_by,
           Reason: deadLetter.reason,
+          "ID for the CLI": <code>{id}</code>,
           "Sent again as": redrivenAs && <ExecutionLink id={redrivenAs} />,
         }}
       />
@@ -90,9 +92,8 @@ export function DeadLetterDialog({ deadLetter, onClose }: Props) {
       </form>
       {isRedriving && (
         <RedriveDialog
-          id={id}
+          deadLetter={deadLetter}
           edit={edit}
-          process={deadLetter.process}
           onRedriven={onClose}
           onClose={() => setRedriving(false)}
         />

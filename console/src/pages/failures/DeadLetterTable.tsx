@@ -2,7 +2,7 @@ import { MailCheck, Pencil } from "lucide-react";
 import { lazy, Suspense, useState } from "react";
 import { usePages } from "@/api/paging";
 import { useShares } from "@/app/session";
-import { ErrorCell, ExecutionLink, ProcessName } from "@/pages/executions/cells";
+import { ErrorCell, ExecutionLink, Guarded, ProcessName } from "@/pages/executions/cells";
 import { needs } from "@/pages/executions/execution";
 import { SiteSharing } from "@/pages/sites/SiteSharing";
 import { Button, Card, DataTable, EmptyList, Time } from "@/ui";
@@ -11,6 +11,7 @@ import { Paged } from "@/ui/Paged";
 import { BulkButton } from "./BulkButton";
 import { DeadLetterDialog, DeadLetterState } from "./DeadLetterDialog";
 import type { DeadLetter } from "./DeadLetterDialog";
+import styles from "./failures.module.css";
 import { NextStep } from "./NextStep";
 
 const CorrectionsDialog = lazy(() => import("./corrections/CorrectionsDialog"));
@@ -64,6 +65,14 @@ export function DeadLetterTable(props: { filter: Record<string, string>; state?:
             columns={[
               { header: "Process", cell: (row) => <ProcessName {...row} /> },
               {
+                header: "Record",
+                cell: (row) => (
+                  <span className={styles.record}>
+                    <Guarded text={row.record || "–"} />
+                  </span>
+                ),
+              },
+              {
                 header: "Error",
                 cell: (row) => (
                   <>
@@ -79,7 +88,11 @@ export function DeadLetterTable(props: { filter: Record<string, string>; state?:
                 header: "Actions",
                 kind: "actions",
                 cell: (row) => (
-                  <Button small aria-label={`Inspect ${row.id}`} onClick={() => inspect(row)}>
+                  <Button
+                    small
+                    aria-label={`Inspect ${row.record ?? ""}`.trim()}
+                    onClick={() => inspect(row)}
+                  >
                     Inspect
                   </Button>
                 ),

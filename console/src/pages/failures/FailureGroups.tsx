@@ -6,7 +6,7 @@ import { isFromSites } from "@/api/fanout";
 import { useRead } from "@/api/queries";
 import { HUB } from "@/api/site";
 import { useCan } from "@/app/session";
-import { ErrorCell, ProcessName } from "@/pages/executions/cells";
+import { ErrorCell, Guarded, ProcessName } from "@/pages/executions/cells";
 import { needs } from "@/pages/executions/execution";
 import { executionHref } from "@/pages/executions/links";
 import { ScopeFilters, useScope } from "@/pages/executions/filters";
@@ -126,7 +126,18 @@ function GroupNextStep({ group, isLoaded }: { group: Group; isLoaded: boolean })
       placeholderData: keepPreviousData,
     },
   ).data?.next_step;
-  if (step) return <NextStep isCompact step={step} failure={group} />;
+  if (step) {
+    return (
+      <>
+        {step.record && (
+          <small>
+            {group.count > 1 ? "Latest record" : "Record"}: <Guarded text={step.record} />
+          </small>
+        )}
+        <NextStep isCompact step={step} failure={group} />
+      </>
+    );
+  }
   return (
     !isLoaded && mayExplain && <Link href={executionHref(group.execution)}>Show the next step</Link>
   );

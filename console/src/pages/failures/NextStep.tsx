@@ -6,8 +6,10 @@ import { Prose } from "@/designer/forms/Hint";
 import { CredentialDialog } from "@/pages/credentials/CredentialDialog";
 import { Guarded } from "@/pages/executions/cells";
 import { LinkButton } from "@/ui";
+import { withControlNames } from "@/ui/controlNames";
 import { DialogButton } from "@/ui/DialogButton";
 import styles from "./failures.module.css";
+import { placeOf } from "./planWording";
 
 interface Props {
   step: Schema<"NextStep">;
@@ -29,13 +31,13 @@ const TARGETS = {
 /** Say what to do about a failure, and lead to the place where it is done. */
 export function NextStep(props: Props) {
   const { step, isCompact } = props;
+  const text = <Prose text={withControlNames(step.text)} />;
+  const place = placeOf(step);
   if (isCompact) {
     return (
       <div className={styles.compactNextStep}>
         <Action {...props} />
-        <small>
-          <Prose text={step.text} />
-        </small>
+        <small>{text}</small>
       </div>
     );
   }
@@ -43,16 +45,16 @@ export function NextStep(props: Props) {
     <div className={styles.nextStep} role="group" aria-label="Next step">
       <div>
         <p>
-          <strong>Next step:</strong> <Prose text={step.text} />
+          <strong>Next step:</strong> {text}
         </p>
         {step.record && (
           <p>
             Record: <Guarded text={step.record} />
           </p>
         )}
-        {step.location && (
+        {place && (
           <small>
-            Where: <Guarded text={step.location} />
+            Where: <Guarded text={place} />
           </small>
         )}
       </div>

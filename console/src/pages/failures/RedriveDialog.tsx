@@ -1,28 +1,53 @@
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { request } from "@/api/client";
+import type { Schema } from "@/api/client";
 import { parseJson } from "@/api/json";
-import { READ_ONCE } from "@/api/queries";
-import { sentence } from "@/pages/executions/execution";
-import { ActionDialog, Checkbox, Loaded, Notice } from "@/ui";
+import { READ_ONCE, useRead } from "@/api/queries";
+import { useCan } from "@/app/session";
+import { processText } from "@/pages/executions/detail/reads";
+import { needs, sentence } from "@/pages/executions/execution";
+import { parseProcess } from "@/process/model";
+import { ActionDialog, Loaded, Notice, Select } from "@/ui";
+import { CONTROLS } from "@/ui/controlNames";
 import { Version } from "@/ui/Version";
+import { Advice } from "./Advice";
 import { Consents } from "./Consents";
 import type { Consent } from "./Consents";
 
 const FIRST_STEP = "/";
 
 interface Props {
-  id: string;
-  process: string;
+  deadLetter: Schema<"DeadLetterHead">;
   /** The edited document as valid JSON, if it was edited. */
   edit: string | undefined;
   onRedriven: () => void;
   onClose: () => void;
 }
 
+/** Read the top-level steps of the active version, if the user may. */
+function useStartSteps(deadLetter: Props["deadLetter"]): string[] {
+  const { process, environment } = deadLetter;
+  const can = useCan();
+  const enabled = ["process.read", "version.read"].every((each) => can(needs(each, deadLetter)));
+  const version = useRead(
+    "/processes/{process}",
+    { path: { process } },
+    { enabled, ...READ_ONCE },
+  ).data?.deployments.find((each) => each.environment === environment)?.version;
+  const files = useRead(
+    "/processes/{process}/versions/{version}",
+    { path: { process, version: version ?? "" } },
+    { enabled: !!version, ...READ_ONCE },
+  ).data?.files;
+  return parseProcess(processText(files, process) ?? "").root.steps.map(({ path }) => path);
+}
+
 /** Show the plan of a redrive, and carry it out. */
-export function RedriveDialog({ id, process, edit, onRedriven, onClose }: Props) {
-  const [isFromStart, setFromStart] = useState(false);
+export function RedriveDialog({ deadLetter, edit, onRedriven, onClose }: Props) {
+  const { id, process } = deadLetter;
+  const [start, setStart] = useState("");
+  const steps = useStartSteps(deadLetter);
   const [consent, setConsent] = useState<Consent>({});
   const send = (fields: { plan?: boolean; reason?: string }) =>
     request("post", "/deadletters/{dead_letter}/redrive", {
@@ -31,12 +56,12 @@ export function RedriveDialog({ id, process, edit, onRedriven, onClose }: Props)
         ...fields,
         ...consent,
         show: false,
-        from: isFromStart ? FIRST_STEP : undefined,
+        from: start || undefined,
         document: edit?.trim() ? parseJson(edit) : undefined,
       },
     });
   const preview = useQuery({
-    queryKey: ["redrive-plan", id, isFromStart, consent],
+    queryKey: ["redrive-plan", id, start, consent],
     queryFn: () => send({ plan: true }),
     ...READ_ONCE,
   });
@@ -58,7 +83,7 @@ export function RedriveDialog({ id, process, edit, onRedriven, onClose }: Props)
         {({ plan }) =>
           plan?.refused ? (
             <Notice tone="danger" title="This repair would be rejected">
-              {sentence(plan.refused)}
+              <Advice text={plan.refused} />
             </Notice>
           ) : (
             <Notice title="Plan">
@@ -72,14 +97,17 @@ export function RedriveDialog({ id, process, edit, onRedriven, onClose }: Props)
           )
         }
       </Loaded>
-      <div>
-        <Checkbox
-          label="Start at the first step instead of where it stopped"
-          checked={isFromStart}
-          onChange={setFromStart}
-        />
-        <Consents value={consent} onChange={setConsent} />
-      </div>
+      <Select
+        label={CONTROLS.from}
+        value={start}
+        onChange={setStart}
+        options={[
+          { value: "", label: "Where it stopped" },
+          { value: FIRST_STEP, label: "The first step" },
+          ...steps.slice(1).map((step) => ({ value: step, label: `Step ${step}` })),
+        ]}
+      />
+      <Consents value={consent} onChange={setConsent} />
     </ActionDialog>
   );
 }

@@ -7,6 +7,7 @@ import TableDialog from "@/designer/lookups/TableDialog";
 import { useMergeOnSave } from "@/pages/design/deploy/useMerge";
 import { DeployDialog } from "@/pages/environments/DeployDialog";
 import { Badge, Dialog, ErrorNotice, Field, Loading, Notice } from "@/ui";
+import { withControlNames } from "@/ui/controlNames";
 import { plural } from "@/ui/format";
 import { rowChanges } from "./rowChanges";
 
@@ -136,7 +137,7 @@ export function ReplaceDialog({ environment, path, name, restored, onClose, ...p
       </p>
       {merge.notice}
       {planning.data.warnings.length > 0 && (
-        <Notice tone="warning">{planning.data.warnings.join("\n")}</Notice>
+        <Notice tone="warning">{withControlNames(planning.data.warnings.join("\n"))}</Notice>
       )}
       <div className="row">
         {plan?.processes

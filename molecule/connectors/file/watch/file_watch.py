@@ -12,6 +12,7 @@ from molecule.connectors.file.watch.local_folder import LocalFolder
     "file.watch",
     Spec(
         title="New file",
+        main_fields=("format", "charset", "per"),
         search_terms=("csv", "excel", "xlsx", "json", "xml", "parquet", "avro", "poll"),
         summary="Watch a folder for new files, and start one execution per record or per file.",
         fields=FIELDS,

@@ -37,6 +37,7 @@ _DEFAULT_LIMITS: Final = Limits()
     "http.listen",
     Spec(
         title="Webhook",
+        main_fields=("method", "reply", "result", "auth"),
         category="http",
         icon="webhook",
         search_terms=("endpoint", "api", "listener", "rest", "lookup", "openapi", "cors"),

@@ -88,6 +88,7 @@ class Write(TableStep, Capabilities):
     _base_spec = Spec(
         "",
         title="Write a table",
+        main_fields=("table", "mode", "key", "new_columns"),
         may_block=True,
         search_terms=("load", "append", "merge", "upsert"),
         fields=_FIELDS,

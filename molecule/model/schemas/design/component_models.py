@@ -46,6 +46,11 @@ class FieldSchema(Shape):
         description="The default in each language version, if they differ. `default` is that of "
         "the latest version.",
     )
+    compatibility: bool | None = Field(
+        None,
+        alias="x-compatibility",
+        description="Only a process that keeps the behaviour of an earlier release sets it.",
+    )
     of_response: bool | None = Field(
         None, alias="x-of-response", description="The expression reads a response, not the input."
     )
@@ -80,6 +85,9 @@ class ComponentShape(Shape):
     installed: bool = Field(description="Whether at least one node can run it.")
     requires: list[str] = Field(description="The extras and extensions that it needs.")
     fields: FieldSchema = Field(description="Its own fields, including nested step lists.")
+    main_fields: list[str] | None = Field(
+        None, description="The optional fields that most users fill in, if it declares them."
+    )
     sync_side: FieldSchema | None = Field(
         None, description="If a connector can be a side of a sync, the settings of that side."
     )

@@ -102,10 +102,19 @@ class BulkActions:
             is_bounded = action == "retry" or len(selection.items) < bulk_actions.ITEMS_MAX
             names = selection.items if is_bounded else selection.items + selection.later_items
             arguments = (self._repairs, action, options, names, selection.causes)
-            plans = await bulk_plans.describe(*arguments) if action in WAYS else []
+            plans = bulk_plans.Summary()
+            if action in WAYS:
+                plans = await bulk_plans.describe(*arguments)
             record_name = self._repairs.sources.reads.record_names.of_item
             samples = [{**one, "record": await record_name(one["id"])} for one in selection.samples]
-            return "", {**planned, "samples": samples, "effects": [*plans, *planned["effects"]]}
+            mentioned = [{"id": one, "record": await record_name(one)} for one in plans.mentioned]
+            return "", {
+                **planned,
+                "samples": samples,
+                "effects": [*plans.lines, *planned["effects"]],
+                "mentioned": mentioned,
+                "skippable": list(plans.skippable),
+            }
         if not selection.items:
             advice = f"; {bulk_actions.RESENDING}" if action == bulk_actions.REPAIR else ""
             raise NotFound(f"the filter matches nothing that {action} applies to{advice}")

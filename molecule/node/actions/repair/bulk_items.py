@@ -36,6 +36,8 @@ class BulkItems:
         self._request = request_of(options, *WAYS[action])
         self._rerun: set[object] = set()
         self._finishing: set[str] = set()
+        self.skippable: list[str] | None = None
+        """The steps that each item described so far can leave out."""
         self._dismisses = action == REPAIR and bool(options.get("dismiss"))
 
     async def command(self, actor: Actor, name: str, *, key: str, reason: str) -> c.Command | None:
@@ -78,6 +80,10 @@ class BulkItems:
                 f"that cannot be repaired in their present state; see `molecule {command} {name}`"
             )
             return error.code, line
+        if subject:
+            paths = [one.path for one in subject.case.profile.steps.values() if one.can_skip]
+            shared = paths if self.skippable is None else self.skippable
+            self.skippable = [path for path in shared if path in paths]
         if (
             subject
             and plan.way is Way.ASK

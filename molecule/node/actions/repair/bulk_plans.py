@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Mapping, Sequence
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from molecule.model.runtime.bulk_actions import REPAIR
 from molecule.node.actions.repair.bulk_items import BulkItems
@@ -17,37 +17,49 @@ _SAMPLING_S: Final = 1.0
 _LINES_MAX: Final = 20
 
 
+class Summary(NamedTuple):
+    """The lines of a plan, the items that they mention, and the steps that it can leave out."""
+
+    lines: Sequence[str] = ()
+    mentioned: Sequence[str] = ()
+    skippable: Sequence[str] = ()
+
+
 async def describe(
     repairs: Repairs,
     action: str,
     options: Mapping[str, Any],
     names: Sequence[str],
     causes: Mapping[str, Hashable],
-) -> list[str]:
+) -> Summary:
     """Return a line for each kind of plan among the oldest items, and for each later cause."""
     if action == REPAIR and options.get("dismiss"):
-        return [f"{len(names)} to close: what they have not delivered stays undelivered"]
+        return Summary([f"{len(names)} to close: what they have not delivered stays undelivered"])
     items = BulkItems(repairs.start(), action, options)
     counts: Counter[object] = Counter()
-    lines: dict[object, str] = {}
+    lines: dict[object, tuple[str, str]] = {}
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(_PLANNING_S if len(names) <= _PLANNED_MAX else _SAMPLING_S):
             for name in names[:_PLANNED_MAX]:
                 kind, line = await items.describe(name)
                 counts[kind] += 1
-                lines.setdefault(kind, line)
+                lines.setdefault(kind, (line, name))
                 await asyncio.sleep(0)
-    shown = [(count, lines[kind]) for kind, count in counts.most_common(_LINES_MAX)]
+    shown = [(count, *lines[kind]) for kind, count in counts.most_common(_LINES_MAX)]
     preview = BulkItems(repairs.start_preview(), action, options)
     shown += await _by_cause(preview, names[counts.total() :], causes)
-    if rest := len(names) - sum(count for count, _ in shown):
-        shown.append((rest, "more: each is planned by the same rules when its turn comes"))
-    return [f"{count} {line}" for count, line in shown]
+    if rest := len(names) - sum(count for count, *_ in shown):
+        shown.append((rest, "more: each is planned by the same rules when its turn comes", ""))
+    return Summary(
+        [f"{count} {line}" for count, line, _ in shown],
+        [name for _, line, name in shown if name and name in line],
+        items.skippable or [],
+    )
 
 
 async def _by_cause(
     preview: BulkItems, names: Sequence[str], causes: Mapping[str, Hashable]
-) -> list[tuple[int, str]]:
+) -> list[tuple[int, str, str]]:
     groups = defaultdict(list)
     for name in names:
         groups[causes[name]].append(name)
@@ -57,5 +69,5 @@ async def _by_cause(
             for group in sorted(groups.values(), key=len, reverse=True)[:_LINES_MAX]:
                 _, line = await preview.describe(group[0])
                 note = f"judged by {group[0]}; each is planned in full when its turn comes"
-                result.append((len(group), f"probably {line} ({note})"))
+                result.append((len(group), f"probably {line} ({note})", group[0]))
     return result

@@ -76,4 +76,14 @@ def bulk(views: Mapping[str, Json]) -> Json:
             if view["items"]
             for effect in view.get("effects", ())
         ]
+        total["mentioned"] = [
+            {**one, "site": site}
+            for site, view in views.items()
+            for one in view.get("mentioned", ())
+        ]
+        total["skippable"] = [
+            step
+            for step in total.get("skippable", ())
+            if all(step in part.get("skippable", ()) for part in parts)
+        ]
     return total | {"is_partial": any(part.get("is_partial") for part in parts)}

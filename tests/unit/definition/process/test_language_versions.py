@@ -60,6 +60,20 @@ def test_the_catalog_has_the_default_of_each_version():
     assert (field["default"], field["x-defaults"]) == ("fail", {"1": LENIENT, "2": "fail"})
 
 
+def test_the_catalog_marks_only_settings_that_keep_an_earlier_behaviour():
+    fields = catalog.describe(REGISTRY.step("sql.insert"), REGISTRY)["fields"]["properties"]
+    marked = {name for name, field in fields.items() if field.get("x-compatibility")}
+    assert marked == {"time_offsets", "row_lists"}
+
+
+def test_main_fields_are_optional_fields_that_new_processes_use():
+    for component in REGISTRY.components():
+        entry = catalog.describe(component, REGISTRY)
+        for name in entry["main_fields"] or ():
+            assert name not in entry["fields"]["required"], (component.type, name)
+            assert "x-compatibility" not in entry["fields"]["properties"][name]
+
+
 def test_every_row_names_a_field_that_accepts_its_values():
     used = set()
     for component in REGISTRY.components():

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import cases from "./cases.json";
 import {
+  describeCondition,
   fieldOfName,
   likelyOperator,
   OPERATOR_NAMES,
@@ -68,4 +69,15 @@ test("the sample suggests the operator", () => {
     "has items",
     "is",
   ]);
+});
+
+test("the canvas shows a rule in the words of the form, and any other condition as written", () => {
+  const rules: Rule[] = [
+    { field: "total_count", operator: "equals", value: "0" },
+    { field: "`ship to`", operator: "is not empty", value: "" },
+  ];
+  expect(describeCondition(writeCondition({ joiner: "or", rules }))).toBe(
+    "total_count equals 0 or ship to is not empty",
+  );
+  expect(describeCondition("$count(lines) > 2 * limit")).toBe("$count(lines) > 2 * limit");
 });

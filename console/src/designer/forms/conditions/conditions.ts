@@ -193,6 +193,15 @@ export function readCondition(source: string): Condition | undefined {
   return rules.every((rule) => !!rule) ? { joiner, rules } : undefined;
 }
 
+/** Word a condition as the form shows it, because its JSONata starts with checks for empty values. */
+export function describeCondition(source: string): string {
+  const condition = readCondition(source);
+  if (!condition) return source;
+  return condition.rules
+    .map(({ field, operator, value }) => `${nameOfField(field)} ${operator} ${value}`.trim())
+    .join(` ${condition.joiner} `);
+}
+
 /** Return the path for a typed name, in which dots separate nested fields. */
 export function fieldOfName(name: string): string {
   const parts = name.split(".").flatMap((part) => part.trim() || []);

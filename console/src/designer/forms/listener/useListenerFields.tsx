@@ -47,10 +47,8 @@ export function useListenerFields(value: Fields, onChange: OnChange): FieldChang
   return {
     path: { addition: <Parameters trigger={value} onChange={onChange} /> },
     parameters: { isHidden: true },
-    method: { isProminent: true },
     result: {
       label: "Response",
-      isProminent: true,
       choiceLabels: {
         "": value.responses ? "As its schema says" : "The list of documents",
         one: "One object, or 404",
@@ -58,7 +56,7 @@ export function useListenerFields(value: Fields, onChange: OnChange): FieldChang
       },
       description: "What the caller gets when the process ends without a Respond step.",
     },
-    auth: { label: "Authentication", isProminent: true },
+    auth: { label: "Authentication" },
     schema: { label: "Schema of the request body", isProminent: hasBody },
     responses: {
       ...mapOf({ "x-kind": "schema" }),

@@ -4,6 +4,7 @@ import type { ClipboardEvent } from "react";
 import { useAll } from "@/api/paging";
 import { useCan } from "@/app/session";
 import { Prose } from "@/designer/forms/Hint";
+import { SettingName } from "@/designer/forms/scalars";
 import { Select, TextArea, TextField, toast } from "@/ui";
 import styles from "./form.module.css";
 import type { ShownSetting } from "./layout";
@@ -111,6 +112,7 @@ function SecretInput(props: Props & { isUnset: boolean; onType: () => void }) {
         : "Stored encrypted, and never shown again.";
   const field = {
     label: setting.label,
+    aside: <SettingName label={setting.label} name={setting.path.join(".")} />,
     hint: <Prose text={description ? `${description} ${status}` : status} />,
     error: storing.error ? `Not stored: ${storing.error.message}` : undefined,
     "aria-required": setting.isRequired || undefined,

@@ -1,6 +1,7 @@
 import { useId, useState } from "react";
 import { FormField } from "@/designer/forms/FormField";
 import { Hint } from "@/designer/forms/Hint";
+import { SettingName } from "@/designer/forms/scalars";
 import { useDraft } from "@/designer/forms/useDraft";
 import { withValue } from "@/process/edit";
 import { TextArea, TextField } from "@/ui";
@@ -39,6 +40,7 @@ function TextSetting({ setting, value, onChange, isList }: Props & { isList?: bo
     <div className={styles.setting}>
       <Control
         label={label}
+        aside={<SettingName label={label} name={setting.path.join(".")} />}
         error={
           hasPassword(text)
             ? "Remove the password from this address, and enter it in its own field."
@@ -68,6 +70,7 @@ function OtherSetting({ setting, value, onChange }: Props) {
     <div className={styles.setting}>
       <FormField
         label={setting.label}
+        name={setting.path.join(".")}
         schema={setting.schema}
         isRequired={setting.isRequired}
         path={setting.path}

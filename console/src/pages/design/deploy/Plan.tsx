@@ -6,6 +6,7 @@ import { PlannedVersion } from "@/pages/environments/changes";
 import { Review } from "@/pages/environments/review/Review";
 import { SettingsTable } from "@/pages/environments/SettingsTable";
 import { Badge, Card, DataTable, Facts, Notice } from "@/ui";
+import { withControlNames } from "@/ui/controlNames";
 import { DialogButton } from "@/ui/DialogButton";
 import { capitalize } from "@/ui/format";
 import type { Workspace } from "../draft/workspace";
@@ -39,7 +40,7 @@ function Problem({ text, environment }: { text: string; environment: string }) {
   if (!credential)
     return (
       <p>
-        <Prose text={capitalize(text)} />
+        <Prose text={capitalize(withControlNames(text))} />
       </p>
     );
   return (

@@ -5,6 +5,7 @@ import { Destinations } from "@/pages/design/deploy/Destinations";
 import { Badge, Card, DataTable, Notice } from "@/ui";
 import type { Tone } from "@/ui";
 import { DiffView } from "@/ui/DiffView";
+import { withControlNames } from "@/ui/controlNames";
 import { capitalize, formatList } from "@/ui/format";
 import styles from "../environments.module.css";
 import { SettingsTable } from "../SettingsTable";
@@ -63,7 +64,7 @@ export function ImportPlan({ plan }: { plan: Plan }) {
             <Notice tone="warning" title="You can apply, but check these first">
               {problems.map((problem) => (
                 <p key={problem}>
-                  <Prose text={capitalize(problem)} />
+                  <Prose text={capitalize(withControlNames(problem))} />
                 </p>
               ))}
             </Notice>

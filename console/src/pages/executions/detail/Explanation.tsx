@@ -1,7 +1,9 @@
 import { Link } from "wouter";
 import type { Schema } from "@/api/client";
+import { ErrorText } from "@/pages/failures/Advice";
 import { NextStep } from "@/pages/failures/NextStep";
 import { ErrorNotice, LinkButton, Notice } from "@/ui";
+import { withControlNames } from "@/ui/controlNames";
 import { formatInstant, plural } from "@/ui/format";
 import { Guarded } from "../cells";
 import { problemCounts, sentence } from "../execution";
@@ -73,7 +75,7 @@ export function Explanation({ execution }: { execution: Execution }) {
     <Notice {...{ title, tone, action }}>
       {error && (
         <p>
-          <Guarded text={error} />{" "}
+          <ErrorText text={error} execution={execution.id} />{" "}
           <span className="muted">(error code {execution.error_code})</span>
         </p>
       )}
@@ -125,8 +127,7 @@ export function Explanation({ execution }: { execution: Execution }) {
 
 function AnswerText({ answer }: { answer: Answer }) {
   const report = answer.facts.postmortem;
-  const text = answer.text
-    .replace(COMMAND, "")
+  const text = withControlNames(answer.text.replace(COMMAND, ""))
     .replace(/^waiting: |; failover report \S+$/g, "")
     .replace(/ \((fencing token|life) \w+\)/g, "")
     .replace(INSTANT, (instant) => formatInstant(Date.parse(instant) || 0));

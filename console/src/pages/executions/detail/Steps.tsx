@@ -3,18 +3,18 @@ import { useMemo } from "react";
 import type { Schema } from "@/api/client";
 import { ProcessDiagram } from "@/diagram/ProcessDiagram";
 import type { Annotation } from "@/diagram/ProcessDiagram";
-import { parseProcess, TRIGGER } from "@/process/model";
+import { ErrorText } from "@/pages/failures/Advice";
+import { TRIGGER } from "@/process/model";
 import { Badge, Button, Card, DataTable, EmptyState, ErrorNotice, Facts } from "@/ui";
 import { Loaded, Loading, Notice, Time, useUrlState } from "@/ui";
 import type { Tone } from "@/ui";
 import { formatCount, formatDuration, plural } from "@/ui/format";
-import { Guarded } from "../cells";
 import type { Execution } from "../execution";
 import { Attempts } from "./Attempts";
 import styles from "./detail.module.css";
 import { Sample } from "./Documents";
 import { FailedStep } from "./FailedStep";
-import { useSteps, useVersion } from "./reads";
+import { processText, useSteps, useVersion } from "./reads";
 
 type Totals = Schema<"StepTotals">;
 
@@ -60,14 +60,7 @@ export function Steps({ execution }: { execution: Execution }) {
   const summary = useSteps(execution);
   const version = useVersion(execution);
   const files = version.data?.files;
-  const text = useMemo(
-    () =>
-      Object.entries(files ?? {}).find(
-        ([path, content]) =>
-          /\.ya?ml$/.test(path) && parseProcess(content).name === execution.process,
-      )?.[1],
-    [files, execution.process],
-  );
+  const text = useMemo(() => processText(files, execution.process), [files, execution.process]);
   const steps = new Map(summary.data?.items.map((item) => [item.step, item]));
   const stoppedAt = [...steps.values()].findLast(({ state }) => state !== "completed")?.step;
   const [selected, select] = useUrlState("step", execution.step || stoppedAt);
@@ -169,7 +162,7 @@ function StepPanel(props: { execution: Execution; selected: string; step: Totals
       {step.failures > 0 && (
         <Notice tone="danger" title={`Error code ${step.error_code}`}>
           {step.failures > 1 && `The latest of ${plural(step.failures, "error")}: `}
-          <Guarded text={step.error} />
+          <ErrorText text={step.error} />
         </Notice>
       )}
       {step.failures > 0 && <FailedStep execution={execution} step={selected} />}

@@ -1,6 +1,7 @@
 import { keepPreviousData } from "@tanstack/react-query";
 import { useRead } from "@/api/queries";
 import { useCan } from "@/app/session";
+import { parseProcess } from "@/process/model";
 import { needs, UNFINISHED } from "../execution";
 import type { Execution } from "../execution";
 
@@ -25,6 +26,13 @@ export function useSteps(execution: Execution) {
 export function useWhy(execution: Execution, isWanted: boolean) {
   const enabled = useCan()(needs("execution.explain", execution)) && isWanted;
   return useRead("/executions/{execution}/why", ...untilFinished(execution, enabled));
+}
+
+/** Return a process's own file among the files of a version. */
+export function processText(files: Record<string, string> | null | undefined, process: string) {
+  return Object.entries(files ?? {}).find(
+    ([path, content]) => /\.ya?ml$/.test(path) && parseProcess(content).name === process,
+  )?.[1];
 }
 
 /** Read the version that an execution runs, if the user may. A version never changes. */

@@ -2,6 +2,7 @@
 
 import type { Schema } from "@/api/client";
 import type { Tone } from "@/ui";
+import { withControlNames } from "@/ui/controlNames";
 import { capitalize, formatDuration, formatInstant, plural } from "@/ui/format";
 
 const KINDS: Record<string, readonly [label: string, tone: Tone]> = {
@@ -103,5 +104,5 @@ export function describeEvent({ kind, facts }: Schema<"TimelineRow">) {
   const hasCompleted = kind === "ended" && facts.state === "COMPLETED";
   const usual: Tone = hasFailed ? "danger" : hasCompleted ? "success" : logTone(facts);
   const [label, tone] = KINDS[kind] ?? [capitalize(words(kind)), usual];
-  return { label, tone, text: parts.filter(Boolean).join(" · ") };
+  return { label, tone, text: withControlNames(parts.filter(Boolean).join(" · ")) };
 }

@@ -5,9 +5,9 @@ import type { Schema } from "@/api/client";
 import { READ_ONCE, useRead } from "@/api/queries";
 import { Consents } from "@/pages/failures/Consents";
 import type { Consent } from "@/pages/failures/Consents";
+import { Advice, ErrorText } from "@/pages/failures/Advice";
 import { ActionDialog, Loaded, Notice, Select } from "@/ui";
 import { formatCount } from "@/ui/format";
-import { Guarded } from "../cells";
 import { sentence } from "../execution";
 import { executionHref } from "../links";
 import { DocumentEditor, draftOf, valueOf } from "./DocumentEditor";
@@ -52,7 +52,7 @@ export default function EditInputDialog({ execution, onClose }: RecoveryProps) {
         {({ refused }) =>
           refused ? (
             <Notice tone="warning" title="This input cannot be edited">
-              {sentence(refused)}
+              <Advice text={refused} execution={execution.id} />
             </Notice>
           ) : (
             <>
@@ -62,7 +62,8 @@ export default function EditInputDialog({ execution, onClose }: RecoveryProps) {
               </p>
               {execution.step && execution.error && (
                 <small>
-                  Step <code>{execution.step}</code> failed with: <Guarded text={execution.error} />
+                  Step <code>{execution.step}</code> failed with:{" "}
+                  <ErrorText text={execution.error} />
                 </small>
               )}
               <Loaded query={input}>

@@ -4,12 +4,13 @@ import type { ReactNode } from "react";
 import { useLocation } from "wouter";
 import { request } from "@/api/client";
 import { useCan } from "@/app/session";
+import { Advice } from "@/pages/failures/Advice";
 import { Consents } from "@/pages/failures/Consents";
 import type { Consent } from "@/pages/failures/Consents";
 import { ActionDialog, Button, Dialog, Loaded, Notice } from "@/ui";
 import { Version } from "@/ui/Version";
 import { RetriedNotice } from "../detail/RetriedNotice";
-import { needs, sentence } from "../execution";
+import { needs } from "../execution";
 import { executionHref } from "../links";
 import { useRepeats, useResumePlan } from "./plans";
 import type { RecoveryProps } from "./plans";
@@ -82,7 +83,7 @@ function Refusal(props: RecoveryProps & { reason: string; children: ReactNode })
     <Dialog title={TITLE} onClose={onClose}>
       <div className="stack">
         <Notice tone="warning" title="This execution cannot be resumed">
-          {sentence(reason)}
+          <Advice text={reason} execution={execution.id} />
         </Notice>
         <RetriedNotice execution={execution} />
         {children}

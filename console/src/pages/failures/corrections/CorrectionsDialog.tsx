@@ -8,6 +8,7 @@ import { executionHref } from "@/pages/executions/links";
 import { Button, Card, DataTable, Dialog, ErrorNotice, Loaded, TextField } from "@/ui";
 import type { Column } from "@/ui";
 import { plural } from "@/ui/format";
+import { Advice, ErrorText } from "../Advice";
 import { Consents } from "../Consents";
 import type { Consent } from "../Consents";
 import styles from "./corrections.module.css";
@@ -72,7 +73,7 @@ function Grid({ rows }: { rows: Row[] }) {
     return (
       <Control
         className={styles.cell}
-        aria-label={`${header} of ${row.position}`}
+        aria-label={`${header} of ${row.name}`}
         title={patternOf(field) && `A ${field.kind}, such as ${field.text}`}
         {...{ pattern: patternOf(field) }}
         data-edited={text !== field.text}
@@ -86,7 +87,7 @@ function Grid({ rows }: { rows: Row[] }) {
     );
   }
   const columns: Column<Row>[] = [
-    { header: "Position in source", cell: (row) => row.position },
+    { header: "Record", cell: (row) => <Guarded text={row.name} /> },
     {
       header: "Error and outcome",
       cell: (row) => <Status row={row} outcome={outcomes[idOf(row)]} />,
@@ -139,13 +140,15 @@ function Status({ row, outcome }: { row: Row; outcome: Outcome | undefined }) {
   return (
     <div className={styles.problem}>
       <small>
-        <Guarded text={row.deadLetter.error} />
+        <ErrorText text={row.deadLetter.error} />
       </small>
       {!row.fields.length && <p>This record has no fields. Enter it with Inspect.</p>}
       <p role="status">
         <strong>
           {outcome?.execution ? (
             <Link href={executionHref(outcome.execution)}>{outcome.text}</Link>
+          ) : outcome?.state === "refused" ? (
+            <Advice text={outcome.text} />
           ) : (
             outcome?.text
           )}

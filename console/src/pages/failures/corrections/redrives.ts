@@ -22,7 +22,7 @@ function send(id: string, correction: Correction, plan: boolean) {
 
 export async function planRedrive(id: string, correction: Correction): Promise<Outcome> {
   const { plan } = await send(id, correction, true);
-  if (plan?.refused) return { state: "refused", text: sentence(plan.refused) };
+  if (plan?.refused) return { state: "refused", text: plan.refused };
   const step = plan?.begins_at === "/" ? "the first step" : `step ${plan?.begins_at}`;
   const warning = plan?.warning ? `. ${sentence(plan.warning)}` : "";
   return { state: "planned", text: `Continues at ${step}${warning}` };

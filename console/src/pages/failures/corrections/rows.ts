@@ -6,7 +6,8 @@ import type { DocumentField } from "@/pages/executions/recovery/fields";
 
 export interface Row {
   deadLetter: Schema<"DeadLetter">;
-  position: string;
+  /** The business key and the row in the file, or else the position in the list. */
+  name: string;
   /** Empty if the dead letter holds no parsed record. */
   fields: DocumentField[];
 }
@@ -37,22 +38,23 @@ export function rowsOf(deadLetters: Row["deadLetter"][]): Row[] {
       const isParsed = document && deadLetter.error_code !== "bad_record";
       return {
         deadLetter,
-        position: positionOf(deadLetter),
+        name: nameOf(deadLetter),
         fields: isParsed ? toFields(document.value) : [],
       };
     });
 }
 
-function positionOf({ document, documents }: Row["deadLetter"]): string {
+function nameOf({ record, document, documents }: Row["deadLetter"]): string {
   const properties = documents?.[0]?.properties ?? {};
   const { trigger, place } = properties as {
     trigger?: { file?: string; line?: number };
     place?: unknown;
   };
-  if (typeof place === "string") return place;
-  if (trigger?.file && trigger.line) return `${trigger.file}, row ${trigger.line}`;
+  const row = trigger?.file && trigger.line ? `${trigger.file}, row ${trigger.line}` : "";
+  const inFile = typeof place === "string" ? place : row;
+  if (record) return inFile ? `${record} (${inFile})` : record;
   const index = /(?:^|\.)(\d+)$/.exec(document)?.[1];
-  return index ? `Record ${Number(index) + 1}` : document;
+  return inFile || (index ? `Item ${Number(index) + 1} of its list` : "The input");
 }
 
 /** Return the id and the heading of each field that any row has. */

@@ -44,6 +44,19 @@ async def test_a_second_bulk_retry_selects_nothing():
         assert player.targets.rows("pay") == player.targets.rows("ledger") == [(1, 5, 0)]
 
 
+async def test_a_plan_names_the_record_of_its_example_and_the_steps_to_leave_out():
+    async with player_of(Plan("events", ("pay", "mirror"))) as player:
+        await player.change([(1, 5)])
+        fields = {"action": "retry", "filter": {"process": "job", "state": "COMPLETED"}}
+        plan = await player.node.act("begin_bulk", "", plan=True, **fields)
+        (example,), (sample,) = plan["mentioned"], plan["samples"]
+        assert plan["effects"][0].startswith(
+            f"1 for a person to decide. For execution {example['id']}, "
+        )
+        assert example == {"id": sample["id"], "record": sample["record"]}
+        assert plan["skippable"] == ["pay", "remove", "mirror"]
+
+
 @pytest.mark.parametrize("on_error", ["fail", "fail_document"])
 async def test_concurrent_repairs_pay_once(on_error):
     async with player_of(Plan("events", ("pay",), on_error)) as player:

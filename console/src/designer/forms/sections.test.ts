@@ -1,0 +1,78 @@
+import { expect, test } from "vitest";
+import { withValue } from "./choiceLabels";
+import type { Catalog, Component } from "./components";
+import { nameBeside } from "./labels";
+import { refine } from "./refinements";
+import { componentSections, processSections, settingsIn } from "./sections";
+import type { Section } from "./sections";
+
+const OLD = { "x-compatibility": true };
+const CATALOG = {
+  common: { properties: { output: {} } },
+  process: { properties: { owner: {} } },
+  options: { properties: { overlap: {}, pool_scope: OLD } },
+} as unknown as Catalog;
+const REQUEST = {
+  type: "request",
+  kind: "operation",
+  addresses: [],
+  common_fields: ["output"],
+  reads_outside: true,
+  main_fields: ["method", "body", "query"],
+  fields: {
+    properties: {
+      method: { default: "GET" },
+      query: {},
+      encode_path: {},
+      body: { "x-kind": "template" },
+      layout: { "x-kind": "layout" },
+      if_error_detected: OLD,
+    },
+  },
+} as unknown as Component;
+
+function names(sections: Section[]) {
+  return Object.fromEntries(
+    sections.map(({ title = "shown", fields }) => [title, fields.map(({ name }) => name)]),
+  );
+}
+
+function formOf(value: Record<string, unknown>, component = REQUEST) {
+  return names(componentSections(CATALOG, refine(component, value), value, Object.keys(value)));
+}
+
+test("a form shows the declared main fields and a read's output, and folds the rest", () => {
+  expect(formOf({ method: "POST" })).toEqual({
+    shown: ["method", "body", "query", "output"],
+    "More settings": ["encode_path", "layout"],
+    "Compatibility with earlier releases": ["if_error_detected"],
+  });
+  expect(formOf({}).shown).toEqual(["method", "query", "output"]);
+});
+
+test("a setting that is set is not folded", () => {
+  expect(formOf({ encode_path: false, if_error_detected: "warn" })).toEqual({
+    shown: ["method", "query", "encode_path", "if_error_detected", "output"],
+    "More settings": ["layout"],
+  });
+});
+
+test("a component that declares nothing shows its first five optional fields", () => {
+  const properties = Object.fromEntries([..."abcdefg"].map((name) => [name, {}]));
+  const plain = { ...REQUEST, main_fields: null, reads_outside: false, fields: { properties } };
+  expect(formOf({}, plain)).toEqual({ shown: [..."abcde"], "More settings": ["f", "g", "output"] });
+});
+
+test("a compatibility option is folded away unless it is set", () => {
+  expect(names(processSections(CATALOG, {}, [])).Options).toEqual(["overlap"]);
+  expect(names(processSections(CATALOG, {}, ["pool_scope"])).Options).toHaveLength(2);
+});
+
+test("a form shows the names and values that warnings use", () => {
+  expect(nameBeside("Check an unknown outcome", "verify")).toBe("verify");
+  expect(nameBeside("Base URL", "base_url")).toBeUndefined();
+  expect(withValue("Clears data", "clear")).toBe("Clears data (clear)");
+  expect(withValue("Set aside", "set_aside")).toBe("Set aside");
+  const warning = "no `verify` for `total`; set `output: replace` or `output: {into: NAME}`";
+  expect(settingsIn(warning, ["output", "verify"])).toEqual(["verify", "output"]);
+});

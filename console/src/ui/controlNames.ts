@@ -1,0 +1,89 @@
+/**
+ * Reword the server's messages, which name the CLI's commands and flags, for the console's controls.
+ *
+ * This happens here because errors are stored with their text, and a site may run an older release.
+ * A command that has no control in the console stays as it is.
+ */
+
+export const CONTROLS = {
+  repeat: "Allow repeats",
+  overwrite: "Allow overwriting",
+  dismiss: "Dismiss",
+  skip: "Leave out steps",
+  from: "Start at",
+};
+
+const named = (flag: string) => `“${CONTROLS[flag as keyof typeof CONTROLS]}”`;
+const DISCARD = "“Discard these changes”";
+
+type Replacement = string | ((match: string, ...groups: string[]) => string);
+
+/** Deployments come first, because `--overwrite` means something else there. */
+const WORDING: [RegExp, Replacement][] = [
+  [/(the other changes with) --overwrite/g, `$1 ${DISCARD}`],
+  [/`molecule export` (writes them to files, and) --overwrite/g, `“Export” $1 ${DISCARD}`],
+  [/choose with --on-conflict mine or theirs, or for each .*/g, "choose a side for each"],
+  [/ \((choose with --on-conflict|--remove-needed) [^)]*\)/g, ""],
+  [/(and promote) with --merge/g, "$1 again"],
+  [/`molecule process diff [^`]*` shows/g, "the process's version history shows"],
+  [/`molecule process rollback [^`]*`/g, "a rollback"],
+  [/the output of `molecule export [^`]*`/g, "the download of “Export”"],
+  [
+    /(with|run) `molecule sync plan`/g,
+    (_, verb) => `${verb === "run" ? "use" : verb} “Show the plan”`,
+  ],
+  [/(?<=is not set in \S+): molecule credential set \S+ --environment \S+/g, ""],
+  [/then run: molecule credential set (\S+) --environment \S+/g, "then replace the credential $1"],
+
+  [/^e[0-9a-z]{20} (?=cannot be)/g, "this execution "],
+  [/^dead letter \S+ cannot be redriven/g, "this dead letter cannot be sent again"],
+  [/^dead letter \S+ (?=is a record)/g, "this "],
+  [/`molecule repair` (?=takes a safe way)/g, "“Repair these”, above the list, "],
+  [
+    /with `molecule repair --corrections` or `deadletter redrive`/g,
+    "with “Correct rows” or “Inspect”",
+  ],
+  [/first run `molecule repair (\w+)`/g, "first repair $1"],
+  [/use `molecule execution retry (\w+)`/g, "retry $1"],
+  [/use `execution retry --overwrite`/g, `use “Retry” with ${named("overwrite")}`],
+  [
+    /`execution resume` or `deadletter redrive`/g,
+    "“Resume from failed step”, or “Inspect” on the dead letter",
+  ],
+  [/`execution retry` and `deadletter redrive`/g, "“Retry” and “Inspect”"],
+  [/`execution retry`/g, "“Retry”"],
+  [
+    /`molecule execution retry` with its ID, or with --process NAME --state COMPLETED/g,
+    "“Retry” on its page",
+  ],
+  [/(?:use|run) `molecule repair` with/g, "repair with"],
+  [/use `molecule repair --dismiss`|use --dismiss/g, `repair with ${named("dismiss")}`],
+  [/`molecule repair --(dismiss|skip)(?: STEP)?`/g, (_, flag) => named(flag)],
+  [/\b([Uu]se|run) `molecule repair`/g, (_, verb) => `${verb === "Use" ? verb : "use"} “Repair”`],
+  [/`molecule repair`/g, "“Repair”"],
+  [/use --version \w+/g, "roll back to the version that ran, then repair"],
+  [/add --repeat/g, `repair with ${named("repeat")}`],
+  [/add --overwrite/g, `tick ${named("overwrite")}`],
+  [/(?<=with )--skip (\S+)/g, `${named("skip")} for $1`],
+  [/(?<=with |or )`?--(repeat|overwrite|dismiss|skip)(?: STEP)?\b`?/g, (_, flag) => named(flag)],
+  [/\(--from\)/g, `with ${named("from")}`],
+  [/repeat the command when/g, "try again when"],
+  [/run `molecule execution resolve`/g, "use “Resolve”"],
+  [/run `molecule why EXECUTION` to see/g, "open the execution to see"],
+  [/`molecule why` shows/g, "the execution's page shows"],
+  [/see `molecule why` for it/g, "open that execution"],
+  [/run `molecule connection resume`/g, "resume the connection on its page"],
+  [/run `molecule connection reset`/g, "use “Reset breaker” on the connection's page"],
+  [
+    /run `molecule replication (approve|reload)`/g,
+    (_, verb) => `${verb} the table on the process's page`,
+  ],
+  [
+    /[:;] see `molecule (approval list|connection list|node list|why \S+|deadletter show \S+)`/g,
+    "",
+  ],
+];
+
+export function withControlNames(message: string): string {
+  return WORDING.reduce((text, [pattern, next]) => text.replace(pattern, next as string), message);
+}
