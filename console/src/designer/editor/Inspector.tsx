@@ -187,12 +187,11 @@ export function Inspector(props: Props) {
         <footer>
           {notices.map(({ severity, message }, index) => (
             <Notice key={index} tone={severity === "error" ? "danger" : "warning"}>
-              <Prose text={message} />
+              <Prose text={message} />{" "}
               {settingsIn(message, settings).map((name) => (
                 <Button
                   key={name}
                   small
-                  variant="quiet"
                   onClick={() => seek({ name, selection: snapshot.selectionKey })}
                 >
                   Go to <code>{name}</code>
