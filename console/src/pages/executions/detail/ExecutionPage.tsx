@@ -120,7 +120,10 @@ function Summary({ execution }: { execution: Execution }) {
         ) : (
           <Guarded text={NOT_SHARED} />
         ),
-        "Concurrency key": concurrencyKey && <Guarded text={concurrencyKey} />,
+        // A key that the runtime derives is a digest or `*`, which tells the user nothing.
+        "Concurrency key": concurrencyKey && !/^(~record:|\*$)/.test(concurrencyKey) && (
+          <Guarded text={concurrencyKey} />
+        ),
         "Parent execution": parent && <ExecutionLink id={parent} />,
         "Repair or retry of": !partOf && origin !== id && <ExecutionLink id={origin} />,
         "Writes left out": [
