@@ -98,6 +98,13 @@ class Field:
     """For a field of any value: True if it is a map whose values are read as schemas."""
     parts: Mapping[str, "Field"] | None = field(default=None, kw_only=True, hash=False)
     """For a template field: the fields of its long form. See `group`."""
+    effect_key_entry: str = field(default="", kw_only=True)
+    """For a map of headers: the header that the component sets to the effect key."""
+
+    def with_effect_key(self, header: str) -> "Field":
+        """Return a copy of a map of headers, in which the component sets `header` itself."""
+        doc = f"{self.doc} To choose the value of `{header}`, set `effect_key`."
+        return replace(self, doc=doc, effect_key_entry=header)
 
     def formerly(self, name: str = "", *, choices: Mapping[str, str] | None = None) -> "Field":
         """Return a copy that also accepts an earlier field name, or earlier `{old: new}` choices.

@@ -13,4 +13,3 @@ steps:
     table: order_lines
     create: true
     exactly_once: true
-    timeout: 5s

@@ -25,7 +25,7 @@ REQUEST_HEAD_FIELDS: Final = {
     ),
     "headers": Field.template(
         "Request headers by name. Commas join a list, and a null is left out.", default={}
-    ),
+    ).with_effect_key("Idempotency-Key"),
 }
 """The fields that `RequestHead` reads."""
 _PLAIN_PATH: Final = re.compile(r"/[A-Za-z0-9/_-]*")

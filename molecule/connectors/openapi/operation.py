@@ -32,7 +32,9 @@ _PAGE_OPTIONS: Final = {
 """The field of `http.paginate` that each option sets."""
 _HEAD_FIELDS: Final = {
     "extra_query": Field.template("Query parameters that the API does not declare.", default={}),
-    "headers": Field.template("Further request headers, as a map of names to strings.", default={}),
+    "headers": Field.template(
+        "Further request headers, as a map of names to strings.", default={}
+    ).with_effect_key("Idempotency-Key"),
 }
 YIELDING_OPTIONS: Final = body_errors.FIELDS | item_results.FIELDS
 """The options that give way to an operation's inputs with the same names."""

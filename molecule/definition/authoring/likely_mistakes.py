@@ -149,6 +149,7 @@ class MistakeChecker:
             if field_node is None:
                 continue
             at = f"{where}.{key}"
+            self._check_effect_key_entry(declared.effect_key_entry, field_node, at)
             visible = self._visible_fields(step, node, name, fields)
             if declared.kind is FieldKind.EXPRESSION:
                 self._check_expression(field_node, at, None if declared.of_answer else visible)
@@ -159,6 +160,13 @@ class MistakeChecker:
                 for _, text in all_nodes(field_node):
                     for replaced in _INTERPOLATION.findall(text.text):
                         self._check_source(replaced, text, at, fields)
+
+    def _check_effect_key_entry(self, header: str, headers: YamlNode, where: str) -> None:
+        for name, value in headers.items.items() if header else ():
+            if name.lower() == header.lower():
+                what = f"the step sends its effect key as {header}, whatever this value is"
+                hint = "remove the header, and set the step's `effect_key` instead"
+                self.findings.warn((value.line, value.column), f"{where}.{name}", what, hint)
 
     def _check_result_use(self, step: StepNode, node: YamlNode, where: str) -> None:
         is_read_only = step.spec.reads_outside and step.effect is Effect.PURE

@@ -171,6 +171,15 @@ def test_a_post_that_only_asks_wants_its_answer_to_go_somewhere() -> None:
     assert lint_warnings(step % ", output: replace") == []
 
 
+@pytest.mark.parametrize("header", ["Idempotency-Key", "idempotency-key"])
+def test_a_header_that_the_effect_key_replaces_gets_a_warning(header) -> None:
+    step = "- {id: pay, type: http.request, connection: desk, method: PUT, %s}"
+    (result,) = lint_warnings(step % f'headers: {{{header}: "${{amount}}"}}')
+    assert "sends its effect key as Idempotency-Key" in result
+    assert "set the step's `effect_key`" in result
+    assert lint_warnings(step % "effect_key: amount, headers: {Accept: text/csv}") == []
+
+
 def test_dedup_wants_to_know_what_becomes_of_the_second_while_the_first_may_fail() -> None:
     (result,) = lint_warnings("- {id: once, type: dedup, key: amount}")
     assert result.startswith(
