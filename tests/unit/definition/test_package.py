@@ -117,7 +117,7 @@ def test_faults_of_all_files_are_found_at_once() -> None:
             "must be a reference to a secret, not the secret itself",
         ),
         ("{base_url: 'http://x', pol: 1}", "unknown field pol"),
-        ("{base_url: 'http://x', auth: {type: digest}}", "auth.type: must be one of"),
+        ("{base_url: 'http://x', auth: {type: magic}}", "auth.type: must be one of"),
         ("{base_url: 'http://x', auth: {type: bearer}}", "requires a credential"),
         ('{base_url: "http://x", headers: {"a b": c}}', "'a b' has an invalid name or value"),
     ],

@@ -17,7 +17,7 @@ RESPONSE = {
     "added_later": "a new value",
 }
 """The fields that some detail views compute with, and one that no command knows."""
-TABLES = {"queue show", "table show", "retention show", "site show"}
+TABLES = {"queue show", "table show", "retention show", "site show", "site policy show"}
 """The `show` commands that print tables with chosen columns."""
 LOCAL = {"schema show"}
 """The `show` commands that read files instead of a response."""

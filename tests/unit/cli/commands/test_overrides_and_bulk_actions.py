@@ -55,7 +55,7 @@ def test_no_more_are_done_than_the_person_was_asked_about(
     service.resources["begin_bulk/"] = {**PLAN, **bulk("running", open=2), "items": 2}
     shell.run("execution", "cancel", "--process", "echo", "--yes", "--no-wait")
     (_, _, plan), (_, _, begun) = sent_actions(service)
-    assert (plan["max"], begun["max"]) == (None, 2)
+    assert (plan.get("max"), begun["max"]) == (None, 2)
 
 
 def test_bulk_follow_prints_a_readable_summary(shell: Shell, service: FakeGatewayService) -> None:
