@@ -79,7 +79,7 @@ async def test_a_voter_gets_everything_until_it_is_removed(node, tmp_path):
 
 async def test_a_worker_gets_only_the_master_key(node, tmp_path):
     voter = Voter(node, tmp_path)
-    assert set(await voter.invite("worker")) == {"cluster", "master_key", "security"}
+    assert set(await voter.invite("worker")) == {"cluster", "limits", "master_key", "security"}
     with pytest.raises(MoleculeError, match="worker"):
         await voter.join(role="voter")
     assert set((await voter.join())["files"]) == {"ca.pem", "master.key"}
