@@ -123,7 +123,8 @@ COMPUTING = [
 ]
 EXEMPT = {
     "stop raise": "outputs nothing",
-    "xml.validate notify cache.remove approval await signal.send": "outputs its input document or a reply",
+    "xml.validate notify cache.remove approval await": "outputs its input document or a reply",
+    "signal.send": "outputs its input document",
     "sync": "outputs its own report",
     "dispatch collect site.send cache.get cache.put": "is a container, with tests of its own",
 }
