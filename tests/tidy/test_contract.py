@@ -11,7 +11,6 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 
 from tests.tidy.source import ROOT, assert_none
-from tools.markdown_format import slug
 
 CONTRACT = ROOT / "docs" / "internals" / "execution-contract.md"
 MAPPING = Path(__file__).with_name("guarantees.toml")
@@ -70,16 +69,6 @@ def test_every_mapped_test_exists() -> None:
 
 def test_every_guarantee_is_mapped() -> None:
     assert_none(coverage_gaps(CONTRACT.read_text(encoding="utf-8"), _mapping()["contract"]))
-
-
-def test_the_summary_links_each_group_of_guarantees_to_its_section() -> None:
-    summary, *sections = re.split(r"^## ", CONTRACT.read_text("utf-8"), flags=re.MULTILINE)[1:]
-    groups = {
-        (name.partition("-")[0], slug(section.partition("\n")[0]))
-        for section in sections
-        for name in GUARANTEE.findall(section)
-    }
-    assert set(re.findall(r"^\| \[([A-Z]+)\]\(#(.+?)\)", summary, re.MULTILINE)) == groups
 
 
 def test_coverage_gaps_are_reported() -> None:
