@@ -32,13 +32,12 @@ process: CALLED
 description: Greets each person by name. Replace this with what your process does.
 owner: you@example.com
 trigger:TRIGGER
-OPTIONSsteps:
+steps:
   - id: greet
     type: map
     to:
       greeting: '"Hello " & name'
 """
-_OPTIONS: Final = "options: {timeout: 30m}\n"
 _CASES: Final = """\
 process: CALLED
 cases:
@@ -78,7 +77,6 @@ def new(
     yaml_name = f'"{name}"' if name[0].isdigit() or name in YAML_KEYWORDS else name
     files = {
         folder / "processes" / f"{name}.yaml": _PROCESS.replace("TRIGGER", _TRIGGERS[trigger])
-        .replace("OPTIONS", "" if trigger == "called" else _OPTIONS)
         .replace("CALLED", yaml_name)
         .replace("NAME", name),
         folder / "tests" / f"{name}.yaml": _CASES.replace("CALLED", yaml_name),

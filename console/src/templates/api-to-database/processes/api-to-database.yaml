@@ -29,4 +29,3 @@ steps:
     table: products
     match: [id]
     create: true
-    timeout: 60s

@@ -30,7 +30,6 @@ steps:
     connection: api-to-excel-folder
     path: export-${$local_date($now(), "UTC")}.xlsx
     format: bytes
-    timeout: 60s
   - id: report-file
     type: message
     value:

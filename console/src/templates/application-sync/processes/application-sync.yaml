@@ -13,7 +13,6 @@ steps:
     type: sync
     source: application-sync-source
     target: application-sync-target
-    timeout: 30s
     records:
       customers:
         source:

@@ -48,7 +48,6 @@ steps:
         match: [id]
         create: true
         new_columns: add
-        timeout: 60s
     catch:
       # Other errors, such as an unreachable database, fail the execution.
       - errors: [data]
@@ -64,6 +63,5 @@ steps:
             connection: csv-to-database-folder
             path: errors/customers-${$local_date($now(), "UTC")}.csv
             format: bytes
-            timeout: 60s
           - id: skip-bad-rows
             type: stop

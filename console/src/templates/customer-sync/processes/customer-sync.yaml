@@ -26,4 +26,3 @@ steps:
     connection: customer-sync-api
     method: PUT
     path: /accounts/${id}
-    timeout: 10s

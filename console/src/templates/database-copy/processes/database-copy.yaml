@@ -23,4 +23,3 @@ steps:
     match: [id]
     create: true
     new_columns: add
-    timeout: 60s

@@ -13,7 +13,6 @@ steps:
     type: sql.query
     connection: database-to-api-db
     statement: SELECT article, quantity FROM stock
-    timeout: 60s
   - id: each-row
     type: foreach
     steps:
@@ -33,4 +32,3 @@ steps:
         connection: database-to-api-api
         method: PUT
         path: /stock/${sku}
-        timeout: 10s

@@ -30,4 +30,3 @@ steps:
     connection: database-to-sftp-server
     path: sales-${$local_date($now(), "UTC")}.csv
     format: bytes
-    timeout: 60s

@@ -25,4 +25,3 @@ steps:
     connection: email-attachments-folder
     path: ${$properties.file}
     format: bytes
-    timeout: 60s

@@ -25,4 +25,3 @@ steps:
     connection: folder-to-api-api
     method: PUT
     path: /prices/${sku}
-    timeout: 10s

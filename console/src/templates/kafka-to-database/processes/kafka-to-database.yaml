@@ -25,4 +25,3 @@ steps:
     table: shipments
     match: [shipment]
     create: true
-    timeout: 60s

@@ -19,4 +19,3 @@ steps:
     statement: SELECT id, name, email FROM customers WHERE id = :id
     parameters:
       id: $trigger.path.id
-    timeout: 10s

@@ -29,4 +29,3 @@ steps:
     connection: order-webhook-api
     method: POST
     path: /orders
-    timeout: 10s

@@ -20,7 +20,6 @@ steps:
     connection: price-quote-api
     method: GET
     path: /prices/${article}
-    timeout: 10s
     output: { into: pricing }
   - id: build-quote
     type: map

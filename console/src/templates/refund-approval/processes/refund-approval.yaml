@@ -37,4 +37,3 @@ steps:
     connection: refund-approval-api
     method: PUT
     path: /refunds/${refund}
-    timeout: 10s

@@ -33,7 +33,6 @@ steps:
     table: sign_ups
     match: [email]
     create: true
-    timeout: 60s
   - id: confirm
     type: respond
     status: 201
