@@ -17,7 +17,7 @@ ALSO_TESTED_IN: Final = {
     "chaos/": ("tests/adapters/chaos_runner/", "tests/adapters/crashpoints/", "tests/unit/chaos"),
     "docs/": ("tests/tidy/test_website.py",),
     "docs/examples/": ("tests/unit/boomi/", "tests/adapters/rehearsal/"),
-    "docs/how-to/": ("tests/cluster/test_how_to.py",),
+    "docs/how-to/": ("tests/cluster/test_how_to.py", "tests/unit/rehearsal/test_common_steps.py"),
     "docs/patterns/": ("tests/cluster/test_patterns.py",),
     "docs/tutorial.md": ("tests/cluster/test_tutorial.py",),
     "helm/": ("tests/helm/",),

@@ -24,7 +24,7 @@ from tests.tidy.source import ROOT
 GUIDES = {
     path.stem: path.read_text("utf-8")
     for path in sorted((ROOT / "docs/how-to").glob("*.md"))
-    if path.stem != "README"
+    if path.stem not in ("README", "common-steps")  # test_common_steps.py runs the snippets.
 }
 SECRETS = {"crm-token": "crm-4f1c9a7e", "erp-secret": "erp-b83d02c5", "slack-webhook": "/T0/B0/x91"}
 """The values that the reader enters at the prompt of `credential set`."""
