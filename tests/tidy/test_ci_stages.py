@@ -61,6 +61,7 @@ def test_the_default_tier_reports_what_it_leaves_out(run, monkeypatch, changed):
     assert not any(call.startswith("chaos") for call in calls)
     assert "ci: left out the stages other-pythons, mysql, chaos-hybrid" in result.stdout
     assert ("console test" in calls) == changed.startswith("console/")
+    assert ("console test" in calls) != ("console test controlNames" in calls)
     assert ("console test" in calls) != ("left out the console's unit tests" in result.stdout)
 
 

@@ -50,6 +50,8 @@ interface ActionProps<Value> {
   run: (reason: string) => Promise<Value>;
   /** The message that confirms success. */
   done: string | ((value: Value) => string);
+  /** Renders the server's refusal, for example with links. */
+  renderError?: (message: string) => ReactNode;
   /** The consequences of the change, and any further fields. */
   children?: ReactNode;
 }
@@ -106,7 +108,7 @@ export function ActionDialog<Value>(props: ActionProps<Value> & { onClose: () =>
           onChange={setReason}
           required={requiresReason}
         />
-        <ErrorNotice error={action.error} />
+        <ErrorNotice error={action.error} renderError={props.renderError} />
         <div className="row end">
           <Button onClick={onClose}>Cancel</Button>
           <Button

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { withControlNames } from "./controlNames";
+import { withControlNames, WORDING } from "./controlNames";
 
 const PRODUCT = new URL("../../../molecule/", import.meta.url);
 const SOURCES = [
@@ -18,16 +18,47 @@ const SOURCES = [
   "worker/write_order/write_guard.py",
 ].filter((path) => path.endsWith(".py"));
 const WITHOUT_CONTROL = /`molecule (singer install|standby status)`/;
+const FLAG_WITH_CONTROL =
+  /--(repeat|overwrite|dismiss|skip|merge|on-conflict|remove-needed)(?![\w-])/;
+/** Wordings that the server has dropped, but that stored errors or older sites still have. */
+const FORMER_MESSAGES: string[] = [];
+const ID = "e01hzzzzzzzzzzzzzzzzz";
 
-/** Return the strings of a Python file, with adjacent ones joined and a word for each placeholder. */
+/** Return the strings of a Python file, with adjacent ones joined and an ID for each placeholder. */
 function stringsOf(path: string): string[] {
   const code = readFileSync(new URL(path, PRODUCT), "utf8")
     .replace(/""".*?"""/gs, "")
+    .replace(/^ *#.*/gm, "")
     .replace(/"\n\s*f?"/g, "")
-    .replaceAll("{command}", "why")
-    .replace(/\{[^{}\n]*\}/g, "x");
-  return [...code.matchAll(/"([^"\n]*)"/g)].map(([, text]) => text!);
+    .replace(/\{(?!command\})[^{}\n]*\}/g, ID);
+  const literals = (text: string) => [...text.matchAll(/"([^"\n]*)"/g)].map(([, each]) => each!);
+  // Some messages take their command from a variable.
+  const commands = literals(/ command = (".*)/.exec(code)?.[1] ?? '"why"');
+  return literals(code).flatMap((text) =>
+    text.includes("{command}") ? commands.map((each) => text.replace("{command}", each)) : text,
+  );
 }
+
+const MESSAGES = readdirSync(PRODUCT, { recursive: true, encoding: "utf8" })
+  .filter((path) => path.endsWith(".py") && !/^(cli|chaos|wire)\b/.test(path))
+  .flatMap(stringsOf)
+  .filter((text) => text.includes(" "));
+
+test("every pattern rewords a message of the server", () => {
+  // If this fails, add a pattern for the new wording, and move the old one to FORMER_MESSAGES.
+  let texts = [...MESSAGES, ...FORMER_MESSAGES];
+  const unused = WORDING.filter(([pattern, next]) => {
+    const before = texts;
+    texts = before.map((text) => text.replace(pattern, next as string));
+    return texts.every((text, at) => text === before[at]);
+  });
+  expect(unused.map(([pattern]) => pattern.source)).toEqual([]);
+});
+
+test("no message of the server keeps a flag that has a control", () => {
+  const hasFlag = (text: string) => FLAG_WITH_CONTROL.test(text);
+  expect(MESSAGES.filter(hasFlag).map(withControlNames).filter(hasFlag)).toEqual([]);
+});
 
 test("the server's advice about failures and deployments names no command or flag", () => {
   const hasCommand = (text: string) => /--[a-z]|`(molecule|execution|deadletter) /.test(text);

@@ -19,7 +19,7 @@ const DISCARD = "“Discard these changes”";
 type Replacement = string | ((match: string, ...groups: string[]) => string);
 
 /** Deployments come first, because `--overwrite` means something else there. */
-const WORDING: [RegExp, Replacement][] = [
+export const WORDING: [RegExp, Replacement][] = [
   [/(the other changes with) --overwrite/g, `$1 ${DISCARD}`],
   [/`molecule export` (writes them to files, and) --overwrite/g, `“Export” $1 ${DISCARD}`],
   [/choose with --on-conflict mine or theirs, or for each .*/g, "choose a side for each"],
@@ -38,6 +38,9 @@ const WORDING: [RegExp, Replacement][] = [
   [/^e[0-9a-z]{20} (?=cannot be)/g, "this execution "],
   [/^dead letter \S+ cannot be redriven/g, "this dead letter cannot be sent again"],
   [/^dead letter \S+ (?=is a record)/g, "this "],
+  [/^dead letter \S+ (?=never reached)/g, "this dead letter "],
+  [/(?<=its execution) \S+(?= was purged)/g, ""],
+  [/(?<=rows it read): molecule execution resume/g, ", resume"],
   [/`molecule repair` (?=takes a safe way)/g, "“Repair these”, above the list, "],
   [
     /with `molecule repair --corrections` or `deadletter redrive`/g,

@@ -32,7 +32,14 @@ export function Notice({ tone = "info", title, action, children }: NoticeProps) 
   );
 }
 
-export function ErrorNotice({ error, retry }: { error: Error | null; retry?: () => unknown }) {
+interface ErrorProps {
+  error: Error | null;
+  retry?: () => unknown;
+  /** Renders the error's message, for example with links. */
+  renderError?: (message: string) => ReactNode;
+}
+
+export function ErrorNotice({ error, retry, renderError }: ErrorProps) {
   if (!error) return null;
   const results = hubFields(error).site_results;
   const action = retry && (
@@ -42,7 +49,8 @@ export function ErrorNotice({ error, retry }: { error: Error | null; retry?: () 
   );
   return (
     <Notice tone="danger" action={action}>
-      {withCode(withControlNames(error.message).replace(/^[a-z]+ /, capitalize))}
+      {renderError?.(error.message) ??
+        withCode(withControlNames(error.message).replace(/^[a-z]+ /, capitalize))}
       {results && (
         <ul aria-label="Result at each site">
           {results.map(({ site, outcome, error }) => (

@@ -13,10 +13,11 @@ import { executionHref } from "./links";
 
 const REDACTED = "[redacted: needs payload.read]";
 
-export function ExecutionLink({ id }: { id: string }) {
+/** Link to an execution. With a label, its ID is the tooltip. */
+export function ExecutionLink({ id, label }: { id: string; label?: string }) {
   return (
-    <Link href={executionHref(id)} className="mono">
-      {id}
+    <Link href={executionHref(id)} {...(label ? { title: id } : { className: "mono" })}>
+      {label ?? id}
     </Link>
   );
 }

@@ -1,10 +1,8 @@
 /** Show the server's plans, refusals and errors in the console's terms, with links in place of IDs. */
 
-import { Link } from "wouter";
 import { Prose } from "@/designer/forms/Hint";
-import { Guarded } from "@/pages/executions/cells";
+import { ExecutionLink, Guarded } from "@/pages/executions/cells";
 import { sentence } from "@/pages/executions/execution";
-import { executionHref } from "@/pages/executions/links";
 import { withControlNames } from "@/ui/controlNames";
 import { splitAtExecutions } from "./planWording";
 
@@ -17,9 +15,7 @@ interface Props {
 function Linked({ text, execution, as: Text }: Props & { as: typeof Prose | typeof Guarded }) {
   return splitAtExecutions(text, execution).map((part, at) =>
     part.execution ? (
-      <Link key={at} href={executionHref(part.execution)}>
-        {part.text}
-      </Link>
+      <ExecutionLink key={at} id={part.execution} label={part.text} />
     ) : (
       <Text key={at} text={part.text} />
     ),

@@ -7,7 +7,9 @@ import { useSteps } from "@/pages/executions/detail/reads";
 import type { Execution } from "@/pages/executions/execution";
 import { Button, Facts, JsonView, Loaded, Masked, Time } from "@/ui";
 import { plural } from "@/ui/format";
+import { ErrorText } from "./Advice";
 import styles from "./failures.module.css";
+import { recordOf } from "./planWording";
 import { readable } from "./readable";
 import { ResolveButton } from "./ResolveButton";
 
@@ -58,6 +60,9 @@ function Evidence({ execution, doubt }: Props) {
   ) : (
     "The step's verify has not established whether the request took effect."
   );
+  const record = recordOf(doubt, execution);
+  const identifier = (id: string) =>
+    isAlias(id, execution.site) ? <Guarded text={NOT_SHARED} /> : id && <code>{id}</code>;
   return (
     <div className={styles.evidence}>
       <div className="stack">
@@ -67,6 +72,7 @@ function Evidence({ execution, doubt }: Props) {
         </p>
         <Facts
           items={{
+            "Record (or first of a batch)": record && <Guarded text={record} />,
             Target: doubt.target && <Guarded text={doubt.target} />,
             "About to be sent at": <Time ms={doubt.sent_after_ms} exact />,
             "From node": sender && `${sender.node}, attempt ${sender.attempt}`,
@@ -75,16 +81,20 @@ function Evidence({ execution, doubt }: Props) {
         <div className={styles.wideFacts}>
           <Facts
             items={{
-              "Last error": error && <Guarded text={error} />,
+              "Last error": error && <ErrorText text={error} execution={execution.id} />,
               "What verify found": verify,
-              "Effect key": isAlias(doubt.effect_key, execution.site) ? (
-                <Guarded text={NOT_SHARED} />
-              ) : (
-                <code>{doubt.effect_key}</code>
-              ),
             }}
           />
         </div>
+        <details className={styles.wideFacts}>
+          <summary>Effect key and document ID</summary>
+          <Facts
+            items={{
+              "Effect key": identifier(doubt.effect_key),
+              "Document ID": identifier(doubt.document),
+            }}
+          />
+        </details>
         <div>
           <ResolveButton execution={execution} doubts={[doubt]} />
         </div>
@@ -102,7 +112,10 @@ function SentRequest({ execution, doubt }: Props) {
     <Loaded query={useRead("/executions/{execution}/in-doubt-request", target, READ_ONCE)}>
       {({ outcome, sent }) =>
         outcome === "found" ? (
-          <JsonView label={`Request ${doubt.effect_key}`} value={readable(sent)} />
+          <JsonView
+            label={`Request for ${recordOf(doubt, execution) || `step ${doubt.step}`}`}
+            value={readable(sent)}
+          />
         ) : (
           <p className="muted">
             The request is {outcome === "too_large" ? "too large to show" : "no longer stored"}.

@@ -76,6 +76,7 @@ export function RedriveDialog({ deadLetter, edit, onRedriven, onClose }: Props) 
         onRedriven();
         return redriven;
       }}
+      renderError={(text) => <Advice text={text} />}
       done={(redriven) => `Sent again as execution ${redriven.redriven_as}.`}
       onClose={onClose}
     >

@@ -1,11 +1,14 @@
 import { useState } from "react";
 import { request } from "@/api/client";
 import type { Schema } from "@/api/client";
+import { Guarded } from "@/pages/executions/cells";
 import { needs } from "@/pages/executions/execution";
 import type { Execution } from "@/pages/executions/execution";
 import { ActionDialog, Button, useNow } from "@/ui";
 import { formatDuration, plural } from "@/ui/format";
+import { Advice } from "./Advice";
 import styles from "./failures.module.css";
+import { recordOf } from "./planWording";
 
 const CHOICES = [
   {
@@ -64,6 +67,7 @@ function ResolveDialog({ execution, doubts, onClose }: Props & { onClose: () => 
   const waitMs = Math.max(...doubts.map((doubt) => doubt.answer_not_before_ms)) - useNow();
   const isVerifiable = doubts.every((doubt) => doubt.verifiable);
   const subject = doubts.length > 1 ? plural(doubts.length, "effect") : `step ${doubts[0]?.step}`;
+  const record = doubts.length === 1 && recordOf(doubts[0]!, execution);
   const answers = chosen && doubts.map((doubt) => ({ effect: doubt.effect_key, answer: chosen }));
   return (
     <ActionDialog
@@ -76,9 +80,15 @@ function ResolveDialog({ execution, doubts, onClose }: Props & { onClose: () => 
           body: { answers, reason },
         })
       }
+      renderError={(text) => <Advice text={text} execution={execution.id} />}
       done={`Your answer for ${subject} was recorded.`}
       onClose={onClose}
     >
+      {record && (
+        <p>
+          Record (or first of a batch): <Guarded text={record} />
+        </p>
+      )}
       <fieldset className={styles.choices}>
         <legend>Look the request up in the target system. What did you find?</legend>
         {CHOICES.filter(({ answer }) => answer !== "ask" || isVerifiable).map((choice) => {

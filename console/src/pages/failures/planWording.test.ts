@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { placeOf, planLines, splitAtExecutions } from "./planWording";
+import { placeOf, planLines, recordOf, splitAtExecutions } from "./planWording";
 
 const ID = "e01hzzzzzzzzzzzzzzzzz";
 const ASK = "2 for a person to decide. For dead letter 138.0, it may repeat";
@@ -32,6 +32,17 @@ test.each([
   ],
   [`the child execution ${ID} failed`, "the child [execution] failed"],
   [`first repair ${ID}`, "first repair [the other execution]"],
+  [
+    `its key 7 is held by ${ID}, which is HELD`,
+    "its key 7 is held by [another execution], which is HELD",
+  ],
+  [`accepted from execution:${ID}`, "accepted from [another execution]"],
+  [`children: ${ID}~1 is PENDING`, "children: [another execution] is PENDING"],
+  [
+    `${ID}~1 is a child execution: retry its parent ${ID}, which retries all`,
+    "[Another execution] is a child execution: retry its parent [execution], which retries all",
+  ],
+  [`it was sent as ${ID}/pay/0`, `it was sent as ${ID}/pay/0`],
   [`the value ${ID} is wrong`, `the value ${ID} is wrong`],
 ])("%s", (message, expected) => {
   const parts = splitAtExecutions(message);
@@ -42,6 +53,25 @@ test.each([
 
 test("the execution that a message is about is not called another", () => {
   expect(splitAtExecutions(`execution ${ID} is running`, ID)[1]!.text).toBe("this execution");
+});
+
+test("a link to a child execution has the child's whole ID", () => {
+  expect(splitAtExecutions(`execution ${ID}~12 failed.`)[1]!.execution).toBe(`${ID}~12`);
+});
+
+test.each([
+  ["0", `${ID}/pay/0`, "order: 7"],
+  ["0.0", `${ID}/pay/0.0`, "item 1 of its list"],
+  ["138.0", `${ID}/pay/138.0`, "item 139 of its list"],
+  ["0~12~34.2.0.4", `${ID}/pay/0~12~34.2.0.4`, "item 5 of item 3 of its list"],
+  ["0.3.all:orders", `${ID}/pay/0.3.all:orders`, ""],
+  ["0.3", "INV-9", "key INV-9"],
+  ["0.3", "[redacted: needs payload.read]", "item 4 of its list"],
+  ["0.3", "withheld-1a2b", "item 4 of its list"],
+  ["withheld-3c4d", "withheld-1a2b", ""],
+])("the document %j with the effect key %j is %j", (document, key, expected) => {
+  const execution = { track: { order: "7" }, site: "lyon" };
+  expect(recordOf({ document, effect_key: key }, execution)).toBe(expected);
 });
 
 test.each([

@@ -2,6 +2,7 @@ import { Link } from "wouter";
 import type { Schema } from "@/api/client";
 import { ErrorText } from "@/pages/failures/Advice";
 import { NextStep } from "@/pages/failures/NextStep";
+import { recordOf } from "@/pages/failures/planWording";
 import { ErrorNotice, LinkButton, Notice } from "@/ui";
 import { withControlNames } from "@/ui/controlNames";
 import { formatInstant, plural } from "@/ui/format";
@@ -103,7 +104,7 @@ export function Explanation({ execution }: { execution: Execution }) {
       )}
       {shown.map((answer, index) => (
         <p key={index}>
-          <AnswerText answer={answer} />
+          <AnswerText {...{ answer, execution }} />
         </p>
       ))}
       {why.data?.next_step && <NextStep step={why.data.next_step} failure={execution} />}
@@ -114,7 +115,7 @@ export function Explanation({ execution }: { execution: Execution }) {
           <ol>
             {answers.map((answer, index) => (
               <li key={index}>
-                <AnswerText answer={answer} />
+                <AnswerText {...{ answer, execution }} />
               </li>
             ))}
           </ol>
@@ -125,19 +126,27 @@ export function Explanation({ execution }: { execution: Execution }) {
   );
 }
 
-function AnswerText({ answer }: { answer: Answer }) {
+function AnswerText({ answer, execution }: { answer: Answer; execution: Execution }) {
   const report = answer.facts.postmortem;
+  const doubt = execution.doubts.find((each) => each.effect_key === answer.facts.effect_key);
+  const record = doubt && recordOf(doubt, execution);
   const text = withControlNames(answer.text.replace(COMMAND, ""))
+    .replace(/(?<=may have sent )document \S+/, () =>
+      record ? `the request for ${record}` : "a request",
+    )
     .replace(/^waiting: |; failover report \S+$/g, "")
     .replace(/ \((fencing token|life) \w+\)/g, "")
     .replace(INSTANT, (instant) => formatInstant(Date.parse(instant) || 0));
   const subject = ["here", "moved"].includes(answer.question) && /^(is|was|moved) /.test(text);
   return (
-    <>
-      <Guarded text={text.endsWith("]") ? text : sentence(subject ? `it ${text}` : text)} />{" "}
+    <span title={doubt?.effect_key}>
+      <ErrorText
+        text={text.endsWith("]") ? text : sentence(subject ? `it ${text}` : text)}
+        execution={execution.id}
+      />{" "}
       {typeof report === "string" && (
         <Link href={`/cluster/reports/${encodeURIComponent(report)}`}>Failover report</Link>
       )}
-    </>
+    </span>
   );
 }

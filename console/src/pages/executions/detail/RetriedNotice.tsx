@@ -16,7 +16,7 @@ export function RetriedNotice({ execution }: { execution: Execution }) {
     <Notice title={repaired ? "This failure is closed" : "This execution was retried"}>
       {successor && (
         <p>
-          Taken over by <ExecutionLink id={successor} />
+          Taken over by <ExecutionLink id={successor} label="a later execution" />
         </p>
       )}
       {repaired && !successor && (
@@ -24,8 +24,8 @@ export function RetriedNotice({ execution }: { execution: Execution }) {
       )}
       {retry && (
         <p>
-          Latest retry: <ExecutionLink id={retry.id} /> <StateBadge state={retry.state} />, accepted{" "}
-          <Time ms={retry.accepted_at_ms} />
+          Latest retry: <ExecutionLink id={retry.id} label="another execution" />{" "}
+          <StateBadge state={retry.state} />, accepted <Time ms={retry.accepted_at_ms} />
         </p>
       )}
     </Notice>

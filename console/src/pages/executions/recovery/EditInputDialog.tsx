@@ -45,6 +45,7 @@ export default function EditInputDialog({ execution, onClose }: RecoveryProps) {
         (warnings.length > 0 && !consent.repeat && !consent.overwrite)
       }
       run={retry}
+      renderError={(text) => <Advice text={text} execution={execution.id} />}
       done="Started a new execution."
       onClose={onClose}
     >
@@ -76,7 +77,7 @@ export default function EditInputDialog({ execution, onClose }: RecoveryProps) {
       {warnings.length > 0 && (
         <>
           <Notice tone="danger" title="Check before you retry">
-            {warnings.map(sentence).join("\n")}
+            <Advice text={warnings.map(sentence).join("\n")} execution={execution.id} />
           </Notice>
           <Consents value={consent} onChange={setConsent} />
         </>

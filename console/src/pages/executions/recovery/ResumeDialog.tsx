@@ -43,6 +43,7 @@ export function ResumeDialog(props: RecoveryProps) {
       title={TITLE}
       isBlocked={!plan.data}
       run={resume}
+      renderError={(text) => <Advice text={text} execution={execution.id} />}
       done="Resumed as a new execution."
       onClose={onClose}
     >

@@ -1,6 +1,7 @@
 import { useState } from "react";
 import { useLocation } from "wouter";
 import { request } from "@/api/client";
+import { Advice } from "@/pages/failures/Advice";
 import { Consents } from "@/pages/failures/Consents";
 import type { Consent } from "@/pages/failures/Consents";
 import { ActionDialog, Button, Loaded, Notice } from "@/ui";
@@ -36,6 +37,7 @@ export function RetryDialog({ execution, onSwitch, onClose }: RecoveryProps) {
       title="Retry this execution?"
       isBlocked={repeats.isPending || isCompensated}
       run={retry}
+      renderError={(text) => <Advice text={text} execution={execution.id} />}
       done="Opened the execution that took over."
       onClose={onClose}
     >
