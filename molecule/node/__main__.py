@@ -72,7 +72,7 @@ def _die_with_parent(supervisor: int) -> None:
         sys.exit(1)
 
 
-async def _run(config: NodeConfig, launch: LaunchParameters) -> int:
+async def _run(config: NodeConfig, launch: LaunchParameters, upkeep: heap_upkeep.HeapUpkeep) -> int:
     exit_request = _ExitRequest()
     loop = asyncio.get_running_loop()
     loop.add_signal_handler(signal.SIGTERM, exit_request.terminate)
@@ -108,6 +108,7 @@ async def _run(config: NodeConfig, launch: LaunchParameters) -> int:
             on_refused=exit_request.needs_operator,
             on_restart=exit_request.restart,
         )
+        upkeep.leads_others = runtime.leads_others
         return await _serve(runtime, exit_request, drain_requested)
     finally:
         try:
@@ -177,8 +178,9 @@ def main() -> int:
     # Millions of small objects live as long as their executions. Scanning them all for cycles would
     # stall the event loop that runs Raft.
     gc.set_threshold(10_000, 5, 2_000)
+    upkeep = heap_upkeep.HeapUpkeep()
     try:
-        return uvloop.run(heap_upkeep.during(_run(config, launch)))
+        return uvloop.run(heap_upkeep.during(_run(config, launch, upkeep), upkeep))
     # logged by the exit policy
     except (Exception, BaseExceptionGroup, BrokenInvariant) as error:  # noqa: BLE001
         return EXIT_CONFIG if exit_policy.needs_operator(config.id, error) else 1

@@ -610,6 +610,10 @@ class Runtime:
 
     # ---- callbacks between the components
 
+    def leads_others(self) -> bool:
+        """Return whether this node is the leader of several voters."""
+        return self._driver.is_leader and len(self._driver.configuration.voters) > 1
+
     def _leader_id(self) -> str | None:
         return self._driver.leader_id
 

@@ -7,8 +7,9 @@ client, would stay until then. The allocator also keeps the pages of every past 
 
 import asyncio
 import gc
+import random
 import sys
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from typing import Final, TypeVar
 
 from molecule.support import kernel_calls
@@ -18,6 +19,10 @@ _GROWTH_BLOCKS: Final = 10_000
 """The growth that starts a full collection, about one megabyte."""
 _BLOCKS_MAX: Final = 1_500_000
 """Scanning more would stall the event loop, so the collection waits until a backlog has drained."""
+_LEADER_BLOCKS_MAX: Final = 300_000
+"""The followers start an election after 300 ms of silence. On a busy 2 GHz core, scanning
+`_BLOCKS_MAX` takes longer than that.
+"""
 _Result = TypeVar("_Result")
 
 
@@ -26,28 +31,32 @@ class HeapUpkeep:
 
     def __init__(self) -> None:
         self._initial = self._lowest = sys.getallocatedblocks()
+        self.leads_others: Callable[[], bool] = lambda: False
+        """Returns whether other voters depend on this process's keep-alives."""
 
     def release_unused(self) -> None:
         """Free unreachable objects if that is due, and return free pages to the system."""
         blocks = sys.getallocatedblocks()
         self._lowest = min(self._lowest, blocks)
-        if self._lowest + _GROWTH_BLOCKS <= blocks <= self._initial + _BLOCKS_MAX:
+        blocks_max = _LEADER_BLOCKS_MAX if self.leads_others() else _BLOCKS_MAX
+        if self._lowest + _GROWTH_BLOCKS <= blocks <= self._initial + blocks_max:
             gc.collect()
             self._lowest = sys.getallocatedblocks()
         kernel_calls.release_free_memory()
 
 
-async def during(main: Awaitable[_Result]) -> _Result:
+async def during(main: Awaitable[_Result], upkeep: HeapUpkeep | None = None) -> _Result:
     """Await a process's main function, and release unused memory once a minute meanwhile."""
-    loop, upkeep = asyncio.get_running_loop(), HeapUpkeep()
+    loop, release_unused = asyncio.get_running_loop(), (upkeep or HeapUpkeep()).release_unused
     timer: asyncio.TimerHandle
 
     def release() -> None:
         nonlocal timer
         timer = loop.call_later(_INTERVAL_S, release)
-        upkeep.release_unused()
+        release_unused()
 
-    timer = loop.call_later(_INTERVAL_S, release)
+    # A leader steps down if its followers stall together, as they would after a common start.
+    timer = loop.call_later(_INTERVAL_S * random.uniform(0.5, 1), release)  # noqa: S311
     try:
         return await main
     finally:

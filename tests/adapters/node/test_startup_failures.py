@@ -22,7 +22,7 @@ async def asked_meanwhile(config):
 node.open_data = asked_meanwhile
 launch = LaunchParameters(life="1", socket_path=Path(), secret="", control_fd=-1)
 config = NodeConfig.model_validate_json(os.environ["MOLECULE_NODE_CONFIG"])
-asyncio.run(node._run(config, launch))
+asyncio.run(node._run(config, launch, node.heap_upkeep.HeapUpkeep()))
 """
 FAILING = """
 import errno

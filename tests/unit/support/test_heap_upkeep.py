@@ -24,3 +24,17 @@ def test_a_collection_follows_growth_unless_the_heap_is_too_large(monkeypatch, s
         assert (garbage() is None) == is_freed
     finally:
         gc.enable()
+
+
+def test_a_leader_postpones_a_collection_that_would_cause_an_election(monkeypatch):
+    monkeypatch.setattr(heap_upkeep, "_LEADER_BLOCKS_MAX", 20_000)
+    gc.disable()
+    try:
+        upkeep = heap_upkeep.HeapUpkeep()
+        garbage = weakref.ref(Cycle(60_000))
+        for is_leader in (True, False):
+            upkeep.leads_others = is_leader.__bool__
+            upkeep.release_unused()
+            assert (garbage() is not None) == is_leader
+    finally:
+        gc.enable()
