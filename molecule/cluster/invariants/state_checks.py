@@ -18,6 +18,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.records import retention_policy
 from molecule.cluster.state.records.quota import Usage
+from molecule.cluster.state.records.write_log import WriteLog
 from molecule.cluster.views import core_views
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import Digest
@@ -45,6 +46,7 @@ def violations(state: ClusterState) -> list[str]:
         *_check_members(state),
         *_check_tables(state),
         *_check_claims(state),
+        *_check_write_claims(state),
         *_check_children(state),
         *_check_credentials(state),
         *queue_checks.violations(state),
@@ -421,6 +423,16 @@ def _check_tables(state: ClusterState) -> Iterator[str]:
         count[name.environment] += sum(row.size_bytes(key) for key, row in table.rows.items())
     if +count != state.tables_bytes:
         yield f"bytes of tables: counted {state.tables_bytes}, recounted {count}"
+
+
+def _check_write_claims(state: ClusterState) -> Iterator[str]:
+    """Check that each write log's index of claimed records matches its writers."""
+    for name, log in state.write_logs.items():
+        rebuilt = WriteLog()
+        for execution, writer in log.writers.items():
+            rebuilt.add_writer(execution, writer)
+        if rebuilt.claimed != log.claimed:
+            yield f"the claimed records of {name} do not match its writers"
 
 
 def _check_children(state: ClusterState) -> Iterator[str]:

@@ -36,25 +36,20 @@ def encode(state: ClusterState, key: str) -> bytes | None:
 def restore(state: ClusterState, key: str, value: bytes) -> None:
     """Load a process's log from its row."""
     row = WriteLogRow.FromString(value)
-    writers = {
-        ExecutionId(one.execution): Writer(
-            one.is_exclusive,
-            (one.checkpoint_ms, one.checkpoint_serial),
-            one.last_claim,
-            {claim.number: claim for claim in one.claims},
-        )
-        for one in row.writers
-    }
-    state.write_logs[_name(key)] = WriteLog(
+    log = state.write_logs[_name(key)] = WriteLog(
         row.first_page,
         row.last_page,
         row.size_bytes,
         (row.newest_ms, row.newest_serial),
         row.open_failures,
         row.failed_at_ms,
-        writers,
-        (row.unlisted_ms, row.unlisted_serial),
+        unlisted=(row.unlisted_ms, row.unlisted_serial),
     )
+    for one in row.writers:
+        claims = {claim.number: claim for claim in one.claims}
+        checkpoint = (one.checkpoint_ms, one.checkpoint_serial)
+        writer = Writer(one.is_exclusive, checkpoint, one.last_claim, claims)
+        log.add_writer(ExecutionId(one.execution), writer)
 
 
 def _name(key: str) -> DeploymentName:

@@ -84,23 +84,26 @@ def status(state: ClusterState) -> dict[str, Any]:
     }
 
 
-def conservation(state: ClusterState) -> dict[str, int]:
+def conservation(state: ClusterState, *, reads_states: bool = True) -> dict[str, int]:
     """Return both sides of `accepted = completed + failed + cancelled + active + parked`.
 
     The totals are maintained by state transitions; active and parked are recounted from the table.
+    Without `reads_states`, only their sum comes from the table, so a backlog costs no time.
     """
-    # Count in one pass of C code, because this runs on the event loop and the backlog may be large.
-    states = Counter(map(attrgetter("state"), state.executions.values()))
-    recounted = {
-        "active": sum(states[name] for name in ACTIVE),
-        "parked": sum(states[name] for name in PARKED),
-    }
+    if reads_states:
+        # Count in one pass of C code, because this runs on the event loop.
+        states = Counter(map(attrgetter("state"), state.executions.values()))
+        active, parked = (sum(states[name] for name in group) for group in (ACTIVE, PARKED))
+    else:
+        parked = sum(state.counts[name] for name in PARKED)
+        active = len(state.executions) - parked
     return {
         "accepted": state.totals["accepted"],
         "completed": state.counts[ExecutionState.COMPLETED],
         "failed": state.counts[ExecutionState.FAILED],
         "cancelled": state.counts[ExecutionState.CANCELLED],
-        **recounted,
+        "active": active,
+        "parked": parked,
     }
 
 

@@ -1,5 +1,6 @@
 """Query the status of the cluster and its nodes."""
 
+import asyncio
 from collections import Counter
 from collections.abc import Callable, Mapping
 from operator import attrgetter
@@ -15,7 +16,7 @@ from molecule.model.errors import NotFound
 from molecule.model.naming.ids import NodeId
 from molecule.model.operations.cluster import GET_CLUSTER
 from molecule.model.operations.nodes import GET_NODE, LIST_NODES
-from molecule.model.runtime.execution_states import TERMINAL
+from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.model.runtime.trigger_offsets import receipts_group
 from molecule.node.access import visibility
 from molecule.node.operation_handlers import View, handles_read
@@ -23,6 +24,8 @@ from molecule.node.queries.alerts import visible_alerts
 from molecule.scheduler.explanations import restart_safety
 
 _STALE: Final = "unknown, because the responding node's state is out of date"
+_GROUP: Final = attrgetter("environment", "process", "state")
+_SLICE: Final = 10_000
 
 
 class ClusterQueries:
@@ -44,6 +47,7 @@ class ClusterQueries:
     @handles_read(GET_CLUSTER)
     async def _cluster(self, _name: str, _query: Mapping[str, str]) -> View:
         state = self._state()
+        counts = await _visible_counts(state) if visibility.is_limited() else _counts(state)
         members = self._members()
         voters = members["voters"]
         spare, because = restart_safety.failure_tolerance(state, voters)
@@ -64,7 +68,7 @@ class ClusterQueries:
             "may_lose_because": because,
             "maintenance": override_views.maintenance_view(state),
             "nodes": self._all_nodes(),
-            **(_visible_counts(state) if visibility.is_limited() else _counts(state)),
+            **counts,
             "alerts": visible_alerts(state, include_resolved=False),
             "held_processes": sum(
                 deployment.held is not None and visibility.includes(*name)
@@ -128,7 +132,7 @@ def cluster_role(config: NodeConfig, state: ClusterState) -> str:
 
 
 def _counts(state: ClusterState) -> View:
-    sides = core_views.conservation(state)
+    sides = core_views.conservation(state, reads_states=False)
     return {
         "counts": {name.value: count for name, count in state.counts.items()},
         "totals": dict(state.totals),
@@ -138,12 +142,16 @@ def _counts(state: ClusterState) -> View:
     }
 
 
-def _visible_counts(state: ClusterState) -> View:
+async def _visible_counts(state: ClusterState) -> View:
     """Count the visible unfinished executions. Totals exist only for the whole cluster."""
     counts = {name.value: 0 for name in state.counts if name not in TERMINAL}
-    groups = Counter(map(attrgetter("environment", "process", "state"), state.executions.values()))
+    executions, groups = list(state.executions.values()), Counter[tuple[str, str, ExecutionState]]()
+    for start in range(0, len(executions), _SLICE):
+        if start:
+            await asyncio.sleep(0)
+        groups.update(map(_GROUP, executions[start : start + _SLICE]))
     for (environment, process, name), count in groups.items():
-        if visibility.includes(environment, process):
+        if name not in TERMINAL and visibility.includes(environment, process):
             counts[name.value] += count
     return {
         "counts": counts,

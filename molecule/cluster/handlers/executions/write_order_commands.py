@@ -37,14 +37,14 @@ def claim_writes(state: ClusterState, command: wire.ClaimWrites, changes: Change
         is_alone = writers.is_uncontested(state, log, execution)
         return Applied(0, {"answer": GRANTED if is_alone else BUSY})
     if writer.is_exclusive:
-        writer.is_exclusive = False
+        log.end_exclusive(writer)
         for entry in command.in_flight:
-            writer.claims[entry.number] = writers.stamped(state, execution, entry)
+            log.add_claim(writer, entry.number, writers.stamped(state, execution, entry))
     number = command.claim.number
     # A delayed copy of the command must not lock the records of a request that has ended.
     if number > writer.last_claim and not _is_locked(state, log, execution, command.claim):
         writer.last_claim = number
-        writer.claims[number] = writers.stamped(state, execution, command.claim)
+        log.add_claim(writer, number, writers.stamped(state, execution, command.claim))
     if number not in writer.claims:
         return Applied(0, {"answer": BUSY})
     answer = _newer_entries(state, log, execution, command, writer.claims[number])
@@ -56,6 +56,9 @@ def claim_writes(state: ClusterState, command: wire.ClaimWrites, changes: Change
 def _is_locked(
     state: ClusterState, log: WriteLog, execution: Execution, claim: wire.WriteEntry
 ) -> bool:
+    # While a backlog drains, every slot has a claim, typically of one record.
+    if log.is_free(claim.records):
+        return False
     wanted: frozenset[bytes] = frozenset()
     for name, other in log.writers.items():
         if name == execution.id:
@@ -67,7 +70,6 @@ def _is_locked(
                 continue
             wanted = wanted or frozenset(split_digests(claim.records))
             records = held.records
-            # While a backlog drains, every slot has a claim, typically of one record.
             if wanted and len(records) == DIGEST_BYTES and records not in wanted:
                 continue
             if not (wanted and records and wanted.isdisjoint(split_digests(records))):

@@ -103,7 +103,7 @@ def on_assigned(state: ClusterState, execution: Execution, changes: Changes) -> 
     is_newest = age_of(state, execution)[:2] > log.newest
     is_first = execution.attempts == 1 and not execution.origin
     is_exclusive = is_first and is_newest and is_uncontested(state, log, execution)
-    log.writers[execution.id] = Writer(is_exclusive, _now(state))
+    log.add_writer(execution.id, Writer(is_exclusive, _now(state)))
     touch(name, changes)
 
 
@@ -152,7 +152,7 @@ def writer_of(
     log = state.write_logs.get(name) or state.write_logs.setdefault(name, WriteLog())
     if execution.id not in log.writers:
         assigned = (execution.changed_at_ms, execution.accepted_serial)
-        log.writers[execution.id] = Writer(is_exclusive=False, checkpoint=assigned)
+        log.add_writer(execution.id, Writer(is_exclusive=False, checkpoint=assigned))
     return log, log.writers[execution.id]
 
 
@@ -165,7 +165,7 @@ def apply_report(
     for entry in report.unclaimed:
         pages.append(state, name, log, stamped(state, execution, entry))
     for ended in report.ended:
-        if (claim := writer.claims.pop(ended.number, None)) is not None:
+        if (claim := log.remove_claim(writer, ended.number)) is not None:
             claim.outcome = ended.outcome
             pages.append(state, name, log, claim)
     if report.has_read:
@@ -195,7 +195,7 @@ def on_attempt_ended(state: ClusterState, execution: Execution, changes: Changes
     """Release the attempt's claims, and log that their requests may have been performed."""
     name = (execution.environment, execution.process)
     log = state.write_logs.get(name)
-    if log is not None and (writer := log.writers.pop(execution.id, None)) is not None:
+    if log is not None and (writer := log.remove_writer(execution.id)) is not None:
         touch(name, changes)
         for number in sorted(writer.claims):
             pages.append(state, name, log, writer.claims[number])
