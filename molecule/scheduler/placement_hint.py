@@ -42,12 +42,7 @@ def choose(
     if version is None:
         return None
     candidates: list[tuple[int, int, float, bool, NodeId, Node]] = []
-    held_of_process = (
-        node_selection.executions_per_node(state, process) if version.spread else Counter[NodeId]()
-    )
-    in_zone = Counter[str]()
-    for node_id, count in held_of_process.items():
-        in_zone[state.nodes[node_id].zone] += count
+    colocated = _colocated(state, process, version.spread) if version.spread else {}
     for node in state.nodes.values():
         held = len(node.held) + reserved.get(node.id, 0)
         if node.id in avoid or not node.is_schedulable or held >= node.slots:
@@ -55,12 +50,11 @@ def choose(
         if placement.avoided_connection(state, command.environment, version, node):
             continue
         if placement.fits(state, command.environment, version, node):
-            colocated = in_zone[node.zone] if version.spread == "zone" else held_of_process[node.id]
             load = held / node.slots
             candidates.append(
                 (
                     -node_selection.preferred_label_count(version, node),
-                    colocated,
+                    colocated.get(node.id, 0),
                     load,
                     node.id != near,
                     node.id,
@@ -73,3 +67,14 @@ def choose(
     if placement.immediate_start_blocker(state, version, command, best):
         return None
     return wire.PlacementHint(node=best.id, incarnation=best.incarnation)
+
+
+def _colocated(state: ClusterState, process: ProcessName, spread: str) -> Mapping[NodeId, int]:
+    """Return how many executions of the process each node, or its zone, already has."""
+    held = node_selection.executions_per_node(state, process)
+    if spread != "zone":
+        return held
+    in_zone = Counter[str]()
+    for node_id, count in held.items():
+        in_zone[state.nodes[node_id].zone] += count
+    return {node.id: in_zone[node.zone] for node in state.nodes.values()}
