@@ -114,9 +114,9 @@
     sent: {write: [[{id: 1, region: north}, {id: 3, region: north}], [{id: 2, region: south}]]}
 - name: writes XML
   snippet: name
-  edits: {"format: csv": "format: xml, layout: {record: orders/order}"}
+  edits: {"format: csv": "format: xml, layout: {record: orders/order, order: {order: [region, id]}}"}
   input: [{id: 2, region: south}]
-  expect: {sent: {write: [<orders><order><id>2</id><region>south</region></order></orders>]}}
+  expect: {sent: {write: [<orders><order><region>south</region><id>2</id></order></orders>]}}
 - name: pays once and sets a refusal aside
   snippet: pay
   input: [{number: A-1, amount: 5}, {number: A-2, amount: 6}, {number: A-1, amount: 5}]
@@ -141,6 +141,11 @@
   input: [{id: 1}, {id: 2}, {id: 3}]
   answers: {send: {status: 200}}
   expect: {sent: {send: [{items: [{id: 1}, {id: 2}]}, {items: [{id: 3}]}]}}
+- name: records a refused document and sends the others
+  snippet: sending
+  input: [{id: 1}, {id: 2}, {id: 3}]
+  answers: {put: [{status: 200}, {status: 422}, {status: 200}]}
+  expect: {sent: {put: [{id: 1}, {id: 3}], note: [{id: 2, code: http_422}]}}
 - name: responds with a list
   snippet: all
   input: [{id: 1}]

@@ -23,7 +23,7 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
         if step.path not in source.unrepeatable or any(map(step_roles.combines, earlier)):
             continue
         what, hint = (
-            f"step {source.step} can read a record again after this step has sent it",
+            f"the step {source.step!r} can read a record again after this step has sent it",
             _HINT,
         )
         if any(map(step_roles.has_cursor, earlier)):

@@ -29,7 +29,7 @@ def findings(*steps):
         ([post(more="once_per: {a: id, b: n}")], "exactly one name"),
         ([post(more="once_for: 1d")], "requires `once_per`"),
         ([post(more=f"{KEY}, effect: idempotent")], "requires effect once"),
-        ([READ, post(), MARK], "step read can read a record again"),
+        ([READ, post(), MARK], "the step 'read' can read a record again"),
         ([READ[:-1] + ", cursor: n}", post()], "a cursor outputs its last rows again"),
     ],
 )
