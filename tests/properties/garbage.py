@@ -84,5 +84,9 @@ def _value(field: Any, chance: random.Random) -> Any:
             return chance.choice(_INT32)
         case FieldDescriptor.TYPE_UINT32:
             return chance.choice(_UINT32)
+        case FieldDescriptor.TYPE_UINT64:
+            return chance.choice((*_UINT32, 2**64 - 1))
+        case FieldDescriptor.TYPE_ENUM:
+            return chance.choice(_INT32)
         case _:
             return chance.choice(_INT64)
