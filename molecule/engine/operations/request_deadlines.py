@@ -29,21 +29,20 @@ def timeout_ms(run: Run, frame: Effects, request: Request | None = None) -> int:
     """Return the timeout of `request`, or else of the current request."""
     single_ms = frame.node.timeout_ms or run.limits.step_timeout_ms
     base_ms = joint_writes.scaled_timeout_ms(frame, single_ms) if frame.joint else single_ms
-    return base_ms + _upload_ms(run, frame, request or frame.request)
+    return base_ms + _upload_ms(frame, request or frame.request)
 
 
-def _upload_ms(run: Run, frame: Effects, request: Request | None) -> int:
+def _upload_ms(frame: Effects, request: Request | None) -> int:
     """Return the extra time for an upload whose timeout cannot start again as it makes progress.
 
-    An intent or a concurrency slot must tell the cluster in advance when the call will have ended.
+    An intent must tell the cluster in advance when the call will have ended.
     """
     node, body = frame.node, request.body if request else None
-    if not (node.capabilities.transfers and node.has_default_timeout and type(body) is dict):
+    is_transfer = node.capabilities.transfers and node.has_default_timeout
+    if not (node.effect is Effect.ONCE and is_transfer and type(body) is dict):
         return 0
     upload_ms = _size_bytes(body.get("content")) // _UPLOAD_BYTES_PER_S * 1_000
-    if upload_ms and (node.effect is Effect.ONCE or any(one.at_once for one in _gates(run, frame))):
-        return min(upload_ms, _UPLOAD_MS_MAX)
-    return 0
+    return min(upload_ms, _UPLOAD_MS_MAX)
 
 
 def _size_bytes(content: object) -> int:

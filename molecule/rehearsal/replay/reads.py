@@ -158,7 +158,7 @@ class SharedReads:
         reading = None
         if reads_batches(item):
             redactors = opened.redactors_of(step)
-            reading = ListReading(lists.store, redactors, lambda *_: None, is_rolling=False)
+            reading = ListReading(lists.store, redactors, lambda *_: None)
         timeout_s = item.timeout_ms / 1_000
         # Without `exchange_baseline` and `cluster`, an operation cannot move its cursor.
         call = CallContext(

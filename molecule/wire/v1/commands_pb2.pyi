@@ -4739,7 +4739,9 @@ class TakePlace(_message.Message):
     under_way_ms: _builtins.int
     """After this time plus one lease, the request cannot be in flight."""
     gives: _builtins.int
-    """Number of a slot with the same token to release at the same time; 0: none."""
+    """Number of a slot with the same token to release at the same time; 0: none. From rules version
+    11, a value equal to `number` extends that slot instead.
+    """
     def __init__(
         self,
         *,

@@ -11,6 +11,7 @@ import contextlib
 from collections import defaultdict, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Final
 
 from molecule.config import Limits
@@ -23,6 +24,7 @@ from molecule.model.settings.connection_gate_policy import GatePolicy
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.connection_gates import Answered, NotSent, Permit, PermitExpired, Send
+from molecule.worker.attempts.slot_extension import ExtensibleSlot
 from molecule.worker.node_client import kernel_lease
 from molecule.worker.node_client.assignment_client import AssignmentClient
 from molecule.worker.node_client.kernel_lease import Fenced
@@ -32,6 +34,7 @@ _GATE_WAITS: Final = 2
 connection gate's permit. Each may take `gate_wait_ms_max`. If they take longer, the slot is
 acquired again.
 """
+_EXTENSION_RULES: Final = 11
 
 
 def under_way_ms(leaves_ms: int, timeout_ms: int, *, settle_ms: int) -> int:
@@ -103,8 +106,13 @@ class ConcurrencySlots:
                 return RequestHeld(item.call, now_ms(), slot, gate.connection)
             queue = self._queues[gate.connection]
             queue.in_flight += 1
+            until_us = requested_us + self._wait_ms * _GATE_WAITS * 1_000
             try:
-                event = await send(Permit(requested_us + self._wait_ms * _GATE_WAITS * 1_000))
+                if self._order.rules >= _EXTENSION_RULES:
+                    held = ExtensibleSlot(until_us, partial(self._extend, item, gate, slot))
+                    event = await held.hold(send(Permit(until_us, (held,))))
+                else:
+                    event = await send(Permit(until_us))
             except PermitExpired:
                 await self._pass_or_release(queue, gate, slot)
                 continue
@@ -116,9 +124,12 @@ class ConcurrencySlots:
     ) -> int | WaitReason:
         """Return the number of an acquired slot, or the reason why none is available."""
         queue, inherited = self._queues[gate.connection], 0
+        leaves_ms = self._wait_ms * _GATE_WAITS
         while True:
             self._number += 1
-            command = self._acquire_command(item, gate, number=self._number, gives=inherited)
+            command = self._take_command(
+                item, gate, leaves_ms, number=self._number, gives=inherited
+            )
             try:
                 async with asyncio.timeout_at(until_s):
                     outcome = await self._assignment.ask(c.Command(version=1, take_place=command))
@@ -138,10 +149,17 @@ class ConcurrencySlots:
             if not inherited:
                 return _REASONS.get(outcome.code, WaitReason.AT_ONCE)
 
-    def _acquire_command(
-        self, item: PerformRequest, gate: GatePolicy, *, number: int, gives: int
+    async def _extend(self, item: PerformRequest, gate: GatePolicy, number: int) -> int:
+        """Extend a slot. Return the last moment at which a timeout may start, or 0 if refused."""
+        requested_us = kernel_lease.boottime_us()
+        leaves_ms = max(self._wait_ms * _GATE_WAITS, item.timeout_ms // 2)
+        command = self._take_command(item, gate, leaves_ms, number=number, gives=number)
+        outcome = await self._assignment.ask(c.Command(version=1, take_place=command))
+        return requested_us + leaves_ms * 1_000 if outcome.applied else 0
+
+    def _take_command(
+        self, item: PerformRequest, gate: GatePolicy, leaves_ms: int, *, number: int, gives: int
     ) -> c.TakePlace:
-        leaves_ms = self._wait_ms * _GATE_WAITS
         return c.TakePlace(
             environment=self._order.environment,
             connection=gate.connection,

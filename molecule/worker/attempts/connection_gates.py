@@ -27,6 +27,7 @@ from molecule.model.effect import Effect, ErrorClass
 from molecule.model.runtime.execution_states import WaitReason
 from molecule.model.settings.connection_gate_policy import GatePolicy
 from molecule.wire.v1 import worker_pb2 as w
+from molecule.worker.attempts.slot_extension import ExtensibleSlot
 from molecule.worker.node_client import kernel_lease
 from molecule.worker.node_client.assignment_client import FENCED_CODES, NodeCalls
 
@@ -52,11 +53,13 @@ class Permit:
     """The time until which a request may be sent; 0 means no limit."""
 
     until_boottime_us: int = 0
+    slots: tuple[ExtensibleSlot, ...] = ()
+    """The request's concurrency slots, if the cluster can extend them."""
 
     def intersect(self, other: "Permit") -> "Permit":
         """Return a permit that is valid only while both permits are."""
         bounds = [bound for bound in (self.until_boottime_us, other.until_boottime_us) if bound]
-        return Permit(min(bounds, default=0))
+        return Permit(min(bounds, default=0), self.slots + other.slots)
 
     def check(self) -> None:
         """Raise `PermitExpired` if the permit has expired; call immediately before sending."""

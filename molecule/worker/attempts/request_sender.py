@@ -56,6 +56,7 @@ from molecule.worker.attempts.connection_gates import (
 from molecule.worker.attempts.internal_clients import InternalClients
 from molecule.worker.attempts.pool_queues import PoolWaiter
 from molecule.worker.attempts.rerouting import Rerouter
+from molecule.worker.attempts.slot_extension import SlotTimeouts
 from molecule.worker.monitoring.metrics import AttemptMetrics
 from molecule.worker.monitoring.running_steps import RunningSteps
 from molecule.worker.node_client.assignment_client import AssignmentClient
@@ -277,7 +278,7 @@ class RequestSender:
         began = time.perf_counter_ns()
         guard = SendGuard(self._check, permit, intent_until_us=self._intent_until_us(item))
         result: Reply | Failure
-        reading = self._start_reading(item, opened)
+        reading = self._start_reading(item, opened, permit)
         backoff = opened.login_backoff(item.step.connections)
         try:
             if backoff is not None:
@@ -329,7 +330,9 @@ class RequestSender:
                 day_first_fields=item.day_first_fields,
                 takes_long_lists=item.earlier is not None,
                 list_builder=reading.builder if reading else None,
-                rolling_timeouts=reading.timeouts if reading else _transfer_timeouts(item, opened),
+                rolling_timeouts=reading.timeouts
+                if reading
+                else _transfer_timeouts(item, opened, permit),
                 upcoming=item.upcoming,
                 upcoming_keys=item.upcoming_keys,
                 joint=self._long_lists.joint_requests(item),
@@ -385,7 +388,9 @@ class RequestSender:
             item.call, self._now_ms(), spent_us, batched or result, quotes, batched is not None
         )
 
-    def _start_reading(self, item: PerformRequest, opened: OpenedProcess) -> ListReading | None:
+    def _start_reading(
+        self, item: PerformRequest, opened: OpenedProcess, permit: Permit
+    ) -> ListReading | None:
         if not reads_batches(item):
             return None
 
@@ -393,12 +398,7 @@ class RequestSender:
             self._report(RowsRead(item.call, self._now_ms(), count, share))
 
         store, redactors = self._long_lists.store, opened.redactors_of(item.step)
-        return ListReading(
-            store,
-            redactors,
-            report,
-            is_rolling=_may_extend_timeout(item, opened),
-        )
+        return ListReading(store, redactors, report, _rolling_timeouts(item, opened, permit))
 
 
 def reads_batches(item: PerformRequest) -> bool:
@@ -406,21 +406,29 @@ def reads_batches(item: PerformRequest) -> bool:
     return item.earlier is not None and item.step.reads_batches
 
 
-def _may_extend_timeout(item: PerformRequest, opened: OpenedProcess) -> bool:
-    """Return whether the timeout may start again whenever the call makes progress.
+def _rolling_timeouts(
+    item: PerformRequest, opened: OpenedProcess, permit: Permit
+) -> RollingTimeouts | None:
+    """Return timeouts that start again whenever the call makes progress, if the call may have them.
 
-    An intent or a concurrency slot promises the cluster that the call ends within one timeout.
+    An intent or a concurrency slot promises the cluster when the call ends. Only a transfer extends
+    its slots, because a database may continue a statement after it has lost its client.
     """
     step = item.step
-    has_slot = step.guard.at_once or opened.gate(step.connection).at_once
-    return step.has_default_timeout and step.effect is not Effect.ONCE and not has_slot
+    if not step.has_default_timeout or step.effect is Effect.ONCE:
+        return None
+    if not (step.guard.at_once or opened.gate(step.connection).at_once):
+        return RollingTimeouts()
+    return SlotTimeouts(permit.slots) if permit.slots and step.capabilities.transfers else None
 
 
-def _transfer_timeouts(item: PerformRequest, opened: OpenedProcess) -> RollingTimeouts | None:
+def _transfer_timeouts(
+    item: PerformRequest, opened: OpenedProcess, permit: Permit
+) -> RollingTimeouts | None:
     body = item.request.body
     is_stored = type(body) is dict and type(body.get("content")) is Stored
     is_long = is_stored or item.step.joins_rows or item.step.capabilities.transfers
-    return RollingTimeouts() if is_long and _may_extend_timeout(item, opened) else None
+    return _rolling_timeouts(item, opened, permit) if is_long else None
 
 
 def _single_key(item: PerformRequest) -> RowKeys | None:

@@ -24,12 +24,11 @@ class ListReading:
         store: BatchStore,
         redactors: Sequence[Redactor],
         report: Callable[[int, float], None],
-        *,
-        is_rolling: bool,
+        timeouts: RollingTimeouts | None = None,
     ) -> None:
         """Create the builder. `report` is called on the event loop, every few seconds."""
         loop, reported_s = asyncio.get_running_loop(), time.monotonic()
-        self.timeouts = timeouts = RollingTimeouts() if is_rolling else None
+        self.timeouts = timeouts
         self.quoted: dict[str, str] = {}
         quoted = self.quoted
 

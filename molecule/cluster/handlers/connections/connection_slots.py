@@ -7,11 +7,13 @@ request's timeout plus one lease, as for in-doubt effects, so slots do not need 
 Invariant: no more slots are taken than the connection has, and waiting executions go first.
 """
 
+from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.executions import fencing
 from molecule.cluster.rules.scheduling import connection_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
+from molecule.cluster.state.records.connection import Connection
 from molecule.cluster.state.replicated_limits import clamp_duration, clamp_instant
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import WaitReason
@@ -23,7 +25,7 @@ def take_place(state: ClusterState, command: wire.TakePlace, changes: Changes) -
 
     An execution that the connection gate has just admitted from its wait queue holds a pass and may
     take any free slot. Any other execution overtakes waiting ones only if it was accepted before
-    them. Requesting the same slot again is idempotent.
+    them. Requesting the same slot again is idempotent. A slot that `gives` itself is extended.
     """
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_take_slot(execution, command.token):
@@ -34,6 +36,9 @@ def take_place(state: ClusterState, command: wire.TakePlace, changes: Changes) -
     if connection is None or not connection.policy.at_once:
         return Applied()
     name = _slot_name(command)
+    is_extension = 0 < command.gives == command.number
+    if is_extension and state.rules_version >= feature_gates.RECORD_GUARANTEES:
+        return _extend(state, connection, command, changes)
     if name in connection.places:
         return Applied()
     # The automatic breaker holds back only some calls, which it does after they have a slot.
@@ -57,11 +62,27 @@ def take_place(state: ClusterState, command: wire.TakePlace, changes: Changes) -
     connection_gates.mark_dirty(changes, connection.key)
     connection_gates.expire_slots(state, connection)
     connection.places.pop(released_slot, None)
-    connection.places[name] = clamp_instant(state.time_ms + clamp_duration(command.under_way_ms))
+    connection.places[name] = _until_ms(state, command)
     if not connection_gates.requires_pass(connection) and not connection.policy.has_rate:
         # Otherwise the pass is consumed when the call gets its permit or reports its result.
         connection_gates.use_pass(state, connection, execution.id, changes)
     return Applied()
+
+
+def _extend(
+    state: ClusterState, connection: Connection, command: wire.TakePlace, changes: Changes
+) -> Outcome:
+    """Extend a slot that is still held. Its request is in flight, so it overtakes no waiter."""
+    name = _slot_name(command)
+    if name not in connection.places:
+        return Rejected(WaitReason.AT_ONCE.value)
+    connection_gates.mark_dirty(changes, connection.key)
+    connection.places[name] = max(connection.places[name], _until_ms(state, command))
+    return Applied()
+
+
+def _until_ms(state: ClusterState, command: wire.TakePlace) -> int:
+    return clamp_instant(state.time_ms + clamp_duration(command.under_way_ms))
 
 
 def give_place(state: ClusterState, command: wire.GivePlace, changes: Changes) -> Outcome:

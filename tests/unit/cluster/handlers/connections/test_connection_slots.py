@@ -78,6 +78,21 @@ def test_a_slot_is_passed_on_but_not_ahead_of_older_waiters() -> None:
     assert len(crm(replica).places) == 1, "what is refused changes nothing"
 
 
+def test_a_held_slot_is_extended_despite_an_older_waiter_and_a_released_one_is_not() -> None:
+    replica = a_replica(wire.GatePolicy(connection="crm", at_once=1))
+    start(replica, "e1", "e2")
+    take(replica, "e2")
+    (first_ms,) = crm(replica).places.values()
+    hold(replica, "e1")
+    replica.at_ms += 1_000
+    assert reason(take(replica, "e2", gives=1)) == ""
+    (extended_ms,) = crm(replica).places.values()
+    assert extended_ms == replica.state.time_ms + UNDER_WAY_MS > first_ms
+    give(replica, "e2", token=replica.execution("e2").token)
+    assert reason(take(replica, "e2", gives=1)) == "at_once"
+    assert crm(replica).places == {}
+
+
 def test_waiters_resume_in_order_as_slots_are_released() -> None:
     replica = a_replica(TWO)
     start(replica, "e1", "e2", "e3", "e4", "e5")
