@@ -22,7 +22,7 @@ from molecule.component.contract import CallContext, ReportSent
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connectors.file.outgoing import Outgoing
-from molecule.connectors.http import foreign_urls, simple_requests, url_checks
+from molecule.connectors.http import foreign_urls, replaced_keys, simple_requests, url_checks
 from molecule.connectors.http.authentication import challenges, handshakes, windows_logins
 from molecule.connectors.http.authentication.cookie_sessions import (
     Cookies,
@@ -180,7 +180,7 @@ SPEC: Final = ConnectorSpec(
         "ca_file",
         *proxies.FIELDS,
     ),
-    cautions=url_checks.cautions,
+    cautions=lambda settings: url_checks.cautions(settings) + replaced_keys.cautions(settings),
     example=Example(config='{base_url: "https://desk.example.com/v1", pool: 10}'),
 )
 """Connectors that extend `Http` extend this declaration."""
@@ -211,6 +211,7 @@ class Http:
         self._ca_file = settings.optional_text("ca") or settings.optional_text("ca_file")
         self._headers = dict(settings.text_map("headers"))
         check_headers(self._headers)
+        self.replaced_keys = replaced_keys.ReplacedKeyLog()
         self._credential_reference = settings.optional_text("credential")
         self._auth = read_auth(
             settings.anything("auth"),
@@ -530,6 +531,7 @@ class Http:
             message = "body: stored content is too large to sign with `auth: {type: hmac}`"
             raise StepError(message, error_class=ErrorClass.DATA)
         data, length = _upload(body["content"], call)
+        self.replaced_keys.check(body["headers"], call)
         try:
             url = yarl.URL(body.get("foreign_url") or self.base_url + body["path"], encoded=True)
             credential_headers = (
@@ -820,4 +822,4 @@ def _with_call_headers(headers: Mapping[str, str], call: CallContext) -> dict[st
     """Add the idempotency key, and the trace headers unless the step set its own."""
     has_own_trace = call.trace and call.trace.keys() & {name.lower() for name in headers}
     trace = {} if has_own_trace else call.trace
-    return {**headers, **trace, "Idempotency-Key": call.effect_key}
+    return {**headers, **trace, replaced_keys.HEADER: call.effect_key}

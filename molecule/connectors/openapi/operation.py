@@ -126,6 +126,7 @@ class _Call(HttpRequest):
     async def perform(self, client: Http, request: Request, call: CallContext) -> Reply:
         """Send the request, with the effect key in the header that the API declares."""
         if self._adds_key:
+            client.replaced_keys.check(request.body["headers"], call, self._key_header)
             headers = {**request.body["headers"], self._key_header: call.effect_key}
             request = Request(request.target, {**request.body, "headers": headers})
         return await super().perform(client, request, call)

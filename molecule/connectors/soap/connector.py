@@ -8,6 +8,7 @@ from typing import Any, Final
 from molecule.component.config import Config
 from molecule.component.registry import connector
 from molecule.component.spec import Example, Field
+from molecule.connectors.http import url_checks
 from molecule.connectors.http.connector import SPEC, Http
 from molecule.connectors.soap.envelope_headers import add_timestamp, add_username_token
 from molecule.model.errors import InvalidConfig
@@ -30,7 +31,7 @@ _FIELDS: Final = {
 def _cautions(settings: Config) -> list[str]:
     cautions = list(SPEC.cautions(settings)) if SPEC.cautions else []
     is_plain = settings.text("base_url").lower().startswith("http://") and not settings.has("tls")
-    if is_plain and settings.has("wss_password") and not cautions:
+    if is_plain and settings.has("wss_password") and not url_checks.cautions(settings):
         cautions.append(
             "base_url: the WS-Security token is sent unencrypted; use https://, or set `tls: off`"
         )

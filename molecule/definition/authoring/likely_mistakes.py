@@ -162,11 +162,20 @@ class MistakeChecker:
                         self._check_source(replaced, text, at, fields)
 
     def _check_effect_key_entry(self, header: str, headers: YamlNode, where: str) -> None:
-        for name, value in headers.items.items() if header else ():
-            if name.lower() == header.lower():
-                what = f"the step sends its effect key as {header}, whatever this value is"
-                hint = "remove the header, and set the step's `effect_key` instead"
-                self.findings.warn((value.line, value.column), f"{where}.{name}", what, hint)
+        if not header:
+            return
+        entries = {
+            f"{where}.{name}": value
+            for name, value in headers.items.items()
+            if name.lower() == header.lower()
+        }
+        # An expression that builds the whole map has the header as a quoted key.
+        if re.search(rf"[\"']{re.escape(header)}[\"']\s*:", headers.text, re.IGNORECASE):
+            entries[where] = headers
+        for at, value in entries.items():
+            what = f"the step sends its effect key as {header}, whatever this value is"
+            hint = "remove the header, and set the step's `effect_key` instead"
+            self.findings.warn((value.line, value.column), at, what, hint)
 
     def _check_result_use(self, step: StepNode, node: YamlNode, where: str) -> None:
         is_read_only = step.spec.reads_outside and step.effect is Effect.PURE

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 from aiohttp import web
+from structlog.testing import capture_logs
 
 from molecule.component.contract import Request
 from molecule.connectors.http.connector import Http
@@ -114,6 +115,20 @@ async def test_a_post_sends_the_document_as_json_with_its_effect_key(
     assert desk.applied == [("POST /late", "e1/tell/0", b'{"flight":"UA1"}')]
     assert reply.values == ({"id": 9007199254740993, "ok": True},)
     assert desk.headers[0]["Content-Type"] == "application/json"
+
+
+async def test_a_key_in_computed_headers_is_replaced_with_one_warning(
+    desk: Desk, client: Http
+) -> None:
+    step = POST.replace("}", ", headers: '${extra}'}")
+    with capture_logs() as logs:
+        await send(client, step, {"extra": {"Idempotency-Key": "k0"}}, key="k0")
+        assert logs == []
+        for key in ("k1", "k2"):
+            await send(client, step, {"extra": {"idempotency-key": "order-7"}}, key=key)
+    assert [key for _, key, _ in desk.applied] == ["k0", "k1", "k2"]
+    (logged,) = logs
+    assert "set the step's `effect_key`" in logged["reason"]
 
 
 async def test_a_repeat_sends_the_same_bytes_under_the_same_key(desk: Desk, client: Http) -> None:

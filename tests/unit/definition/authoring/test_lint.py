@@ -180,6 +180,21 @@ def test_a_header_that_the_effect_key_replaces_gets_a_warning(header) -> None:
     assert lint_warnings(step % "effect_key: amount, headers: {Accept: text/csv}") == []
 
 
+def test_a_replaced_header_gets_a_warning_if_it_is_computed_or_comes_from_the_connection() -> None:
+    step = "- {id: pay, type: http.request, connection: desk, method: PUT, headers: '%s'}"
+    (result,) = lint_warnings(step % '${$merge([amount, {"idempotency-key": amount}])}')
+    assert "sends its effect key as Idempotency-Key" in result
+    assert lint_warnings(step % '${$merge([amount, {"X-Idempotency-Key": amount}])}') == []
+    found = linted(
+        processes=f"{HEAD}steps:\n{step % '${extra}'}",
+        connections=f"{DESK}options: {{headers: {{IDEMPOTENCY-KEY: fixed}}}}",
+        environments="environment: d\nconnections: {desk: {base_url: 'https://desk.example.com'}}",
+    )
+    (warning,) = found.warnings
+    assert warning.where == "connections.desk"
+    assert "sends its effect key as Idempotency-Key" in warning.what
+
+
 def test_dedup_wants_to_know_what_becomes_of_the_second_while_the_first_may_fail() -> None:
     (result,) = lint_warnings("- {id: once, type: dedup, key: amount}")
     assert result.startswith(
