@@ -3,7 +3,6 @@
 import gzip
 import heapq
 import io
-import re
 import weakref
 from codecs import BOM_UTF8
 from collections.abc import Iterable, Iterator, Mapping
@@ -11,6 +10,7 @@ from itertools import islice
 from operator import itemgetter
 from typing import Any, Final
 
+from molecule.api.http.record_numbers import RecordNumbers
 from molecule.formats.delimited.layout import CsvLayout
 from molecule.formats.delimited.writing import format_csv
 from molecule.model.codec import lossless_json
@@ -18,8 +18,6 @@ from molecule.model.encoding.rejected_row_cells import COLUMNS, cell_of, column_
 from molecule.model.errors import Unavailable
 from molecule.support.scratch_files import EncryptedFile, FileHandle
 
-_POSITION: Final = re.compile(r"(?:.*\.)?([0-9]{1,18})")
-"""A document id that ends in the document's zero-based position among its siblings."""
 _LAYOUT: Final = CsvLayout(escape_formulas="strict")
 _CHUNK_ROWS: Final = 1_000
 _MEMORY_BYTES_MAX: Final = 32 << 20
@@ -33,6 +31,7 @@ class RejectedRowsFile:
 
     def __init__(self) -> None:
         self._size_bytes = 0
+        self._numbers = RecordNumbers()
         self._runs: list[Iterator[Any]] = []
         self._file: EncryptedFile | None = None
         self._first_uses: dict[str, tuple[_Order, int]] = {}
@@ -40,10 +39,13 @@ class RejectedRowsFile:
 
     def add(self, dead_letters: Iterable[Mapping[str, Any]]) -> None:
         """Add a page, in any order."""
-        entries = [(_source_order(one), record) for one in dead_letters for record in _records(one)]
+        entries = []
+        for one in dead_letters:
+            self._numbers.add(one)
+            entries += [(_source_order(one), one["document"], record) for record in _records(one)]
         entries.sort(key=itemgetter(0))
         first_uses = self._first_uses
-        for order, record in entries:
+        for order, _, record in entries:
             for position, name in enumerate(fields_of(record["row"])):
                 if name not in first_uses or order < first_uses[name][0]:
                     first_uses[name] = (order, position)
@@ -84,9 +86,14 @@ class RejectedRowsFile:
             yield text.removeprefix(header).encode(errors="backslashreplace")
 
     def _chunks(self) -> Iterator[list[dict[str, Any]]]:
+        self._numbers.finish()
         merged = heapq.merge(*self._runs, key=itemgetter(0))
-        while records := [record for _, record in islice(merged, _CHUNK_ROWS)]:
+        while records := [self._numbered(*entry[1:]) for entry in islice(merged, _CHUNK_ROWS)]:
             yield records
+
+    def _numbered(self, document: str, record: dict[str, Any]) -> dict[str, Any]:
+        number = self._numbers.number(document, record["step"], record["dead_letter"])
+        return {"record_number": number, **record}
 
 
 def _lines(values: Iterable[Any]) -> bytes:
@@ -106,7 +113,6 @@ def _csv_row(record: dict[str, Any]) -> dict[str, str]:
 def _records(dead_letter: Mapping[str, Any]) -> list[dict[str, Any]]:
     return [
         {
-            "record_number": _record_number(dead_letter["document"]),
             "step": dead_letter["step"],
             "error_code": dead_letter["error_code"],
             "reason": dead_letter["error"],
@@ -121,8 +127,3 @@ def _source_order(dead_letter: Mapping[str, Any]) -> _Order:
     """Order ids by their numbers: a shorter number is smaller."""
     parts = f"{dead_letter['document']}..{dead_letter['id']}".split(".")
     return [[len(part), part] for part in parts]
-
-
-def _record_number(document: str) -> int | None:
-    match = _POSITION.fullmatch(document)
-    return int(match[1]) + 1 if match else None

@@ -11,6 +11,7 @@ from molecule.expression.names import NOT_KEPT
 from molecule.model.codec import payload
 from molecule.model.document import Document, Stored
 from molecule.model.effect import RENEWAL_PROPERTY
+from molecule.model.encoding.dead_letter_origin import LATER_STEPS_PROPERTY
 from molecule.model.naming.ids import DocumentId
 
 _PROPERTY: Final = "$parent"
@@ -43,6 +44,8 @@ def restore(run: Run, documents: Iterable[Document]) -> tuple[Document, ...]:
         if RENEWAL_PROPERTY in document.properties:
             run.key_renewal = str(document.properties[RENEWAL_PROPERTY])
             document = document.with_properties({}, without=(RENEWAL_PROPERTY,))
+        if LATER_STEPS_PROPERTY in document.properties:
+            document = document.with_properties({}, without=(LATER_STEPS_PROPERTY,))
         if _PROPERTY in document.properties:
             parent = Document(DocumentId(document.id.rpartition(".")[0]), None)
             run.parents.add(parent.with_typed(document.properties[_PROPERTY]))

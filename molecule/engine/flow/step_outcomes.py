@@ -34,6 +34,7 @@ from molecule.formats.reported_rows import LocatedReply
 from molecule.formats.streaming_split import Parts
 from molecule.model.document import Batch, Document, Stored, as_result
 from molecule.model.effect import ErrorClass
+from molecule.model.encoding.dead_letter_origin import LATER_STEPS_PROPERTY
 from molecule.model.naming.ids import DocumentId
 from molecule.model.types import typed_objects
 from molecule.model.types.field_types import (
@@ -253,6 +254,9 @@ def dead_letter_records(
         run.note_failure(node, child, None)
         undelivered_rows.on_dead_letter(run, node, document)
         rejected = dead_letter_parents.attach(run, sequence, child, block.count)
+        if is_unread and "/" in node.path:
+            later = " ".join(step.path for step in sequence.steps[sequence.index + 1 :])
+            rejected = rejected.with_properties({LATER_STEPS_PROPERTY: later})
         failure = rejected_records.failure_of(record, node.path)
         run.dead_letter(rejected, failure, stood_at=stood_at, counts=counts, records=block)
         body_retries.on_dead_letter(sequence, child)

@@ -9,6 +9,8 @@ from typing import Final, NamedTuple
 
 _SEPARATOR: Final = "//"
 """This sequence never occurs in a step path."""
+LATER_STEPS_PROPERTY: Final = "$later_steps"
+"""On a row that a nested reader rejected: the steps after it in its path, separated by spaces."""
 
 
 class DeadLetterOrigin(NamedTuple):

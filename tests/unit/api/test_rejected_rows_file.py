@@ -1,8 +1,13 @@
-"""The file of rejected rows may be larger than the gateway's memory."""
+"""The file of rejected rows: its order, its record numbers, and its size beyond memory."""
 
 import json
+import re
+
+import pytest
 
 from molecule.api.http import rejected_rows_file
+from molecule.model.codec import payload
+from tests.fakes import loads
 
 
 def test_runs_in_memory_and_on_disk_merge_in_source_order(monkeypatch):
@@ -15,3 +20,42 @@ def test_runs_in_memory_and_on_disk_merge_in_source_order(monkeypatch):
         file.add([])
     lines = b"".join(file.json_lines()).splitlines()
     assert [json.loads(line)["row"] for line in lines] == list(range(300))
+
+
+READ = """{id: read-%s, type: file.read, connection: disk, path: %s.csv, format: csv,
+  layout: {kinds: {quantity: integer}}, on_error: dead_letter},
+  {id: keep-%s, type: map, merge: true, to: {count: quantity}},
+  {id: check-%s, type: validate, fields: {count: {type: integer, minimum: 0}},
+  on_error: dead_letter}"""
+A, B = (READ.replace("%s", name) for name in "ab")
+LOG = "{id: note, type: log, message: done}"
+FILES = {"a": ["many", -1, "many", "many", -1, 5, -1, "many", -1], "b": [5, -1, -1]}
+
+
+@pytest.mark.parametrize("batches", [False, True])
+@pytest.mark.parametrize(
+    "steps",
+    [
+        f"{{id: both, type: branch, paths: {{a: [{A}], b: [{B}]}}}}",
+        f"{{id: first, type: branch, paths: {{b: [{B}], c: [{LOG}]}}}}, {A}",
+    ],
+    ids=["in two paths", "after another read"],
+)
+async def test_a_record_number_is_the_position_in_the_rows_own_file(tmp_path, steps, batches):
+    for name, quantities in FILES.items():
+        rows = [f"{name}#{number},{one}" for number, one in enumerate(quantities, start=1)]
+        (tmp_path / f"{name}.csv").write_text("\n".join(["sku,quantity", *rows]))
+    disk = {"disk": ("file", f"{{root: {tmp_path}}}")}
+    load = loads.Load(f"steps: [{steps}]", disk, batches=batches)
+    rejected = (await load.outcome()).dead_letters
+    views = [
+        {"id": f"9.{at}", "document": one.id, "step": step, "error_code": "c", "error": error}
+        | {"documents": json.loads(payload.encode_documents([one]))}
+        for at, (one, step, error) in enumerate(rejected)
+    ][::-1]
+    file = rejected_rows_file.RejectedRowsFile()
+    for start in range(0, len(views), 3):
+        file.add(views[start : start + 3])
+    lines = map(json.loads, b"".join(file.json_lines()).splitlines())
+    numbers = {re.search(r".#\d", str(one["row"]))[0]: one["record_number"] for one in lines}
+    assert numbers == {f"a#{n}": n for n in (1, 2, 3, 4, 5, 7, 8, 9)} | {"b#2": 2, "b#3": 3}
