@@ -273,6 +273,13 @@ class TriggerContext(Protocol):
         """Sleep for `seconds`."""
         ...
 
+    def on_drain(self, finish: Callable[[], Awaitable[None]]) -> None:
+        """Have a stopping node await `finish` for up to two seconds, while `submit` still works.
+
+        A listener uses that time to stop reading, and to acknowledge the input in flight.
+        """
+        del finish
+
     def report_lag(self, messages: int) -> None:
         """Report the number of messages waiting at the source."""
 

@@ -174,6 +174,9 @@ class Runtime:
             life=launch.life,
             forwarder=self._forwarder,
             wait_until_drained=self._volatile.wait_until_drained,
+            drain_triggers=lambda: self._workers.drain_triggers(
+                self._agent.core.triggers.workers()
+            ),
             leadership=self._driver,
             limits=limits,
             lease_s=lease_s,

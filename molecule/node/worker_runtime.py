@@ -147,6 +147,9 @@ class WorkerRuntime:
             life=launch.life,
             forwarder=self._forwarder,
             wait_until_drained=self._agent.wait_until_drained,
+            drain_triggers=lambda: self._workers.drain_triggers(
+                self._agent.core.triggers.workers()
+            ),
             leadership=NoLeadership(self._leader_id),
             lease_s=config.effective_timing.lease_ms / 1000,
             limits=limits,

@@ -361,6 +361,10 @@ class WorkerHost:
                 request.volatile, services, self._reply_to(request.number)
             )
             return
+        if request.drain_triggers:
+            await self._triggers.drain()
+            self._reply_to(request.number)(w.WorkerReply())
+            return
         if request.test_connection.HasField("comparison"):
             tested = await self._comparisons.answer(request.test_connection, self._group)
             self._reply_to(request.number)(w.WorkerReply(tested=tested))

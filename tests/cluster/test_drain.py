@@ -1,12 +1,17 @@
 """Draining a busy node moves its work without repeating effects or leaving them in doubt."""
 
+import asyncio
+
 import pytest
 
+from molecule.cli.client.polling import poll_until
+from molecule.connectors.mllp.framing import frame
 from molecule.model.schemas.membership import DrainPlanShape
 from tests.cluster.cluster import Cluster
 from tests.cluster.members import drain, drained, wait_until_draining
 from tests.cluster.placement import several_held_at
 from tests.cluster.polling import retry_until_final, retry_until_success
+from tests.connectors import programs
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -81,6 +86,40 @@ async def test_a_node_that_is_stopped_hands_its_work_back(cluster: Cluster) -> N
     # What is not given back in the time that a stop may take moves like the work of a dead node.
     assert not reasons or "drained" in reasons
     await cluster.start(node)
+
+
+async def test_a_node_that_is_stopped_acknowledges_its_mllp_message_in_flight(
+    own_cluster: Cluster,
+) -> None:
+    port = programs.free_port()
+    files = {
+        "processes/admit.yaml": "molecule: 2\nprocess: admit\nowner: me\n"
+        "trigger: {type: mllp.listen, connection: ward}\nsteps: [{id: end, type: stop}]",
+        "connections/ward.yaml": "connection: ward\nconnector: mllp",
+        "environments/hospital.yaml": "environment: hospital\ntriggers: {admit: on}\n"
+        f"connections: {{ward: {{listen: '127.0.0.1:{port}', tls: 'off'}}}}",
+    }
+    await own_cluster.deployed(files, "hospital")
+
+    async def connect():
+        try:
+            return await asyncio.open_connection("127.0.0.1", port)
+        except OSError:
+            return None
+
+    idle, idle_writer = await poll_until(connect, what="the listener", within_s=60)
+    busy, writer = await connect()
+    node = (await own_cluster.read("processes/admit"))["deployments"][0]["trigger_node"]
+    first, second = (frame(b"MSH|^~\\&|A|N|B|N|20260301||ADT^A01|%d|P|2.5\r" % n) for n in (1, 2))
+    writer.write(first + second[:20])
+    async with asyncio.timeout(120), asyncio.TaskGroup() as group:
+        assert b"MSA|AA|1" in await busy.readuntil(b"\x1c\r")
+        group.create_task(own_cluster.stop(node))
+        assert await idle.read() == b""
+        writer.write(second[20:])
+        assert b"MSA|AA|2" in await busy.read()
+    writer.close()
+    idle_writer.close()
 
 
 async def test_a_drained_node_stays_drained_when_it_starts_again(cluster: Cluster) -> None:

@@ -3,7 +3,8 @@
 import asyncio
 import socket
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from functools import partial
 from typing import Final
 
 from molecule.component.triggering import TriggerContext
@@ -17,7 +18,7 @@ _CHECK_S: Final = 5
 _ACCEPT_PAUSE_S: Final = 0.1
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Server:
     """Passes each frame and its sender's IP address to `answer`, which returns any reply."""
 
@@ -25,6 +26,10 @@ class Server:
     answer: Callable[[bytes, str], Awaitable[bytes | None]]
     connections_max: int
     idle_s: float
+    _connections: set[asyncio.Task[None]] = field(default_factory=set, init=False)
+    _busy: set[object] = field(default_factory=set, init=False)
+    """The tasks of the connections that have started a frame and not yet answered it."""
+    _is_draining: bool = field(default=False, init=False)
 
     async def run(self) -> None:
         """Serve until cancelled. An error from `answer` closes all sockets and is raised."""
@@ -32,15 +37,27 @@ class Server:
         with client.listen_port().open() as listener:
             try:
                 async with asyncio.TaskGroup() as tasks:
-                    tasks.create_task(self._accept(listener, tasks))
+                    accepting = tasks.create_task(self._accept(listener, tasks))
+                    self.context.on_drain(partial(self._drain, listener, accepting))
                     while True:
                         await self.context.wait(_CHECK_S)
                         client.listen_port().check()
-            except ExceptionGroup as errors:
+            except BaseExceptionGroup as errors:  # A lost fencing token is not an `Exception`.
                 raise errors.exceptions[0] from None
 
+    async def _drain(self, listener: socket.socket, accepting: asyncio.Task[None]) -> None:
+        """Close the port and the idle connections, and wait for the others to answer and close."""
+        self._is_draining = True
+        accepting.cancel()
+        await asyncio.wait([accepting])
+        listener.close()
+        for connection in self._connections - self._busy:
+            connection.cancel()
+        if self._connections:
+            await asyncio.wait(self._connections)
+
     async def _accept(self, listener: socket.socket, tasks: asyncio.TaskGroup) -> None:
-        connections: set[asyncio.Task[None]] = set()
+        connections = self._connections
         while True:
             try:
                 accepted, (host, *_) = await asyncio.get_running_loop().sock_accept(listener)
@@ -87,12 +104,14 @@ class Server:
         except (OSError, EOFError):
             return  # The sender repeats any message that was not acknowledged.
         finally:
+            self._busy.discard(asyncio.current_task())
             transport.abort()
 
     async def _converse(self, frames: FrameReader, writer: asyncio.StreamWriter, host: str) -> None:
-        while True:
+        while not self._is_draining:
             async with asyncio.timeout(self.idle_s):
                 await frames.start()
+            self._busy.add(asyncio.current_task())
             async with asyncio.timeout(_TRANSFER_S):
                 content = await frames.content()
             reply = await self.answer(content, host)
@@ -100,3 +119,4 @@ class Server:
                 writer.write(frame(reply))
                 async with asyncio.timeout(_TRANSFER_S):
                     await writer.drain()
+            self._busy.discard(asyncio.current_task())

@@ -22,6 +22,8 @@ _DRAIN_REQUEST_S_MAX = 4.0
 """The longest time to retry the drain command. It is short because the supervisor allows little
 time for a shutdown beyond the drain itself.
 """
+_TRIGGERS_S_MAX = 2.0
+"""The longest wait for a listener's input in flight, during which no node listens."""
 _FLUSH_S_MAX = 1.0
 _FINAL_ACK_S = 1.0
 """Extra time for executions to acknowledge an immediate stop."""
@@ -71,7 +73,9 @@ class GracefulShutdown:
         nodes: Callable[[], Iterable[Node]] | None = None,
         flush_audit_log: Callable[[], Awaitable[None]] | None = None,
         flush_state: Callable[[], Awaitable[None]] | None = None,
+        drain_triggers: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
+        self._drain_triggers = drain_triggers
         self._flush_audit_log, self._flush_state = flush_audit_log, flush_state
         self._node = node
         self._life = life
@@ -138,11 +142,28 @@ class GracefulShutdown:
     async def _drain(self) -> None:
         with contextlib.suppress(MoleculeError, TimeoutError):
             if self._drain_until_s is None:
-                await self._request_drain()
+                spent_ms = await self._finish_input()
+                await self._request_drain(max(0, self._limits.stop_drain_ms_max - spent_ms))
             async with asyncio.timeout_at(self._drain_until_s), asyncio.TaskGroup() as group:
                 draining = group.create_task(self._wait_until_all_drained())
                 await self._wait_while_progress_is_possible(draining)
                 draining.cancel()
+
+    async def _finish_input(self) -> int:
+        """Let listeners acknowledge their input in flight, and return the milliseconds spent.
+
+        This comes first, because the drain command revokes the triggers' fencing tokens.
+        """
+        if self._drain_triggers is None:
+            return 0
+        clock = asyncio.get_running_loop().time
+        started_s = clock()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(
+                min(self._limits.stop_drain_ms_max / 4_000, _TRIGGERS_S_MAX)
+            ):
+                await self._drain_triggers()
+        return int((clock() - started_s) * 1000)
 
     async def _wait_until_all_drained(self) -> None:
         await self._wait_until_drained(is_free=self._is_free)
@@ -161,19 +182,18 @@ class GracefulShutdown:
             elif clock() - self._leader_seen_s > self._lease_s:
                 return
 
-    async def _request_drain(self) -> None:
-        limits = self._limits
+    async def _request_drain(self, timeout_ms: int) -> None:
         drain = c.DrainNode(
             node=self._node,
             life=self._life,
-            timeout_ms=limits.stop_drain_ms_max,
+            timeout_ms=timeout_ms,
             actor=c.Actor(kind="node", name=self._node),
         )
         result = await self._propose(c.Command(version=1, drain_node=drain))
         drained = result.outcomes[0]
         self._is_free = isinstance(drained, Applied) and drained.value == 0
         self._leader_seen_s = asyncio.get_running_loop().time()
-        self._drain_until_s = self._leader_seen_s + limits.stop_drain_ms_max / 1000 + _FINAL_ACK_S
+        self._drain_until_s = self._leader_seen_s + timeout_ms / 1000 + _FINAL_ACK_S
 
     async def _propose(self, command: c.Command) -> GroupResult:
         """Propose `command`, retrying for longer while a leader is reachable.

@@ -64,6 +64,10 @@ class TriggerAssignments:
         held = self._held.get((environment, process))
         return held.run if held is not None else None
 
+    def workers(self) -> set[str]:
+        """Return the workers that run a trigger."""
+        return {held.worker for held in self._held.values() if held.worker is not None}
+
     def assign(self, run: w.RunTrigger, out: AgentOutbox) -> None:
         """Accept a trigger from the leader, first stopping one with an older fencing token."""
         held = self._held.get((run.environment, run.process))

@@ -5,7 +5,7 @@ request handler, and returns each response under the number of its request.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from typing import Protocol
 
 import structlog
@@ -257,6 +257,12 @@ class WorkerStreams:
         stream = self._streams.get(worker)
         if stream is not None:
             stream.send(message)
+
+    async def drain_triggers(self, workers: Iterable[str]) -> None:
+        """Wait until these workers have died, or their triggers have no input in flight."""
+        streams = [self._streams[worker] for worker in workers if worker in self._streams]
+        requests = [one.request(w.WorkerRequest(drain_triggers=True)) for one in streams]
+        await asyncio.gather(*requests, return_exceptions=True)
 
     def send_to_any(self, message: w.ToWorker) -> None:
         """Send a message to the least busy shared worker, if there is one."""

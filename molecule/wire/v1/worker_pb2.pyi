@@ -2054,7 +2054,10 @@ class WorkerRequest(_message.Message):
     TEST_CONNECTION_FIELD_NUMBER: _builtins.int
     DESIGN_FIELD_NUMBER: _builtins.int
     DESCRIBE_NETWORK_FIELD_NUMBER: _builtins.int
+    DRAIN_TRIGGERS_FIELD_NUMBER: _builtins.int
     number: _builtins.int
+    drain_triggers: _builtins.bool
+    """Answered when the listeners have finished their input in flight."""
     @_builtins.property
     def build(self) -> Global___BuildPackage: ...
     @_builtins.property
@@ -2095,12 +2098,13 @@ class WorkerRequest(_message.Message):
         test_connection: Global___TestConnection | None = ...,
         design: Global___DesignTask | None = ...,
         describe_network: Global___DescribeVersion | None = ...,
+        drain_triggers: _builtins.bool = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["build", b"build", "describe", b"describe", "describe_network", b"describe_network", "design", b"design", "door", b"door", "dry_run", b"dry_run", "kind", b"kind", "speculate", b"speculate", "speculate_read", b"speculate_read", "test_connection", b"test_connection", "volatile", b"volatile"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["build", b"build", "describe", b"describe", "describe_network", b"describe_network", "design", b"design", "door", b"door", "drain_triggers", b"drain_triggers", "dry_run", b"dry_run", "kind", b"kind", "speculate", b"speculate", "speculate_read", b"speculate_read", "test_connection", b"test_connection", "volatile", b"volatile"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["build", b"build", "describe", b"describe", "describe_network", b"describe_network", "design", b"design", "door", b"door", "dry_run", b"dry_run", "kind", b"kind", "number", b"number", "speculate", b"speculate", "speculate_read", b"speculate_read", "test_connection", b"test_connection", "volatile", b"volatile"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["build", b"build", "describe", b"describe", "describe_network", b"describe_network", "design", b"design", "door", b"door", "drain_triggers", b"drain_triggers", "dry_run", b"dry_run", "kind", b"kind", "number", b"number", "speculate", b"speculate", "speculate_read", b"speculate_read", "test_connection", b"test_connection", "volatile", b"volatile"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["build", "door", "volatile", "describe", "speculate", "speculate_read", "dry_run", "test_connection", "design", "describe_network"]  # noqa: Y015
+    _WhichOneofReturnType_kind: _TypeAlias = _typing.Literal["build", "door", "volatile", "describe", "speculate", "speculate_read", "dry_run", "test_connection", "design", "describe_network", "drain_triggers"]  # noqa: Y015
     _WhichOneofArgType_kind: _TypeAlias = _typing.Literal["kind", b"kind"]  # noqa: Y015
     def WhichOneof(self, oneof_group: _WhichOneofArgType_kind) -> _WhichOneofReturnType_kind | None: ...
 

@@ -66,6 +66,12 @@ class TriggerHost:
             del self._running[name]
             current[1].cancel()
 
+    async def drain(self) -> None:
+        """Wait until the triggers have finished their input in flight."""
+        finishing = [one.finish_input() for one, _ in self._running.values() if one.finish_input]
+        # A broken trigger must not end the worker, whose executions are still running.
+        await asyncio.gather(*finishing, return_exceptions=True)
+
     def take_statuses(self) -> list[w.TriggerStatus]:
         """Return the health of the triggers that have started or changed, and some others."""
         changed, self._changed = self._changed, {}

@@ -10,7 +10,7 @@ when the standby has it, so no trigger can release its input earlier.
 import asyncio
 import hashlib
 import time
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from typing import Any, Final
@@ -109,6 +109,8 @@ class TriggerRunner(TriggerContext):
         self._clock = services.clock
         self._connections = services.connections
         self._watch: Watch | None = None
+        self.finish_input: Callable[[], Awaitable[None]] | None = None
+        """The function that the running trigger has passed to `on_drain`."""
         self._parts: PartMarker | None = None
         self._throttle = TriggerThrottle("", services.limits)
         self._now_s = time.monotonic
@@ -196,6 +198,8 @@ class TriggerRunner(TriggerContext):
                 if backoff is not None:
                     backoff.record(from_error(error))
                 raise
+            finally:
+                self.finish_input = None
 
     async def _more_clients(self, opened: OpenedProcess, names: Sequence[str]) -> dict[str, Any]:
         """Open further connections, leaving out invalid ones so that the others are served."""
@@ -495,6 +499,10 @@ class TriggerRunner(TriggerContext):
             seconds += _TIMER_ERROR_S - elapsed_s
         await asyncio.sleep(seconds)
         await self._hold_back("poll")
+
+    def on_drain(self, finish: Callable[[], Awaitable[None]]) -> None:
+        """Have a stopping node await `finish` before it gives up the trigger."""
+        self.finish_input = finish
 
     def report_lag(self, messages: int) -> None:
         """Report the number of messages waiting at the source."""

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 from contextlib import asynccontextmanager, suppress
 from typing import ClassVar
 
@@ -14,6 +15,7 @@ from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StaleToken, StepError
 from molecule.model.settings.outbound_list import OutboundList
 from molecule.sdk import testing
+from molecule.worker.node_client.kernel_lease import Fenced
 from tests.connectors import certificates, medplum_server, programs
 
 SEND = "{type: mllp.send, connection: lab}"
@@ -34,6 +36,9 @@ class Context(testing.FakeTriggerContext):
     async def wait(self, seconds):
         self.started.set()
         await self.polls.get()
+
+    def on_drain(self, finish):
+        self.drain = finish
 
     async def submit(self, submissions, group=None):
         for each in submissions:
@@ -97,6 +102,37 @@ async def test_a_crash_sends_no_acknowledgement_and_the_resend_runs_once(crash_p
     async with listening(cluster=context.cluster) as successor:
         assert (await replies(successor, adt()))[0]["MSA.F1"] == "AA"
     assert len(context.cluster.values()) == 1
+
+
+async def test_a_drain_acknowledges_the_message_in_flight_and_reads_no_other():
+    async with listening() as context, asyncio.timeout(60):
+        idle, idle_writer = await asyncio.open_connection("127.0.0.1", context.port)
+        busy, writer = await asyncio.open_connection("127.0.0.1", context.port)
+        first, second, third = (frame(adt(number).encode()) for number in "123")
+        writer.write(first + second[:20])
+        assert b"MSA|AA|1" in await busy.readuntil(b"\x1c\r")
+        draining = asyncio.create_task(context.drain())
+        assert await idle.read() == b""
+        with pytest.raises(ConnectionRefusedError):
+            await asyncio.open_connection("127.0.0.1", context.port)
+        assert not draining.done()
+        writer.write(second[20:] + third)
+        assert re.findall(rb"MSA\|AA\|\d", await busy.read()) == [b"MSA|AA|2"]
+        await draining
+        writer.close()
+        idle_writer.close()
+    assert len(context.cluster.values()) == 2
+
+
+async def test_a_lost_fencing_token_reaches_the_worker_unwrapped():
+    async def submit(_submissions):
+        raise Fenced
+
+    async with listening() as context:
+        context.submit = submit
+        assert await replies(context, adt()) == []
+        with pytest.raises(Fenced):
+            await context.task
 
 
 @pytest.mark.parametrize(

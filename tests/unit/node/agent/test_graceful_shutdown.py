@@ -203,3 +203,29 @@ async def test_a_voter_stays_until_the_nodes_that_stop_with_it_have_drained() ->
 
     await a_shutdown(drained, nodes=lambda: [other]).run()
     assert not other.held
+
+
+async def test_a_stuck_listener_delays_the_drain_by_a_part_of_its_time() -> None:
+    events = []
+
+    class Recorded(Log):
+        async def propose_with_retry(self, commands, *, within_s):
+            events.append(commands[0].drain_node.timeout_ms)
+            return await super().propose_with_retry(commands, within_s=within_s)
+
+    async def drain_triggers() -> None:
+        events.append("triggers")
+        await asyncio.Event().wait()
+
+    await GracefulShutdown(
+        node="n1",
+        life="a life",
+        forwarder=cast("Any", Recorded(0)),
+        wait_until_drained=lambda **_: asyncio.sleep(0),
+        leadership=Follower(),
+        limits=Limits(stop_drain_ms_max=200),
+        drain_triggers=drain_triggers,
+    ).run()
+    first, timeout_ms = events
+    assert first == "triggers"
+    assert timeout_ms <= 152
