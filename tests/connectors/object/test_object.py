@@ -200,6 +200,8 @@ async def test_a_large_object_is_stored_part_by_part(
         await server.bucket().put_async("a", b"b\n1\n2\n")
         return reference_of(content)
 
+    # The second part may arrive before the first is stored, so only a third sees the change.
+    monkeypatch.setattr(get, "PART_BYTES", 2)
     with pytest.raises(StepError, match="a: the file changed while it was being read") as raised:
         await performed(client, read, {"path": "a"}, keep=replace)
     assert raised.value.error_class is ErrorClass.TRANSIENT_DEFINITE
