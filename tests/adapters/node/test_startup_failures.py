@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 from molecule.config import NodeConfig, TlsFiles
+from molecule.support import recent_log
 
 ASKED_MEANWHILE = """
 import asyncio, os, signal, sys
@@ -49,7 +50,8 @@ def started(script: str, data: Path) -> subprocess.CompletedProcess[str]:
     fields = {
         "MOLECULE_NODE_CONFIG": config.model_dump_json(),
         "MOLECULE_SUPERVISOR_PID": str(os.getpid()),
-        **{f"MOLECULE_{name}": "1" for name in ("LIFE", "LOCAL_SOCKET", "LOCAL_SECRET")},
+        **{f"MOLECULE_{name}": "1" for name in ("LIFE", "LOCAL_SECRET")},
+        "MOLECULE_LOCAL_SOCKET": str(data / "node.sock"),  # The recent log is stored next to it.
         "MOLECULE_CONTROL_FD": "1",
     }
     return subprocess.run(
@@ -74,3 +76,5 @@ def test_a_transient_startup_failure_does_not_exit_as_a_config_error(tmp_path: P
     """Behind 78 nobody starts it again: a disk or a network that comes late would cost a person."""
     ended = started(FAILING, tmp_path)
     assert ended.stdout.splitlines() == ["78 ", "1 ", "78 78", "1 1"]
+    lines = recent_log.read(tmp_path / "log", level="error", limit=1)
+    assert [line["msg"] for line in lines] == ["gateway_not_started"]
