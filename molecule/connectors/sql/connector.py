@@ -8,6 +8,7 @@ before the commit request is definite.
 import asyncio
 import math
 import re
+import time
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
 from dataclasses import replace
@@ -85,6 +86,8 @@ _HASH_KEY_LENGTH_MIN: Final = 16
 _TEST_TIMEOUT_S: Final = 10
 _CLOSE_GRACE_S: Final = 0.04
 _CLEANUP_TIMEOUT_S: Final = 2.0
+_CLEANUP_PAUSE_S: Final = 60.0
+"""After a cleanup that found nothing, writes do not spend round trips on another for this long."""
 _CLAIMED_OPTION: Final = "molecule_effect_key"
 """The execution option that holds the effect key which a transaction has claimed."""
 _ROUND_TRIPS_MAX: Final = 16
@@ -224,6 +227,7 @@ class Sql:
         self._sessions: DatabaseSessions | None = None
         self._settings, self._credential = settings, credential
         self._guard = guard_of(credential)
+        self._next_cleanup_s = 0.0
         self._keep_effects_ms = settings.duration_ms("keep_effects")
         if self._keep_effects_ms < effect_expiry.KEEP_MS_MIN:
             raise InvalidConfig("keep_effects: must be at least 7d")
@@ -342,11 +346,15 @@ class Sql:
 
     async def _delete_expired_effects(self, call: CallContext) -> None:
         """Clean up in a part of the call's remaining time. A failure does not fail the call."""
+        if time.monotonic() < self._next_cleanup_s:
+            return
         timeout_s = min(_CLEANUP_TIMEOUT_S, _remaining_s(call) / 2)
         cleanup = CallContext(call.effect_key, timeout_s, call.deadline, lambda: None)
         try:
             async with self._transaction(cleanup) as connection:
-                await effect_expiry.delete_expired(self.dialect, connection, self._keep_effects_ms)
+                keep_ms = self._keep_effects_ms
+                if not await effect_expiry.delete_expired(self.dialect, connection, keep_ms):
+                    self._next_cleanup_s = time.monotonic() + _CLEANUP_PAUSE_S
         except StepError as error:
             _log.warning("effect_keys_not_deleted", database=self._target, reason=error.message)
 

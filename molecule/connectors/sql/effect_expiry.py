@@ -60,8 +60,8 @@ async def check_not_expired(dialect: Dialect, connection: "AsyncConnection", key
         )
 
 
-async def delete_expired(dialect: Dialect, connection: "AsyncConnection", keep_ms: int) -> None:
-    """Delete the oldest expired keys, in a write transaction of their own."""
+async def delete_expired(dialect: Dialect, connection: "AsyncConnection", keep_ms: int) -> bool:
+    """Delete the oldest expired keys in their own transaction. Return whether there were any."""
     from sqlalchemy import column, func, select, table
 
     now = (await connection.execute(select(func.now()))).scalar_one()
@@ -86,7 +86,7 @@ async def delete_expired(dialect: Dialect, connection: "AsyncConnection", keep_m
         if origin_ms is not None and origin_ms < before_ms:
             expired[key] = origin_ms
     if not expired:
-        return
+        return False
     await dialect.lock_row(connection, _HORIZON_KEY)
     horizon_ms = max(await _horizon_ms(dialect, connection), *expired.values())
     if await dialect.read_columns(connection, ANSWERS_TABLE):
@@ -95,6 +95,7 @@ async def delete_expired(dialect: Dialect, connection: "AsyncConnection", keep_m
     of_types = map(stored_results.types_key, expired)
     for each, deleted in ((effects, expired), (answers, expired), (answers, of_types)):
         await connection.execute(each.delete().where(each.c.effect_key.in_(list(deleted))))
+    return True
 
 
 async def _horizon_ms(dialect: Dialect, connection: "AsyncConnection") -> int:

@@ -148,7 +148,8 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
         cause: StepError | None = None,
     ) -> Written:
         """Commit one transaction. With the `cause` of an earlier failure, it tries each row."""
-        async with self._target.transaction(client, call, given.rows) as write:
+        batched = self._exactly_once and not alone
+        async with self._target.transaction(client, call, given.rows, claims_rows=batched) as write:
             connection, counts = write.writer.connection, write.writer.counts
             if not alone and not await self._can_roll_back(write):
                 raise refuse_batches("the table may have no transactions")

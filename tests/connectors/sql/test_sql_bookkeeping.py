@@ -95,6 +95,16 @@ async def test_old_keys_are_deleted_and_their_effects_never_repeat(client):
     assert await count(client, "t") == 6
 
 
+async def test_cleanups_pause_after_one_has_found_nothing(client):
+    await insert(client, 1, key_of(days_ago=0, cleans_up=True))
+    await insert(client, 2, key_of(days_ago=500))
+    await insert(client, 3, key_of(days_ago=0.1, cleans_up=True))
+    assert await count(client, "molecule_effects") == 3
+    client._next_cleanup_s -= 60
+    await insert(client, 4, key_of(days_ago=0.2, cleans_up=True))
+    assert await count(client, "molecule_effects") == 3, "the old key made room for the new one"
+
+
 async def test_the_types_of_a_stored_result_expire_with_it(database, client):
     await database[1]("ALTER TABLE t ADD COLUMN due date")
     fields = {"table": "t", "exactly_once": True, "returning": ["due"]}

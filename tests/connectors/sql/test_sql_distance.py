@@ -4,11 +4,13 @@ import asyncio
 import contextlib
 import json
 import socket
+from dataclasses import replace
 
 import pytest
 import pytest_asyncio
 
 from molecule.component.batches.contract import refused_rows
+from molecule.component.contract import RowKeys
 from molecule.connectors.sql.dialects.postgresql.pipeline import Query, pipeline_of
 from molecule.connectors.support.pools import callers
 from molecule.data.rows.row_batches import Rows
@@ -75,9 +77,9 @@ async def run(server, link, count, fields):
 @pytest.mark.parametrize(
     ("fields", "count", "round_trips"),
     [
-        (UPSERT, 20_000, 24),
-        (UPSERT | {"exactly_once": True}, 20_000, 29),
-        (UPDATE | {"exactly_once": True}, 200, 14),
+        (UPSERT, 20_000, 21),
+        (UPSERT | {"exactly_once": True}, 20_000, 22),
+        (UPDATE | {"exactly_once": True}, 200, 12),
         (UPDATE, 200, 425),
     ],
 )
@@ -87,6 +89,38 @@ async def test_a_load_takes_few_round_trips_with_its_login(
     await run(server, link, count, fields)
     assert await server.run("SELECT count(*) FROM t WHERE price = id") == [[(count,)]]
     assert link.round_trips <= round_trips
+
+
+def batch(client, numbers, *, bad=None):
+    """Upsert rows with `exactly_once`, as one batch of a long list."""
+    operation = a_step(json.dumps(UPSERT | {"connection": "c", "exactly_once": True})).component
+    rows = Rows.of_values([{"id": n, "price": -1 if n == bad else n} for n in numbers])
+    keys = RowKeys("load/far", head="load/far/0.", numbers=numbers)
+    return operation.perform_rows(client, rows, replace(a_call(timeout_s=60), row_keys=keys))
+
+
+async def test_a_later_batch_takes_four_round_trips_and_skips_written_rows(server, link):
+    async with opened(link.settings) as client:
+        await batch(client, range(1, 1001))
+        before = link.round_trips
+        await batch(client, range(1801, 3001))
+        assert link.round_trips - before == 4
+        await server.run("UPDATE t SET price = 0 WHERE id > 2000")
+        await batch(client, range(2501, 4001))
+    counts = "SELECT count(*), count(*) FILTER (WHERE price = id) FROM t WHERE id > 2000"
+    assert await server.run(counts) == [[(2000, 1000)]]
+
+
+@pytest.mark.parametrize("bad", [1900, 2100, 9000])
+async def test_a_batch_with_a_bad_updated_or_copied_row_writes_nothing(server, link, bad):
+    async with opened(link.settings) as client:
+        with pytest.raises(StepError) as raised:
+            await batch(client, range(1801, 9001), bad=bad)
+        assert list(refused_rows(raised.value)) == [bad - 1801]
+        assert await server.run("SELECT count(*), sum(price) FROM t") == [[(2000, 0)]]
+        assert (await batch(client, range(1801, 9001))).receipt.accepted == 7200
+    assert await server.run("SELECT count(*) FROM t WHERE price = id") == [[(7200,)]]
+    assert link.connections == 1
 
 
 async def test_a_lookup_takes_one_round_trip_for_each_batch(server, link):

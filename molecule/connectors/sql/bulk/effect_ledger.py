@@ -27,6 +27,7 @@ from molecule.connectors.sql.dialects.postgresql.dialect import (
     HAS_EFFECTS_TABLE,
     HAS_SNAPSHOT,
     Postgresql,
+    lock_query,
 )
 from molecule.connectors.sql.dialects.postgresql.pipeline import Query, pipeline_of
 from molecule.connectors.sql.prepared.session import Session
@@ -44,6 +45,8 @@ _NUMBERED: Final = re.compile(r"(.*[./])(0|[1-9][0-9]{0,14})((?:~[0-9]+)*)")
 _CREATION_KEY: Final = "molecule: table created"
 _INSERT_ALL: Final = f"INSERT INTO {EFFECTS_TABLE} (effect_key) SELECT unnest(CAST($1 AS text[]))"
 _SELECT: Final = f"SELECT effect_key FROM {EFFECTS_TABLE} WHERE effect_key"  # noqa: S608 - a constant
+_LAST_SCOPE: Final = "molecule_effects_scope"
+"""The key of `connection.info` with the scope of the last batch that the session has claimed."""
 _CLAIM_UNLESS_GROUPED: Final = f"""
     INSERT INTO {EFFECTS_TABLE} (effect_key) SELECT CAST($1 AS text) WHERE (
         (SELECT min(effect_key) FROM {EFFECTS_TABLE} WHERE effect_key > $2) < $3
@@ -129,6 +132,19 @@ async def claim_if_new(session: Session) -> bool:
     return is_new
 
 
+def expect_claims(connection: "AsyncConnection", call: CallContext) -> None:
+    """Have PostgreSQL lock and read for `claim_rows` in the round trip that starts a transaction.
+
+    Only the later batches of a step do this, because the first may have to create the table.
+    """
+    keys = call.row_keys
+    if keys is None or keys.numbers is None or not keys.scope or call.may_repeat:
+        return
+    if connection.info.pop(_LAST_SCOPE, None) == keys.scope:
+        pipeline_of(connection).expect(lock_query([_lock_name(keys)]))
+        pipeline_of(connection).expect(_range_query(*_covering_bounds(keys, _families(keys))))
+
+
 async def claim_rows(
     client: Sql, connection: "AsyncConnection", call: CallContext, *, is_first: bool = True
 ) -> Claims:
@@ -138,6 +154,7 @@ async def claim_rows(
     families = _families(keys) if keys.scope else []
     locking = call if is_first else replace(call, may_repeat=False)
     covered = await _lock_and_read(client, connection, keys, families, locking)
+    connection.info[_LAST_SCOPE] = keys.scope
     done = set(covered)
     if call.may_repeat or call.is_once or not keys.scope:
         listed = keys.all()
@@ -238,12 +255,13 @@ async def _covered(
     """Return the group key of each row that has one, and the row's position in that group."""
     if not families:
         return {}
-    low, high = _group_key_bounds(keys)
-    if len(families) == 1:
-        low = _block_start(families[0].start, families[0].numbers[0] // _BLOCK)
-        high = _block_start(families[0].start, families[0].numbers[-1] // _BLOCK + 1)
+    bounds = _covering_bounds(keys, families)
+    if isinstance(client.dialect, Postgresql):
+        found = [key for (key,) in await pipeline_of(connection).read(_range_query(*bounds))]
+    else:
+        found = await between(client, connection, [bounds])
     bitmaps: dict[str, dict[str, int]] = defaultdict(dict)
-    for stored in await between(client, connection, [(low, high)]):
+    for stored in found:
         start, _, bitmap = stored.rpartition("x")
         if stored.startswith(_step_start(keys)):
             bitmaps[start][stored] = int(bitmap, 16)
@@ -255,6 +273,19 @@ async def _covered(
                     if bit := bits & _BITS[number % _BLOCK]:
                         covered[index] = stored, (bits & (bit - 1)).bit_count()
     return covered
+
+
+def _covering_bounds(keys: RowKeys, families: Sequence[_Siblings]) -> tuple[str, str]:
+    """Return the exclusive bounds of the group keys that may cover these rows."""
+    if len(families) > 1:
+        low, high = _group_key_bounds(keys)
+        return low, high
+    start, numbers = families[0].start, families[0].numbers
+    return _block_start(start, numbers[0] // _BLOCK), _block_start(start, numbers[-1] // _BLOCK + 1)
+
+
+def _range_query(low: str, high: str) -> Query:
+    return Query(f"{_SELECT} > $1 AND effect_key < $2", (low, high))
 
 
 def _blocks(numbers: Sequence[int]) -> Iterator[tuple[int, slice]]:

@@ -15,7 +15,7 @@ from molecule.component.batches.contract import refuse_rows, refused_rows
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.component.spec import Field
-from molecule.connectors.sql.bulk import tables
+from molecule.connectors.sql.bulk import effect_ledger, tables
 from molecule.connectors.sql.bulk.databases import EDITORS, WRITERS
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.postgresql.writes import traits_query
@@ -96,12 +96,17 @@ class TargetTable:
 
     @asynccontextmanager
     async def transaction(
-        self, client: Sql, call: CallContext, rows: Rows
+        self, client: Sql, call: CallContext, rows: Rows, *, claims_rows: bool = False
     ) -> AsyncIterator[TableWrite]:
-        """Start a write transaction, after changing the table as far as the step allows."""
+        """Start a write transaction, after changing the table as far as the step allows.
+
+        `claims_rows` means that the caller starts with `effect_ledger.claim_rows`.
+        """
         plan = _Plan({})
 
         def read_ahead(connection: "AsyncConnection") -> None:
+            if claims_rows and isinstance(client.dialect, Postgresql):
+                effect_ledger.expect_claims(connection, call)
             if self.name and isinstance(client.dialect, Postgresql):
                 client.dialect.expect_columns(connection, self.name)
                 if len(rows) > tables.FEW_ROWS:

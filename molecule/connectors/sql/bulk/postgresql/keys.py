@@ -7,8 +7,8 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.connectors.sql.bulk.postgresql.loops import fetch
 from molecule.connectors.sql.bulk.tables import computed_during
+from molecule.connectors.sql.dialects.postgresql.pipeline import Pipeline, Query, Result
 
 _BIGINT_BITS: Final = 64
 _SAMPLE_KEYS: Final = 61
@@ -17,7 +17,7 @@ _DENSE_SPAN: Final = 3
 
 
 async def stored_keys(
-    driver: Any,
+    pipeline: Pipeline,
     table: str,
     column: str,
     keys: list[Any],
@@ -33,35 +33,42 @@ async def stored_keys(
     are_integers = isinstance(keys[0], int)
     type_ = "bigint" if are_integers else "text"
 
-    async def select(condition: str, *parameters: Any) -> list[Any]:
+    def select(condition: str, *parameters: Any) -> Query:
         query = f"SELECT CAST({column} AS {type_}) FROM {table} kept WHERE {column} {condition}"
-        sql = f"SELECT to_json(ARRAY({query}))"
-        return list((await fetch(driver, sql, parameters))[0][0])
+        return Query(f"SELECT to_json(ARRAY({query}))", parameters)
 
-    async def select_among(wanted: list[Any]) -> list[Any]:
+    def select_among(wanted: list[Any]) -> Query:
         if not are_integers:
-            return await select("= ANY(CAST($1 AS text[]))", wanted)
+            return select("= ANY(CAST($1 AS text[]))", wanted)
         # This is ten times faster than quoting each item.
         literal = f"{{{orjson.dumps(wanted)[1:-1].decode()}}}"
-        return await select("= ANY((SELECT CAST(CAST($1 AS text) AS bigint[]))::bigint[])", literal)
+        return select("= ANY((SELECT CAST(CAST($1 AS text) AS bigint[]))::bigint[])", literal)
 
-    stored = None
+    stored, range_read, limit = None, None, 1
     if are_integers:
         low, high = min(keys), max(keys)
         if max(low.bit_length(), high.bit_length()) >= _BIGINT_BITS:
             return None
-        limit = len(keys) // 2 + 1 if high - low < _DENSE_SPAN * len(keys) else 1
-        in_range = await select(f"BETWEEN {low} AND {high} ORDER BY kept.{column} LIMIT {limit}")
+        if high - low < _DENSE_SPAN * len(keys):
+            limit = len(keys) // 2 + 1
+        in_order = f"BETWEEN {low} AND {high} ORDER BY kept.{column} LIMIT {limit}"
+        range_read = pipeline.defer(select(in_order))
+    # The range may make the sample unnecessary, but it costs less than a round trip of its own.
+    sample = keys[:: len(keys) // _SAMPLE_KEYS + 1]
+    sampled = _selected(await pipeline.fetch(select_among(sample)))
+    if range_read is not None:
+        in_range = _selected(range_read)
         known = set(in_range).intersection(keys)
         if len(in_range) < limit or len(known) > share_max * len(keys):
             stored = known
     if stored is None:
-        sample = keys[:: len(keys) // _SAMPLE_KEYS + 1]
-        sampled = await select_among(sample)
         if len(sampled) > share_max * len(sample):
             return None
-        if sampled:
-            stored = set(await select_among(keys))
-        else:
-            stored = set((await computed_during(select_among(keys), if_all_new))[0])
+        search = pipeline.fetch(select_among(keys))
+        found = await search if sampled else (await computed_during(search, if_all_new))[0]
+        stored = set(_selected(found))
     return stored if len(stored) <= share_max * len(keys) else None
+
+
+def _selected(result: Result) -> list[Any]:
+    return list(result.rows[0][0])

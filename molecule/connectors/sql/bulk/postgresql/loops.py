@@ -10,7 +10,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.component.batches.contract import REFUSED_ROWS_MAX
-from molecule.connectors.sql.dialects.postgresql.pipeline import Query
+from molecule.connectors.sql.dialects.postgresql.pipeline import Query, Result
 
 ROW: Final = '"as sent"'
 """The variable that holds the current row."""
@@ -79,7 +79,11 @@ async def fetch(driver: Any, sql: str, parameters: Sequence[Any] = ()) -> Any:
 
 async def write(driver: Any, sql: str, parameters: Sequence[Any]) -> int:
     """Like `fetch`, but return the count that the statement selects, or else its row count."""
-    result = await driver.pipeline.fetch(Query(sql, parameters))
+    return written_count(await driver.pipeline.fetch(Query(sql, parameters)))
+
+
+def written_count(result: Result) -> int:
+    """Return the count that a statement has selected, or else its row count."""
     return int(result.rows[0][0]) if result.tag.startswith("SELECT") else row_count(result.tag)
 
 

@@ -183,7 +183,7 @@ class PostgresqlWriter(TableWriter):
         sets_identity = any(name in rows.columns for name in traits.identities)
         can_copy = traits.is_plain and not sets_identity and len(runs) == 1
         if can_copy and not match:
-            await self._copy(*await tables.computed(rows.count, partial(_encoded, rows)))
+            self.counts.add(rows.count, await self._copy(rows, rows.count, partial(_encoded, rows)))
             return
         template = statements.UPDATE_OR_INSERT if match else statements.INSERT
         if is_exact and (self.connection.dialect.server_version_info or ()) >= _MERGE_SINCE:
@@ -355,7 +355,7 @@ class PostgresqlWriter(TableWriter):
         keys = _keys(rows.columns[key], is_integer=self.columns[key].name in INTEGER_TYPES)
         encode_all = cache(partial(_encoded, rows))
         stored = await stored_keys(
-            await self.driver(),
+            pipeline_of(self.connection),
             quoted_name(self.table),
             tables.quoted(self.connection, key),
             keys,
@@ -365,25 +365,30 @@ class PostgresqlWriter(TableWriter):
         if stored is None:
             return False
         if not stored:
-            await self._copy(*await tables.computed(rows.count, encode_all))
+            self.counts.add(rows.count, await self._copy(rows, rows.count, encode_all))
             return True
         old = [at for at, one in enumerate(keys) if one in stored]
         statement = await self._statement(template, rows, [key], old)
-        new = (at for at, one in enumerate(keys) if one not in stored)
-        update = loops.write(await self.driver(), *statement)
-        count, encoded = await tables.computed_during(
-            update, lambda: _encoded(rows.take(list(new)))
-        )
-        self.counts.add(len(old), count)
-        await self._copy(*encoded)
+        update = pipeline_of(self.connection).defer(Query(*statement))
+        new, sent = (at for at, one in enumerate(keys) if one not in stored), rows.count - len(old)
+        copied = await self._copy(rows, sent, lambda: _encoded(rows.take(list(new))))
+        self.counts.add(len(old), loops.written_count(update))
+        self.counts.add(sent, copied)
         return True
 
-    async def _copy(self, columns: list[str], lines: bytes, sent: int) -> None:
+    async def _copy(self, rows: TableRows, count: int, encode: Callable[[], bytes]) -> int:
+        """Copy the `count` lines that `encode` makes of the rows, and return the server's count."""
+        pipeline, lines = pipeline_of(self.connection), partial(tables.computed, count, encode)
+        if pipeline.keeps_plans:
+            columns = ", ".join('"' + name.replace('"', '""') + '"' for name in rows.columns)
+            sql = f"COPY {quoted_name(self.table)} ({columns}) FROM STDIN"
+            return loops.row_count((await pipeline.copy(sql, lines)).tag)
+        # A pooler may expect the data only after the server has asked for it.
         schema, table = split_table_name(self.table)
         tag = await (await self.driver()).copy_to_table(
-            table, schema_name=schema, columns=columns, source=memoryview(lines)
+            table, schema_name=schema, columns=list(rows.columns), source=memoryview(await lines())
         )
-        self.counts.add(sent, loops.row_count(tag))
+        return loops.row_count(tag)
 
     async def _find_invalid(self, rows: TableRows, cause: StepError) -> list[int]:
         """Return the rows that cannot be cast, in columns with the value that `cause` quotes."""
@@ -473,9 +478,8 @@ def traits_query(table: str, match: Sequence[str], count: int) -> Query:
     return Query(_TRAITS, (quoted_name(table), tuple(match), is_cheap), is_kept=True)
 
 
-def _encoded(rows: TableRows) -> tuple[list[str], bytes, int]:
-    """Return the columns and the lines for `COPY`, and the number of rows."""
-    return list(rows.columns), copy_lines(rows.columns.values()), rows.count
+def _encoded(rows: TableRows) -> bytes:
+    return copy_lines(rows.columns.values())
 
 
 def _keys(column: Column, *, is_integer: bool) -> list[Any]:

@@ -324,7 +324,7 @@ class Postgresql(ServerDialect):
 
     async def lock_rows(self, connection: "AsyncConnection", rows: Sequence[str]) -> None:
         """Take the advisory locks of several rows in order, before the next statement runs."""
-        pipeline_of(connection).defer(Query(_LOCK_ROWS, (list(rows),), is_kept=True))
+        pipeline_of(connection).defer(lock_query(rows))
 
     async def parameter_types(
         self, connection: "AsyncConnection", statement: Statement
@@ -467,6 +467,11 @@ def _row_message(error: BaseException) -> str:
     if detail and not detail.startswith("Failing row"):
         message += f" DETAIL: {detail}"
     return " ".join(message.split()).split("'>: ", 1)[-1]
+
+
+def lock_query(rows: Sequence[str]) -> Query:
+    """Return the statement that takes the advisory locks of several rows in order."""
+    return Query(_LOCK_ROWS, (tuple(rows),), is_kept=True)
 
 
 def _columns_query(table: str) -> Query:

@@ -26,6 +26,9 @@ _FIELD: Final = struct.Struct("!6xI8x")
 """The part of a column's description after its name, of which only the type is read."""
 _COUNT_BYTES: Final = 2
 _SYNC: Final = b"S\0\0\0\4"
+_COPY_DONE: Final = b"c\0\0\0\4"
+_COPY_DATA_BYTES: Final = 65_536
+"""The server reads a whole message before it parses it, so short ones overlap with the transfer."""
 _DESCRIBE_AND_EXECUTE: Final = b"D\0\0\0\6P\0E\0\0\0\x09\0\0\0\0\0"
 _DECODERS: Final[Mapping[int, Callable[[bytes], Any]]] = {
     16: b"t".__eq__, 20: int, 21: int, 23: int, 26: int, 114: orjson.loads, 701: float,
@@ -135,6 +138,15 @@ class Pipeline:
         if self._queue:
             await self._carry(partial(self._protocol.query, "SELECT 1", None))
 
+    async def copy(self, sql: str, lines: Callable[[], Awaitable[bytes]]) -> Result:
+        """Run the queued statements and a `COPY FROM STDIN`, without waiting for its go-ahead.
+
+        The queued statements are already running while `lines` computes the data.
+        """
+        result = self.defer(Query(sql))
+        await self._carry(partial(self._protocol.query, "SELECT 1", None), lines=lines)
+        return result
+
     def expect(self, query: Query) -> None:
         """Send a query when the next transaction starts, so that its first `read` is free."""
         self._expected.append(query)
@@ -195,7 +207,11 @@ class Pipeline:
         return taken
 
     async def _carry(
-        self, request: Callable[[], Awaitable[Any]], *, is_joined: bool = False
+        self,
+        request: Callable[[], Awaitable[Any]],
+        *,
+        is_joined: bool = False,
+        lines: Callable[[], Awaitable[bytes]] | None = None,
     ) -> Any:
         results, packets = self._take()
         if self._driver.is_closed() or self._protocol._is_cancelling():  # noqa: SLF001
@@ -207,7 +223,9 @@ class Pipeline:
         )
         transport.set_protocol(replies)
         try:
-            transport.write(b"".join(packets[:-1] if is_joined else packets))
+            transport.write(b"".join(packets[:-1] if is_joined or lines else packets))
+            if lines:  # After an error, the server discards these messages up to the Sync.
+                transport.write(b"".join((*_copy_data(await lines()), _COPY_DONE, _SYNC)))
             outcome = await request()
         except Exception:
             if replies.error is None:
@@ -330,6 +348,13 @@ def _error(body: bytes, sql: str) -> Exception:
 
 def _message(kind: bytes, *parts: bytes) -> bytes:
     return b"".join((_HEADER.pack(kind, sum(map(len, parts)) + _LENGTH.size), *parts))
+
+
+def _copy_data(lines: bytes) -> Iterator[bytes | memoryview]:
+    for start in range(0, len(lines), _COPY_DATA_BYTES):
+        part = memoryview(lines)[start : start + _COPY_DATA_BYTES]
+        yield _HEADER.pack(b"d", len(part) + _LENGTH.size)
+        yield part
 
 
 def _parse(name: bytes, sql: str) -> bytes:
