@@ -5,9 +5,10 @@ connector, but folders exist only as `/`-separated parts of names.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from molecule.component.config import Config
@@ -15,6 +16,7 @@ from molecule.component.contract import CallContext
 from molecule.component.registry import connector
 from molecule.component.spec import ConnectorSpec, Example, Field
 from molecule.connectors.file.connector import SIZE_LIMIT_FIELDS, FileInfo
+from molecule.connectors.object import azure_delete
 from molecule.connectors.object.bucket import BUCKET_ADDRESSES, BUCKET_FIELDS, Bucket
 from molecule.connectors.object.errors import as_step_error, is_unsupported_request
 from molecule.connectors.support.target_errors import missing_library, no_answer, not_open
@@ -137,15 +139,20 @@ class ObjectClient:
     async def delete_version(
         self, name: str, version: "ObjectInfo", before_send: Callable[[], None] = lambda: None
     ) -> bool:
-        """Delete an object; return False if the store reports that it has been replaced."""
+        """Delete an object; return False if it is no longer at `version`.
+
+        The library has no conditional delete, but a client can add a header to its requests. A
+        store may ignore or refuse the header, so a version check directly precedes each attempt.
+        """
         from obstore.exceptions import BaseError, PreconditionError
 
-        if self._store is not None and (headers := self._condition(version)):
-            # The library has no conditional delete, but a client can add a header to its requests.
-            conditional = await asyncio.to_thread(self._bucket.create_store, headers)
+        store = self.store
+        if delete := await self._conditional_delete(name, version):
+            if await stat_object(store, name) != version:
+                return False
             before_send()
             try:
-                await conditional.delete_async(name)
+                await delete()
             except PreconditionError:
                 return False
             except FileNotFoundError:
@@ -155,16 +162,26 @@ class ObjectClient:
                     raise
             else:
                 return True
+        if await stat_object(store, name) != version:
+            return False
         before_send()
-        await self.store.delete_async(name)
+        await store.delete_async(name)
         return True
 
-    def _condition(self, version: "ObjectInfo") -> dict[str, str]:
+    async def _conditional_delete(
+        self, name: str, version: "ObjectInfo"
+    ) -> Callable[[], Awaitable[None]] | None:
+        """Prepare the request that deletes only `version`, or return None if there is none."""
         if self.address.kind == "gs":
-            return {"x-goog-if-generation-match": version.generation} if version.generation else {}
-        # An Azure account key must sign the header, which the library does not do.
-        is_signed = self.address.kind == "az" and self._bucket.secret is not None
-        return {"If-Match": f'"{version.tag}"'} if version.tag and not is_signed else {}
+            marker, headers = version.generation, {"x-goog-if-generation-match": version.generation}
+        else:
+            marker, headers = version.tag, {"If-Match": f'"{version.tag}"'}
+        if not marker:
+            return None
+        if self.address.kind == "az":
+            return await azure_delete.prepare(self._bucket, self.store, name, headers["If-Match"])
+        client = await asyncio.to_thread(self._bucket.create_store, headers)
+        return partial(client.delete_async, name)
 
     @property
     def store(self) -> "ObjectStore":

@@ -122,18 +122,7 @@ def create_store(
     """
     from obstore.exceptions import BaseError
 
-    client = _client_config(access, proxy)
-    client["timeout"] = _NO_TIMEOUT
-    if headers:
-        client["default_headers"] = headers
-    if ca is not None:
-        client["root_certificate"] = ca
-    retries: RetryConfig = {"max_retries": 0}
-    common = {
-        "prefix": address.prefix or None,
-        "client_options": client,
-        "retry_config": retries,
-    }
+    common = {"prefix": address.prefix or None, **request_options(access, ca, proxy, headers)}
     try:
         return _BUILDERS[address.kind](address, access, secret, common)
     except ValueError as error:
@@ -141,6 +130,20 @@ def create_store(
     except BaseError:
         # The library's message may contain part of the secret.
         raise InvalidConfig(f"credential: {_CREDENTIAL_HINTS[address.kind]}") from None
+
+
+def request_options(
+    access: Access, ca: bytes | None, proxy: str | None, headers: dict[str, str] | None
+) -> dict[str, Any]:
+    """Return the arguments that tell any `obstore` client how to send its requests."""
+    client = _client_config(access, proxy)
+    client["timeout"] = _NO_TIMEOUT
+    if headers:
+        client["default_headers"] = headers
+    if ca is not None:
+        client["root_certificate"] = ca
+    retries: RetryConfig = {"max_retries": 0}
+    return {"client_options": client, "retry_config": retries}
 
 
 def _client_config(access: Access, proxy: str | None) -> "ClientConfig":

@@ -74,8 +74,9 @@ class ObjectFolder:
 
     async def move(self, name: str, to: str, version: FileVersion | None) -> None:
         """Copy the object, then delete the original."""
-        current = await self.stat(name)
-        if version is not None and current != version:
+        async with _store_request(name):
+            original = await stat_object(self._client.store, name)
+        if original is None or version not in (None, _to_version(original)):
             raise FileChanged
         async with _store_request(name, _COPY_S):
             try:
@@ -83,9 +84,6 @@ class ObjectFolder:
             except FileNotFoundError:
                 raise FileChanged from None
         async with _store_request(name):
-            original = await stat_object(self._client.store, name)
-            if original is None or _to_version(original) != current:
-                raise FileChanged
             if not await self._client.delete_version(name, original):
                 raise FileChanged
 

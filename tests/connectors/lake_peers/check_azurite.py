@@ -1,4 +1,4 @@
-"""Delta tables on Azurite, the emulator of Azure Blob Storage."""
+"""Delta tables and conditional deletes on Azurite, the emulator of Azure Blob Storage."""
 
 import base64
 import hmac
@@ -9,6 +9,8 @@ from pathlib import Path
 import aiohttp
 import pytest
 
+from molecule.connectors.object import azure_delete
+from molecule.connectors.object.connector import stat_object
 from molecule.sdk import testing
 from tests.connectors.programs import Program, accepts, free_port
 
@@ -76,3 +78,22 @@ async def append_and_read(url, count):
 
 async def test_appends_beyond_a_checkpoint_and_maintenance(azurite):
     assert sorted(row["id"] for row in await append_and_read(azurite, 12)) == list(range(12))
+
+
+@pytest.mark.parametrize("name", ["a.csv", "a b+é%#.csv"])
+async def test_a_blob_is_deleted_only_at_its_version(azurite, name):
+    from obstore.exceptions import PreconditionError
+
+    settings = {"url": "az://shop/lake/in", "endpoint": f"{azurite}/shop", "tls": "off"}
+    config = json.dumps(settings | {"credential": "key"})
+    client = testing.make_client("object", config, {"key": ENCODED_KEY})
+    await client.open()
+    await client.store.put_async(name, b"old")
+    old = await stat_object(client.store, name)
+    delete = await azure_delete.prepare(client._bucket, client.store, name, f'"{old.tag}"')
+    await client.store.put_async(name, b"newer")
+    with pytest.raises(PreconditionError):
+        await delete()
+    assert await client.delete_version(name, await stat_object(client.store, name))
+    assert await stat_object(client.store, name) is None
+    await client.close()

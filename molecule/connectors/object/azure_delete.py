@@ -1,0 +1,59 @@
+"""Delete an Azure blob only if it still has an ETag.
+
+The library's Azure client wraps every deletion in a batch request, where an added `If-Match` does
+not reach the deletion. Its plain HTTP client therefore sends Delete Blob itself.
+"""
+
+import asyncio
+import base64
+import hmac
+from collections.abc import Awaitable, Callable
+from datetime import timedelta
+from email.utils import formatdate
+from functools import partial
+from typing import TYPE_CHECKING, Final, cast
+from urllib.parse import urlsplit
+
+from molecule.connectors.object.bucket import Bucket
+from molecule.connectors.object.providers import request_options
+
+if TYPE_CHECKING:
+    from obstore.store import AzureStore, ObjectStore
+
+_API_VERSION: Final = "2023-11-03"
+
+
+async def prepare(
+    bucket: Bucket, store: "ObjectStore", name: str, etag: str
+) -> Callable[[], Awaitable[None]] | None:
+    """Return a function that sends the deletion, or None without an account key to sign it."""
+    from obstore import sign_async
+    from obstore.store import HTTPStore
+
+    if bucket.secret is None:
+        return None
+    # Only a signed URL reveals the blob's address. Its signature is dropped, because Azure refuses
+    # it if this clock is ahead, whereas Shared Key allows for 15 minutes.
+    signed = await sign_async(cast("AzureStore", store), "DELETE", name, timedelta(minutes=1))
+    url = signed.partition("?")[0]
+    headers = {
+        "If-Match": etag,
+        **_shared_key_headers(bucket.address.account, bucket.secret, url, etag),
+    }
+    options = request_options(bucket.access, bucket.ca, bucket.proxy, headers)
+    client = await asyncio.to_thread(HTTPStore, url, **options)
+    return partial(client.delete_async, "")
+
+
+def _shared_key_headers(account: str, key: str, url: str, etag: str) -> dict[str, str]:
+    headers = {"x-ms-date": formatdate(usegmt=True), "x-ms-version": _API_VERSION}
+    lines = [
+        "DELETE",
+        *[""] * 7,  # Content-Encoding to If-Modified-Since
+        etag,
+        *[""] * 3,  # If-None-Match, If-Unmodified-Since and Range
+        *map(":".join, headers.items()),
+        f"/{account}{urlsplit(url).path}",
+    ]
+    digest = hmac.digest(base64.b64decode(key), "\n".join(lines).encode(), "sha256")
+    return {**headers, "Authorization": f"SharedKey {account}:{base64.b64encode(digest).decode()}"}
