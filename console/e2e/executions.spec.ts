@@ -48,8 +48,11 @@ test("an edited dead letter is redriven with its digits intact", async ({ page, 
   await expect(page.getByText("takes the edited document and starts at step")).toBeVisible();
   await page.getByRole("dialog").getByRole("button", { name: "Repair", exact: true }).click();
 
-  const message = await page.getByText("Sent again as execution").innerText();
-  const redriven = /execution (\w+)/.exec(message)![1];
+  const original = page.url();
+  await expect(page.getByText("The document was sent again.")).toBeVisible();
+  await page.getByRole("link", { name: "Open the new execution" }).click();
+  const redriven = new URL(page.url()).pathname.split("/").at(-1)!;
+  expect(original).not.toContain(redriven);
   expect((await api("GET", `/executions/${redriven}/result?wait=30s`)).state).toBe("COMPLETED");
   await page.goto(`/executions/${redriven}?tab=data`);
   await page.getByRole("button", { name: "Reveal input" }).click();

@@ -10,6 +10,7 @@ import { TextField } from "./fields";
 import { siteList } from "./siteNames";
 import { ErrorNotice } from "./status";
 import { toast } from "./Toasts";
+import type { ToastLink } from "./Toasts";
 
 interface DialogProps {
   title: string;
@@ -50,6 +51,8 @@ interface ActionProps<Value> {
   run: (reason: string) => Promise<Value>;
   /** The message that confirms success. */
   done: string | ((value: Value) => string);
+  /** A link after that message, to whatever the change has created. */
+  doneLink?: (value: Value) => ToastLink | undefined;
   /** Renders the server's refusal, for example with links. */
   renderError?: (message: string) => ReactNode;
   /** The consequences of the change, and any further fields. */
@@ -86,7 +89,7 @@ export function ActionDialog<Value>(props: ActionProps<Value> & { onClose: () =>
       applied.length && `Applied at ${siteList(applied)}.`,
       others.length && `Not applied at ${siteList(others)}.`,
     ];
-    toast(parts.filter(Boolean).join(" "));
+    toast(parts.filter(Boolean).join(" "), "success", props.doneLink?.(value));
     onClose();
   });
   return (

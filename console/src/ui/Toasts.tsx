@@ -1,10 +1,18 @@
 import { useSyncExternalStore } from "react";
+import { Link } from "wouter";
+import { liveHref, SITE } from "@/api/site";
 import { withControlNames } from "./controlNames";
+
+export interface ToastLink {
+  label: string;
+  href: string;
+}
 
 interface Toast {
   id: number;
   message: string;
   tone: "success" | "danger";
+  link?: ToastLink;
 }
 
 const SHOWN_MS = 8_000;
@@ -13,9 +21,9 @@ let lastId = 0;
 let notify = () => {};
 
 /** Show a short message that confirms an action. */
-export function toast(message: string, tone: Toast["tone"] = "success"): void {
+export function toast(message: string, tone: Toast["tone"] = "success", link?: ToastLink): void {
   const id = ++lastId;
-  toasts = [...toasts.slice(-2), { id, message: withControlNames(message), tone }];
+  toasts = [...toasts.slice(-2), { id, message: withControlNames(message), tone, link }];
   notify();
   setTimeout(() => {
     toasts = toasts.filter((each) => each.id !== id);
@@ -32,9 +40,10 @@ export function Toasts() {
   const shown = useSyncExternalStore(subscribe, () => toasts);
   return (
     <div className="toasts" role="status" data-react-aria-top-layer>
-      {shown.map(({ id, message, tone }) => (
+      {shown.map(({ id, message, tone, link }) => (
         <div key={id} data-tone={tone}>
-          {message}
+          {message} {/* Toasts are rendered outside the router that adds a site's prefix. */}
+          {link && <Link href={SITE ? liveHref(SITE, link.href) : link.href}>{link.label}</Link>}
         </div>
       ))}
     </div>

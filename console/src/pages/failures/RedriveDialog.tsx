@@ -7,6 +7,7 @@ import { READ_ONCE, useRead } from "@/api/queries";
 import { useCan } from "@/app/session";
 import { processText } from "@/pages/executions/detail/reads";
 import { needs, sentence } from "@/pages/executions/execution";
+import { executionHref } from "@/pages/executions/links";
 import { parseProcess } from "@/process/model";
 import { ActionDialog, Loaded, Notice, Select } from "@/ui";
 import { CONTROLS } from "@/ui/controlNames";
@@ -77,7 +78,10 @@ export function RedriveDialog({ deadLetter, edit, onRedriven, onClose }: Props) 
         return redriven;
       }}
       renderError={(text) => <Advice text={text} />}
-      done={(redriven) => `Sent again as execution ${redriven.redriven_as}.`}
+      done="The document was sent again."
+      doneLink={({ redriven_as: execution }) =>
+        execution ? { label: "Open the new execution", href: executionHref(execution) } : undefined
+      }
       onClose={onClose}
     >
       <Loaded query={preview}>
