@@ -7,6 +7,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final
 
+from molecule.definition.resources.build_results import Environment
 from molecule.design.task_input import TaskInput
 
 _SCHEME: Final = re.compile(r"[a-z][a-z0-9+.-]*(?=://)")
@@ -14,12 +15,22 @@ _SCHEME: Final = re.compile(r"[a-z][a-z0-9+.-]*(?=://)")
 
 def describe(task: TaskInput) -> dict[str, Any]:
     """Return the name, the connector and the URL scheme of each deployed connection."""
-    addresses = task.environment().connections
+    environment = task.environment()
     items = [
-        {"connection": name, "connector": each.type, "scheme": _scheme(addresses.get(name, {}))}
+        {"connection": name, "connector": each.type, "scheme": _shared_scheme(environment, name)}
         for name, each in sorted(task.repository().connectors.items())
     ]
     return {"items": items}
+
+
+def _shared_scheme(environment: Environment, connection: str) -> str:
+    """Return the scheme of a connection's addresses, unless it differs between the sites."""
+    shared = environment.connections.get(connection, {})
+    at_sites = (
+        own.get("connections", {}).get(connection, {}) for own in environment.sites.values()
+    )
+    schemes = {_scheme({**shared, **overrides}) for overrides in ({}, *at_sites)} - {""}
+    return schemes.pop() if len(schemes) == 1 else ""
 
 
 def _scheme(address: Mapping[str, Any]) -> str:

@@ -56,15 +56,16 @@ def greeter(expression):
 class Studio:
     """The hub's API for an environment whose database only the site `east` has."""
 
-    def __init__(self, hybrid, database):
+    def __init__(self, hybrid, database, environment=ENVIRONMENT):
         self.hub, self.site, self.database = hybrid.hub, hybrid.sites["east"], database
+        self.environment = environment
 
     def sql(self, statement):
         with contextlib.closing(sqlite3.connect(self.database)) as connection, connection:
             return connection.execute(statement).fetchall()
 
     async def policy(self, options):
-        words = f"site policy set {options} --environment {ENVIRONMENT} --context".split()
+        words = f"site policy set {options} --environment {self.environment} --context".split()
         assert await asyncio.to_thread(main, [*words, str(self.site.context_file)]) == 0
 
     async def post(self, path, status=200, **body):
@@ -74,7 +75,11 @@ class Studio:
 
     async def draft(self, path, files, **body):
         return await self.post(
-            f"draft-runs/{path}", environment=ENVIRONMENT, process="sketch", files=files, **body
+            f"draft-runs/{path}",
+            environment=self.environment,
+            process="sketch",
+            files=files,
+            **body,
         )
 
     async def step(self, *steps, path="step", files=None, **body):
@@ -82,7 +87,7 @@ class Studio:
         return await self.draft(path, files, step=steps[-1]["id"], documents=[{}], **body)
 
     async def replay(self, **body):
-        return await self.post("processes/greeter/replay", environment=ENVIRONMENT, **body)
+        return await self.post("processes/greeter/replay", environment=self.environment, **body)
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="session")

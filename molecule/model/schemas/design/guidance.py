@@ -60,7 +60,9 @@ class UsableConnection(Shape):
 
     connection: str
     connector: str
-    scheme: str = Field(description="The scheme of its URL, such as `postgresql`, if it has one.")
+    scheme: str = Field(
+        description="Its URL's scheme, such as `postgresql`. Empty if it has none, or several."
+    )
 
 
 class UsableConnections(Shape):
