@@ -1,4 +1,4 @@
-"""Name the record of a failed document by its business key, for lists and refusals."""
+"""Name the record of a document by its business key, for lists, refusals and warnings."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -13,7 +13,14 @@ from molecule.model.runtime.error_details import RECORD_NAME
 
 
 def named(run: Run, node: StepNode, document: Document, failure: Failure) -> Failure:
-    """Return the failure with the first kind of key that its document has, if any."""
+    """Return the failure with the name of its document's record, if it has one."""
+    if record := name_of(run, node, document):
+        return replace(failure, details={**(failure.details or {}), RECORD_NAME: record})
+    return failure
+
+
+def name_of(run: Run, node: StepNode, document: Document) -> str:
+    """Return the first kind of key that a document has, such as `invoice 17`, or else ""."""
     for keys in _candidates(run, node, document) if document.fields else ():
         parts = [
             f"{name} {text}"
@@ -21,9 +28,8 @@ def named(run: Run, node: StepNode, document: Document, failure: Failure) -> Fai
             for text in business_keys.keys_of(run, key, [document])[1]
         ]
         if parts:
-            details = {**(failure.details or {}), RECORD_NAME: ", ".join(parts)}
-            return replace(failure, details=details)
-    return failure
+            return ", ".join(parts)
+    return ""
 
 
 def _candidates(

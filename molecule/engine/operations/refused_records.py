@@ -5,7 +5,7 @@ from typing import Final
 
 from molecule.definition.analysis import inherited_keys
 from molecule.definition.process.model import OutputMode
-from molecule.engine.flow import step_outcomes
+from molecule.engine.flow import record_names, step_outcomes
 from molecule.engine.operations import (
     in_doubt,
     operation_progress,
@@ -82,8 +82,10 @@ def _with_first_result(
         )
         return Failure(ErrorClass.DATA, RESULT_NOT_KEPT, message, node.path)
     if refusal.verdict is Verdict.DIFFERS:
+        record = record_names.name_of(run, node, document)
+        subject = f"the record with {record}" if record else "a record"
         run.warnings[node.path] = (
-            f"warning: document {document.id} was not sent, because execution "
+            f"warning: {subject} was not sent, because execution "
             f"{refusal.execution} has sent a different request for the same record"
         )
     elif node.path not in run.warnings:

@@ -58,9 +58,19 @@ async def test_a_key_belongs_to_its_name_and_a_different_request_warns(shop):
     changed = await shop.run({"id": "1", "n": 2})
     assert shop.sent() == shop.sent("mail") == [1]
     assert "warning" not in await shop.timeline(same)
-    assert "has sent a different request" in await shop.timeline(changed)
+    assert "the record with invoice 1 was not sent" in await shop.timeline(changed)
     trace = await shop.node.read("records", "", **{"track.invoice": "1"})
     assert "warning: a different" in str(trace)
+
+
+async def test_the_warning_about_a_different_request_names_the_key_of_the_step(shop):
+    await shop.apply(PAY)
+    first = await shop.run({"id": 17, "n": 1})
+    changed = await shop.run({"id": 16, "n": 1}, {"id": 17, "n": 2})
+    assert (
+        f"warning: the record with payment 17 was not sent, because execution {first} has sent a "
+        "different request for the same record"
+    ) in await shop.timeline(changed)
 
 
 @pytest.mark.parametrize("key", ["n", "'[id, n]'"])
