@@ -1,5 +1,6 @@
 """The `molecule execution` commands that submit, list, show, follow and signal executions."""
 
+import base64
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -157,11 +158,13 @@ def submit(
 
 
 def _print_result(result: dict[str, Any], *, form: output.OutputFormat, is_watched: bool) -> None:
-    """Print a result. A terminal gets only the start of a long list, and no large file."""
+    """Print a result. A terminal gets only the start of a long list, and a table no Base64."""
     documents = result.get("documents") or []
-    if form == "table" and (summarized := _without_large_bytes(documents)) != documents:
-        output.print_status("large binary values are left out; `-o json` includes them")
-        documents, result = summarized, {**result, "documents": summarized}
+    if form == "table" and (readable := _with_readable_bytes(documents)) != documents:
+        output.print_status(
+            "binary values are shown as text or by their size; `-o json` has them in Base64"
+        )
+        documents, result = readable, {**result, "documents": readable}
     shown = documents
     if is_watched:
         first = documents[:_DOCUMENTS_SHOWN_OF_MORE]
@@ -177,15 +180,26 @@ def _print_result(result: dict[str, Any], *, form: output.OutputFormat, is_watch
     )
 
 
-def _without_large_bytes(value: Any) -> Any:
-    """Replace each large binary value with its size, because nobody reads megabytes of Base64."""
-    if isinstance(value, list):
-        return list(map(_without_large_bytes, value))
-    if not isinstance(value, dict):
-        return value
-    if isinstance(encoded := value.get("$bytes"), str) and len(encoded) > _SHOWN_LENGTH_MAX:
-        return f"<{len(encoded.rstrip('=')) * 3 // 4:,} bytes>"
-    return {name: _without_large_bytes(inner) for name, inner in value.items()}
+def _with_readable_bytes(value: Any) -> Any:
+    """Replace each binary value with its text, or with its size if it is large or not text."""
+    match value:
+        case {"$bytes": str(encoded)}:
+            text = _as_text(encoded) if len(encoded) <= _SHOWN_LENGTH_MAX else None
+            size = len(encoded.rstrip("=")) * 3 // 4
+            return f"<{size:,} byte{'' if size == 1 else 's'}>" if text is None else text
+        case dict():
+            return {name: _with_readable_bytes(inner) for name, inner in value.items()}
+        case list():
+            return list(map(_with_readable_bytes, value))
+    return value
+
+
+def _as_text(encoded: str) -> str | None:
+    try:
+        text = base64.b64decode(encoded, validate=True).decode()
+    except ValueError:
+        return None
+    return None if "\0" in text else text
 
 
 @app.command(name="list")

@@ -1,5 +1,6 @@
 """The progress of a load in `execution show` and in a terminal, and `deadletter export`."""
 
+import base64
 import json
 import sys
 
@@ -102,3 +103,24 @@ def test_only_json_prints_a_large_binary_value_to_a_pipe(capsys, form):
         form == "json",
         form == "table",
     )
+
+
+@pytest.mark.parametrize(
+    ("content", "shown"),
+    [
+        ("id,name\r\n1,Zoë\r\n".encode(), r'"id,name\r\n1,Zoë\r\n"'),
+        (b"\x1b[2J", r'"\u001b[2J"'),
+        (b"", '""'),
+        (b"\x89PNG", '"<4 bytes>"'),
+        (b"\0", '"<1 byte>"'),
+    ],
+)
+def test_a_table_shows_a_binary_value_as_text_or_by_its_size(capsys, content, shown):
+    result = {"documents": [{"value": {"$bytes": base64.b64encode(content).decode()}}]}
+    execution._print_result(result, form="table", is_watched=False)
+    printed = capsys.readouterr()
+    assert printed.out == f"documents:\n  {shown}\n"
+    assert "`-o json` has them in Base64" in printed.err
+    execution._print_result(result, form="json", is_watched=False)
+    printed = capsys.readouterr()
+    assert (json.loads(printed.out), printed.err) == (result, "")
