@@ -114,6 +114,12 @@ def fire(
 ) -> None:
     """Fire a schedule trigger once now, without affecting its regular schedule."""
     _send_action(routes.FIRE_TRIGGER, process, environment, non_empty(reason=reason), shared)
+    if shared.output == "table":
+        # The trigger's status looks the same as before, because the execution starts afterwards.
+        output.print_status(
+            f"fired {process} in {environment}; see its execution with: "
+            f"molecule execution list --process {process} --environment {environment}"
+        )
 
 
 @app.command

@@ -116,6 +116,19 @@ def test_a_process_override_prints_only_the_fields_that_it_changed(
     assert "share" in shell.run("process", "freeze", "late", "-o", "json").stdout
 
 
+def test_firing_a_trigger_is_confirmed_outside_the_data(
+    shell: Shell, service: FakeGatewayService
+) -> None:
+    service.resources["fire_trigger/dev/late"] = {"state": "waiting"}
+    result = shell.run("trigger", "fire", "late")
+    assert result.stdout == "state  waiting\n"
+    assert result.stderr == (
+        "fired late in dev; see its execution with: "
+        "molecule execution list --process late --environment dev\n"
+    )
+    assert shell.run("trigger", "fire", "late", "-o", "json").stderr == ""
+
+
 def test_overrides_are_sent_with_their_arguments(shell: Shell, service: FakeGatewayService) -> None:
     verbs = ("pause", "resume", "fire", "rewind")
     service.resources.update({f"{verb}_trigger/dev/late": {"state": "paused"} for verb in verbs})
