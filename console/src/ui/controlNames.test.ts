@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { withControlNames, WORDING } from "./controlNames";
+import { missingControls, whereToFind, withControlNames, WORDING } from "./controlNames";
+import type { Control } from "./controlNames";
 
 const PRODUCT = new URL("../../../molecule/", import.meta.url);
 const SOURCES = [
@@ -82,7 +83,27 @@ test.each([
     "the credential key is not set in dev: molecule credential set key --environment dev",
     "the credential key is not set in dev",
   ],
+  ["pay. With --repeat, step pay would", "pay. With “Allow repeats”, step pay would"],
+  ["pay. Use --version 4f2a", "pay. Roll back to the version that ran, then repair"],
+  ["records. Repeat the command when it has finished", "records. Try again when it has finished"],
   ["HTTP 400: unknown option --repeat", "HTTP 400: unknown option --repeat"],
 ])("%s", (message, expected) => {
   expect(withControlNames(message)).toBe(expected);
+});
+
+test.each<[string, Control[], string]>([
+  ["if the data is still current and complete, add --overwrite", ["overwrite"], ""],
+  ["if that does no harm, add --repeat", ["overwrite"], "For “Allow repeats”, go there."],
+  [
+    "leave out what is outdated with `molecule repair --skip STEP`, or everything with --dismiss",
+    ["repeat", "overwrite", "from"],
+    "For “Dismiss” and “Leave out steps”, go there.",
+  ],
+  [
+    "start after them (--from); if that does no harm, add --repeat",
+    ["overwrite"],
+    "For “Start at”, use “Inspect” on a dead letter. For “Allow repeats”, go there.",
+  ],
+])("a dialog says where its missing controls are: %s", (message, offered, expected) => {
+  expect(whereToFind(missingControls(message, offered), "go there")).toBe(expected);
 });

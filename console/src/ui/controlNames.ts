@@ -5,6 +5,8 @@
  * A command that has no control in the console stays as it is.
  */
 
+import { capitalize, formatList } from "./format";
+
 export const CONTROLS = {
   repeat: "Allow repeats",
   overwrite: "Allow overwriting",
@@ -13,8 +15,14 @@ export const CONTROLS = {
   from: "Start at",
 };
 
-const named = (flag: string) => `“${CONTROLS[flag as keyof typeof CONTROLS]}”`;
+export type Control = keyof typeof CONTROLS;
+
+const named = (flag: string) => `“${CONTROLS[flag as Control]}”`;
 const DISCARD = "“Discard these changes”";
+
+/** The planner capitalizes whichever advice comes first. */
+const inSameCase = (next: string) => (match: string) =>
+  /^[A-Z]/.test(match) ? capitalize(next) : next;
 
 type Replacement = string | ((match: string, ...groups: string[]) => string);
 
@@ -41,7 +49,7 @@ export const WORDING: [RegExp, Replacement][] = [
   [/^dead letter \S+ (?=never reached)/g, "this dead letter "],
   [/(?<=its execution) \S+(?= was purged)/g, ""],
   [/(?<=rows it read): molecule execution resume/g, ", resume"],
-  [/`molecule repair` (?=takes a safe way)/g, "“Repair these”, above the list, "],
+  [/`molecule repair` (?=takes a safe way)/g, "“Repair”, on the execution's page, "],
   [
     /with `molecule repair --corrections` or `deadletter redrive`/g,
     "with “Correct rows” or “Inspect”",
@@ -64,13 +72,13 @@ export const WORDING: [RegExp, Replacement][] = [
   [/`molecule repair --(dismiss|skip)(?: STEP)?`/g, (_, flag) => named(flag)],
   [/\b([Uu]se|run) `molecule repair`/g, (_, verb) => `${verb === "Use" ? verb : "use"} “Repair”`],
   [/`molecule repair`/g, "“Repair”"],
-  [/use --version \w+/g, "roll back to the version that ran, then repair"],
+  [/[Uu]se --version \w+/g, inSameCase("roll back to the version that ran, then repair")],
   [/add --repeat/g, `repair with ${named("repeat")}`],
   [/add --overwrite/g, `tick ${named("overwrite")}`],
   [/(?<=with )--skip (\S+)/g, `${named("skip")} for $1`],
-  [/(?<=with |or )`?--(repeat|overwrite|dismiss|skip)(?: STEP)?\b`?/g, (_, flag) => named(flag)],
+  [/(?<=[Ww]ith |or )`?--(repeat|overwrite|dismiss|skip)(?: STEP)?\b`?/g, (_, flag) => named(flag)],
   [/\(--from\)/g, `with ${named("from")}`],
-  [/repeat the command when/g, "try again when"],
+  [/[Rr]epeat the command when/g, inSameCase("try again when")],
   [/run `molecule execution resolve`/g, "use “Resolve”"],
   [/run `molecule why EXECUTION` to see/g, "open the execution to see"],
   [/`molecule why` shows/g, "the execution's page shows"],
@@ -89,4 +97,21 @@ export const WORDING: [RegExp, Replacement][] = [
 
 export function withControlNames(message: string): string {
   return WORDING.reduce((text, [pattern, next]) => text.replace(pattern, next as string), message);
+}
+
+/** Return the controls that a message of the server names, and that its dialog does not offer. */
+export function missingControls(message: string, offered: readonly Control[]): Control[] {
+  const text = withControlNames(message);
+  const controls = Object.keys(CONTROLS) as Control[];
+  return controls.filter((each) => !offered.includes(each) && text.includes(named(each)));
+}
+
+/** Say where to find controls. Only a dead letter has “Start at”, and `place` has the others. */
+export function whereToFind(controls: readonly Control[], place: string): string {
+  const others = controls.filter((each) => each !== "from").map(named);
+  const sentences = [
+    controls.includes("from") && `For ${named("from")}, use “Inspect” on a dead letter.`,
+    others.length > 0 && `For ${formatList(others)}, ${place}.`,
+  ];
+  return sentences.filter(Boolean).join(" ");
 }

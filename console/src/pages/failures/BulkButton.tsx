@@ -19,7 +19,8 @@ import {
   UnansweredSites,
 } from "@/ui";
 import type { ButtonProps } from "@/ui/Button";
-import { CONTROLS } from "@/ui/controlNames";
+import { CONTROLS, missingControls, whereToFind } from "@/ui/controlNames";
+import type { Control } from "@/ui/controlNames";
 import { formatCount, plural } from "@/ui/format";
 import { Advice } from "./Advice";
 import { BULK_ACTIONS } from "./bulk";
@@ -82,6 +83,8 @@ function BulkDialog({
   const [dismiss, setDismiss] = useState(false);
   const [skip, setSkip] = useState<string[]>([]);
   const isPlanned = ["repair", "retry", "redrive"].includes(action);
+  const offered: Control[] = ["repeat", "overwrite", "skip"];
+  if (action === "repair") offered.push("dismiss");
   const options = dismiss ? { dismiss } : { ...consent, ...(skip.length > 0 && { skip }) };
   // Items that appear while the dialog is open must not join the selection.
   const [until] = useState(
@@ -118,7 +121,9 @@ function BulkDialog({
     >
       {children}
       <UnansweredSites route="bulk-plan" />
-      <Loaded query={plan}>{(value) => <Plan plan={value} {...{ noun, isPlanned }} />}</Loaded>
+      <Loaded query={plan}>
+        {(value) => <Plan plan={value} {...{ noun, isPlanned, offered }} />}
+      </Loaded>
       {isPlanned && (
         <div>
           {!dismiss && <Consents value={consent} onChange={setConsent} />}
@@ -172,8 +177,14 @@ function SkippedSteps({ steps = [], value, onChange }: SkippedProps) {
   );
 }
 
-function Plan(props: { plan: Schema<"BulkShape">; noun: string; isPlanned: boolean }) {
-  const { plan, noun, isPlanned } = props;
+interface PlanProps {
+  plan: Schema<"BulkShape">;
+  noun: string;
+  isPlanned: boolean;
+  offered: Control[];
+}
+
+function Plan({ plan, noun, isPlanned, offered }: PlanProps) {
   const { items, matching = 0, kinds = [], samples = [] } = plan;
   const lines = planLines(plan);
   const records = [...new Set(samples.flatMap(({ record }) => record || []))];
@@ -209,7 +220,8 @@ function Plan(props: { plan: Schema<"BulkShape">; noun: string; isPlanned: boole
         <Notice tone={isPlanned ? "info" : "warning"} title={isPlanned ? "Plan" : "Consequences"}>
           {lines.map((line, at) => (
             <p key={at}>
-              <Advice text={line} />
+              <Advice text={line} />{" "}
+              {whereToFind(missingControls(line, offered), "use “Repair” on the execution's page")}
             </p>
           ))}
         </Notice>

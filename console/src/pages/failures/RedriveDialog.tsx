@@ -12,9 +12,9 @@ import { parseProcess } from "@/process/model";
 import { ActionDialog, Loaded, Notice, Select } from "@/ui";
 import { CONTROLS } from "@/ui/controlNames";
 import { Version } from "@/ui/Version";
-import { Advice } from "./Advice";
 import { Consents } from "./Consents";
 import type { Consent } from "./Consents";
+import { RefusalAdvice } from "./RefusalAdvice";
 
 const FIRST_STEP = "/";
 
@@ -66,6 +66,9 @@ export function RedriveDialog({ deadLetter, edit, onRedriven, onClose }: Props) 
     queryFn: () => send({ plan: true }),
     ...READ_ONCE,
   });
+  const advice = (text: string) => (
+    <RefusalAdvice text={text} offered={["repeat", "overwrite", "from"]} failure={deadLetter} />
+  );
   return (
     <ActionDialog
       label="Repair"
@@ -77,7 +80,7 @@ export function RedriveDialog({ deadLetter, edit, onRedriven, onClose }: Props) 
         onRedriven();
         return redriven;
       }}
-      renderError={(text) => <Advice text={text} />}
+      renderError={advice}
       done="The document was sent again."
       doneLink={({ redriven_as: execution }) =>
         execution ? { label: "Open the new execution", href: executionHref(execution) } : undefined
@@ -88,7 +91,7 @@ export function RedriveDialog({ deadLetter, edit, onRedriven, onClose }: Props) 
         {({ plan }) =>
           plan?.refused ? (
             <Notice tone="danger" title="This repair would be rejected">
-              <Advice text={plan.refused} />
+              {advice(plan.refused)}
             </Notice>
           ) : (
             <Notice title="Plan">

@@ -6,6 +6,7 @@ import { READ_ONCE, useRead } from "@/api/queries";
 import { Consents } from "@/pages/failures/Consents";
 import type { Consent } from "@/pages/failures/Consents";
 import { Advice, ErrorText } from "@/pages/failures/Advice";
+import { RefusalAdvice } from "@/pages/failures/RefusalAdvice";
 import { ActionDialog, Loaded, Notice, Select } from "@/ui";
 import { formatCount } from "@/ui/format";
 import { sentence } from "../execution";
@@ -33,6 +34,13 @@ export default function EditInputDialog({ execution, onClose }: RecoveryProps) {
     const started = await request("post", "/executions/{execution}/retry-edited", { path, body });
     navigate(executionHref(started.execution));
   }
+  const advice = (text: string) => (
+    <RefusalAdvice
+      text={text}
+      offered={warnings.length ? ["repeat", "overwrite"] : []}
+      failure={{ ...execution, execution: execution.id }}
+    />
+  );
   return (
     <ActionDialog
       size="wide"
@@ -45,7 +53,7 @@ export default function EditInputDialog({ execution, onClose }: RecoveryProps) {
         (warnings.length > 0 && !consent.repeat && !consent.overwrite)
       }
       run={retry}
-      renderError={(text) => <Advice text={text} execution={execution.id} />}
+      renderError={advice}
       done="Started a new execution."
       onClose={onClose}
     >
@@ -53,7 +61,7 @@ export default function EditInputDialog({ execution, onClose }: RecoveryProps) {
         {({ refused }) =>
           refused ? (
             <Notice tone="warning" title="This input cannot be edited">
-              <Advice text={refused} execution={execution.id} />
+              {advice(refused)}
             </Notice>
           ) : (
             <>

@@ -4,7 +4,6 @@ import type { ReactNode } from "react";
 import { useLocation } from "wouter";
 import { request } from "@/api/client";
 import { useCan } from "@/app/session";
-import { Advice } from "@/pages/failures/Advice";
 import { Consents } from "@/pages/failures/Consents";
 import type { Consent } from "@/pages/failures/Consents";
 import { ActionDialog, Button, Dialog, Loaded, Notice } from "@/ui";
@@ -14,12 +13,13 @@ import { needs } from "../execution";
 import { executionHref } from "../links";
 import { useRepeats, useResumePlan } from "./plans";
 import type { RecoveryProps } from "./plans";
+import { RecoveryAdvice } from "./RecoveryAdvice";
 
 const TITLE = "Resume from the failed step";
 
 /** Continue a failed execution where it stopped, or explain why only a retry is possible. */
 export function ResumeDialog(props: RecoveryProps) {
-  const { execution, onClose } = props;
+  const { execution, onSwitch, onClose } = props;
   const [, navigate] = useLocation();
   const [consent, setConsent] = useState<Consent>({});
   const plan = useResumePlan(execution, consent.overwrite);
@@ -43,7 +43,12 @@ export function ResumeDialog(props: RecoveryProps) {
       title={TITLE}
       isBlocked={!plan.data}
       run={resume}
-      renderError={(text) => <Advice text={text} execution={execution.id} />}
+      renderError={(text) => (
+        <RecoveryAdvice
+          {...{ text, execution, onSwitch }}
+          offered={consent.overwrite ? ["overwrite"] : []}
+        />
+      )}
       done="Resumed as a new execution."
       onClose={onClose}
     >
@@ -84,7 +89,7 @@ function Refusal(props: RecoveryProps & { reason: string; children: ReactNode })
     <Dialog title={TITLE} onClose={onClose}>
       <div className="stack">
         <Notice tone="warning" title="This execution cannot be resumed">
-          <Advice text={reason} execution={execution.id} />
+          <RecoveryAdvice text={reason} {...{ execution, onSwitch }} offered={["overwrite"]} />
         </Notice>
         <RetriedNotice execution={execution} />
         {children}

@@ -1,7 +1,6 @@
 import { useState } from "react";
 import { useLocation } from "wouter";
 import { request } from "@/api/client";
-import { Advice } from "@/pages/failures/Advice";
 import { Consents } from "@/pages/failures/Consents";
 import type { Consent } from "@/pages/failures/Consents";
 import { ActionDialog, Button, Loaded, Notice } from "@/ui";
@@ -12,6 +11,7 @@ import { needs } from "../execution";
 import { executionHref } from "../links";
 import { useRepeats, useResumePlan } from "./plans";
 import type { RecoveryProps } from "./plans";
+import { RecoveryAdvice } from "./RecoveryAdvice";
 import styles from "./recovery.module.css";
 
 /** Run the input of a finished execution again, with the same effect keys. */
@@ -37,7 +37,9 @@ export function RetryDialog({ execution, onSwitch, onClose }: RecoveryProps) {
       title="Retry this execution?"
       isBlocked={repeats.isPending || isCompensated}
       run={retry}
-      renderError={(text) => <Advice text={text} execution={execution.id} />}
+      renderError={(text) => (
+        <RecoveryAdvice {...{ text, execution, onSwitch }} offered={["overwrite"]} />
+      )}
       done="Opened the execution that took over."
       onClose={onClose}
     >

@@ -12,6 +12,11 @@ export interface RecoveryProps {
   onClose: () => void;
 }
 
+/** Return whether an execution has an open failure or dead letters, and a stored input. */
+export function canRepair({ state, repaired, dead_letters, durability }: Execution): boolean {
+  return ((state === "FAILED" && !repaired) || dead_letters > 0) && durability !== "volatile";
+}
+
 /** Read the `once` steps that a retry would repeat. */
 export function useRepeats({ id }: Execution) {
   return useRead("/executions/{execution}/repeats", { path: { execution: id } }, READ_ONCE);

@@ -8,9 +8,10 @@ import { executionHref } from "@/pages/executions/links";
 import { Button, Card, DataTable, Dialog, ErrorNotice, Loaded, TextField } from "@/ui";
 import type { Column } from "@/ui";
 import { plural } from "@/ui/format";
-import { Advice, ErrorText } from "../Advice";
+import { ErrorText } from "../Advice";
 import { Consents } from "../Consents";
 import type { Consent } from "../Consents";
+import { RefusalAdvice } from "../RefusalAdvice";
 import styles from "./corrections.module.css";
 import { planRedrive, redrive } from "./redrives";
 import type { Outcome } from "./redrives";
@@ -148,7 +149,11 @@ function Status({ row, outcome }: { row: Row; outcome: Outcome | undefined }) {
           {outcome?.execution ? (
             <Link href={executionHref(outcome.execution)}>{outcome.text}</Link>
           ) : outcome?.state === "refused" ? (
-            <Advice text={outcome.text} />
+            <RefusalAdvice
+              text={outcome.text}
+              offered={["repeat", "overwrite"]}
+              failure={row.deadLetter}
+            />
           ) : (
             outcome?.text
           )}
