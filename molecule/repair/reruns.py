@@ -23,7 +23,10 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
     # A target would take another row at the position of a sent one for a repeat of that one.
     may_shift = (case.is_load and not case.begins_at) or case.is_input_erased
     keyed = set() if request.has_new_keys or may_shift else case.repeatable - _with_refusals(case)
-    objections = [*_obstacles(case), *_repeated_once(case, {*done, *request.skipped}, keyed)]
+    objections = [
+        *_obstacles(case),
+        *_repeated_once(case, request, {*done, *request.skipped}, keyed),
+    ]
     if request.has_new_keys:
         objections += _with_new_keys(case, steps)
     else:
@@ -183,14 +186,16 @@ def _skipping_sent_changes(case: Case) -> set[str]:
     return {one.path for one in steps if one.skips_sent_changes} & case.past.recorded
 
 
-def _repeated_once(case: Case, left_out: set[str], keyed: set[str]) -> Iterator[Objection]:
+def _repeated_once(
+    case: Case, request: RepairRequest, left_out: set[str], keyed: set[str]
+) -> Iterator[Objection]:
     harmless = left_out | keyed | _refreshed(case) | _skipping_sent_changes(case)
     once = [one for one in case.profile.steps.values() if one.effect is Effect.ONCE]
     if steps := tuple(path for path in case.past.once if path not in harmless):
         reason = (
             "these steps must not happen twice, may already have had an effect, and would run again"
         )
-        yield Objection(Risk.REPEAT, reason, steps, _without_repeating(case, steps))
+        yield Objection(Risk.REPEAT, reason, steps, _without_repeating(case, request, steps))
     elif not case.past.is_complete and (
         steps := tuple(one.path for one in once if one.path not in keyed | _refreshed(case))
     ):
@@ -198,8 +203,10 @@ def _repeated_once(case: Case, left_out: set[str], keyed: set[str]) -> Iterator[
         yield Objection(Risk.REPEAT, reason, steps)
 
 
-def _without_repeating(case: Case, steps: tuple[str, ...]) -> str:
+def _without_repeating(case: Case, request: RepairRequest, steps: tuple[str, ...]) -> str:
     """Return how an operator can finish an input whose `once` steps have sent some records."""
+    if request.ways and case.state == ExecutionState.COMPLETED and not case.has_letters:
+        return ""  # This is a retry of finished work, for which a repair would do nothing.
     skip, source = "leave them out with `molecule repair --skip STEP`", case.profile.source
     if case.begins_at or not case.is_load:
         return f"if their work is complete, {skip}"

@@ -39,6 +39,24 @@ def test_a_refusal_warns_that_repeat_would_pay_again():
         assert "add --repeat" not in advice
 
 
+def test_only_an_execution_that_owes_something_is_referred_to_a_repair():
+    profile = profile_of(a_process("steps: [{id: pay, type: target.tell}]").definition)
+    past = PastEffects(once={"pay": {"e1/pay/0": False}})
+    case = Case(
+        execution="e1",
+        origin="e1",
+        state="FAILED",
+        profile=profile,
+        former_profile=profile,
+        past=past,
+    )
+    retry = RepairRequest(ways=(Way.RERUN,))
+    assert "`molecule repair --skip STEP`" in planner.explain(planner.plan(case, retry))
+    advice = planner.explain(planner.plan(replace(case, state="COMPLETED"), retry))
+    assert "With --repeat, step pay would send delivered records a second time" in advice
+    assert "molecule repair" not in advice
+
+
 def test_a_retry_by_an_earlier_release_supersedes_none_of_two_similar_redrives():
     redrives = [Attempt(name, "", True, False, "pay", 9) for name in ("r1", "r2")]
     family = Family("e1", [*redrives, Attempt("again", "", False, False, "pay", 9)])
