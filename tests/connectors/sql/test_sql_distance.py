@@ -123,6 +123,13 @@ async def test_a_batch_with_a_bad_updated_or_copied_row_writes_nothing(server, l
     assert link.connections == 1
 
 
+async def test_new_rows_may_all_omit_a_column_that_an_updated_row_has(server, link):
+    rows = [{"price": 5, "id": 2000}, *({"id": n} for n in range(2001, 2301))]
+    async with opened(link.settings) as client:
+        await step(client, "upsert", rows, table="t", match="id")
+    assert await server.run("SELECT count(*), sum(price) FROM t") == [[(2300, 5)]]
+
+
 async def test_a_lookup_takes_one_round_trip_for_each_batch(server, link):
     await server.run("UPDATE t SET price = 2 * id")
     lookup = {"type": "sql.lookup", "statement": BY_ID, "parameters": {"id": "id"}}

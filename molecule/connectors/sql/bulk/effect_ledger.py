@@ -154,7 +154,8 @@ async def claim_rows(
     families = _families(keys) if keys.scope else []
     locking = call if is_first else replace(call, may_repeat=False)
     covered = await _lock_and_read(client, connection, keys, families, locking)
-    connection.info[_LAST_SCOPE] = keys.scope
+    if connection.info.get(HAS_EFFECTS_TABLE):  # A rollback would remove a new table.
+        connection.info[_LAST_SCOPE] = keys.scope
     done = set(covered)
     if call.may_repeat or call.is_once or not keys.scope:
         listed = keys.all()

@@ -40,6 +40,14 @@ class TableRows:
         present = {name: mask for name, mask in masks.items() if any(mask) and not all(mask)}
         return TableRows(len(indexes), columns, present)
 
+    def names_at(self, indexes: Sequence[int]) -> list[str]:
+        """Return the names of the columns that `take` keeps for these indexes."""
+        return [
+            name
+            for name in self.columns
+            if name not in self.present or any(map(self.present[name].__getitem__, indexes))
+        ]
+
     def tuples(self) -> Iterator[tuple[Any, ...]]:
         """Yield the values of each row for all columns."""
         return zip(*(column.values for column in self.columns.values()), strict=True)

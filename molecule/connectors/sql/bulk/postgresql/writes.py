@@ -183,7 +183,9 @@ class PostgresqlWriter(TableWriter):
         sets_identity = any(name in rows.columns for name in traits.identities)
         can_copy = traits.is_plain and not sets_identity and len(runs) == 1
         if can_copy and not match:
-            self.counts.add(rows.count, await self._copy(rows, rows.count, partial(_encoded, rows)))
+            self.counts.add(
+                rows.count, await self._copy(rows.columns, rows.count, partial(_encoded, rows))
+            )
             return
         template = statements.UPDATE_OR_INSERT if match else statements.INSERT
         if is_exact and (self.connection.dialect.server_version_info or ()) >= _MERGE_SINCE:
@@ -365,28 +367,28 @@ class PostgresqlWriter(TableWriter):
         if stored is None:
             return False
         if not stored:
-            self.counts.add(rows.count, await self._copy(rows, rows.count, encode_all))
+            self.counts.add(rows.count, await self._copy(rows.columns, rows.count, encode_all))
             return True
         old = [at for at, one in enumerate(keys) if one in stored]
         statement = await self._statement(template, rows, [key], old)
         update = pipeline_of(self.connection).defer(Query(*statement))
-        new, sent = (at for at, one in enumerate(keys) if one not in stored), rows.count - len(old)
-        copied = await self._copy(rows, sent, lambda: _encoded(rows.take(list(new))))
+        new = [at for at, one in enumerate(keys) if one not in stored]
+        copied = await self._copy(rows.names_at(new), len(new), lambda: _encoded(rows.take(new)))
         self.counts.add(len(old), loops.written_count(update))
-        self.counts.add(sent, copied)
+        self.counts.add(len(new), copied)
         return True
 
-    async def _copy(self, rows: TableRows, count: int, encode: Callable[[], bytes]) -> int:
-        """Copy the `count` lines that `encode` makes of the rows, and return the server's count."""
+    async def _copy(self, names: Collection[str], count: int, encode: Callable[[], bytes]) -> int:
+        """Copy the `count` lines of `encode` into these columns, and return the server's count."""
         pipeline, lines = pipeline_of(self.connection), partial(tables.computed, count, encode)
         if pipeline.keeps_plans:
-            columns = ", ".join('"' + name.replace('"', '""') + '"' for name in rows.columns)
+            columns = ", ".join('"' + name.replace('"', '""') + '"' for name in names)
             sql = f"COPY {quoted_name(self.table)} ({columns}) FROM STDIN"
             return loops.row_count((await pipeline.copy(sql, lines)).tag)
         # A pooler may expect the data only after the server has asked for it.
         schema, table = split_table_name(self.table)
         tag = await (await self.driver()).copy_to_table(
-            table, schema_name=schema, columns=list(rows.columns), source=memoryview(await lines())
+            table, schema_name=schema, columns=list(names), source=memoryview(await lines())
         )
         return loops.row_count(tag)
 
