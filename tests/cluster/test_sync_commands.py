@@ -212,8 +212,8 @@ async def rename_a_column(desk):
     await desk.run("environment promotion synced-prod --approval", environment="")
     desk.sql("other", "alter table people add column nick text")
     desk.write("processes/erp-shop", PROCESS.replace("{name: name}", "{nick: nick}"))
-    await desk.run(apply, 1, "synced-prod")
-    (request,) = (await cluster.read("promotions?environment=synced-prod"))["items"]
+    assert "approv" in await desk.run(apply, 1, "synced-prod")
+    (request,) = (await cluster.read("promotions?environment=synced-prod", at=leader))["items"]
     approver = await sign_in(cluster, await create_user(cluster, role="deployer"), leader)
     approval = f"POST /api/v1/promotions/{request['id']}/approve"
     desk.sql("other", "alter table people drop column nick")

@@ -56,11 +56,11 @@ class Applications:
 
     async def deploy(self, cluster):
         connections = {name: {"base_url": self.url} for name in ("erp", "shop")}
-        environment = json.dumps({"environment": "synced", "connections": connections})
-        files = {"processes/copies-people.yaml": PROCESS, "environments/synced.yaml": environment}
+        environment = json.dumps({"environment": "linked", "connections": connections})
+        files = {"processes/copies-people.yaml": PROCESS, "environments/linked.yaml": environment}
         for name in connections:
             files[f"connections/{name}.yaml"] = f"connection: {name}\nconnector: http\n"
-        await cluster.deployed(files, "synced")
+        await cluster.deployed(files, "linked")
 
     async def run(self, cluster):
         """Run the sync, check the target, and return the node that ran it."""
