@@ -125,7 +125,8 @@ class Systems:
         table = self.folder / "lake" / REPLICATED_TABLE
         if not any(table.glob("_delta_log/*.json")):
             return []
-        rows = DeltaTable(table).to_pyarrow_table(columns=list(Record._fields)).to_pylist()
+        dataset = DeltaTable(table).to_pyarrow_dataset()
+        rows = dataset.to_table(columns=list(Record._fields)).to_pylist()
         return [Record(**row) for row in rows]
 
     async def refusals(self) -> dict[str, str]:
