@@ -11,9 +11,9 @@ from typing import Final
 
 from molecule.api.http.openapi import response_models
 from molecule.model import responses
-from molecule.model.operations.base import SUBMIT, ActionOperation, Operation
 from molecule.model.operations.catalog import named_operations, relayed_operations
-from molecule.model.operations.routes import BaseRoute
+from molecule.model.operations.declaration.base import SUBMIT, ActionOperation, Operation
+from molecule.model.operations.declaration.routes import BaseRoute
 from tools.published_routes import published_routes
 from tools.repository import ROOT
 

@@ -4,9 +4,9 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from molecule.api.mcp import process_tools
-from molecule.model.operations.base import Operation
+from molecule.model.operations.declaration.base import Operation
+from molecule.model.operations.declaration.placement import Local
 from molecule.model.operations.executions import GET_EXECUTION
-from molecule.model.operations.placement import Local
 from molecule.model.operations.request_fields import declared_fields
 from molecule.model.settings.hybrid_settings import Allowed
 from tools.published_routes import PublishedRoute, published_routes

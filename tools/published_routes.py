@@ -6,8 +6,8 @@ from typing import Any, Final, NamedTuple, cast
 from molecule.api.application import build
 from molecule.api.http.node_client import NodeClient
 from molecule.config import Limits
-from molecule.model.operations.base import Operation
 from molecule.model.operations.catalog import all_operations
+from molecule.model.operations.declaration.base import Operation
 
 _PREFIX: Final = "/api/v1"
 

@@ -9,14 +9,14 @@ from typing import Any, Final
 
 from molecule.api.http.argument_models import body_model
 from molecule.model import schemas
-from molecule.model.operations.base import ActionOperation
 from molecule.model.operations.catalog import named_operations
-from molecule.model.operations.routes import JsonBody, Route
+from molecule.model.operations.declaration.base import ActionOperation
+from molecule.model.operations.declaration.routes import JsonBody, Route
 
 _OTHER_HOMES: Final = (
-    "molecule.model.responses.upgrades",
+    "molecule.model.responses.administration.upgrades",
     "molecule.model.responses.notification_routes",
-    "molecule.model.operations.parameters",
+    "molecule.model.operations.declaration.parameters",
 )
 _RENAMED: Final = {("molecule.model.schemas.membership", "PreflightShape"): "JoinPreflightShape"}
 

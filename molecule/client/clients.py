@@ -24,8 +24,8 @@ from molecule.client.operations import (
 from molecule.client.results import BatchResult, Execution, Progress, Result, TimelineEvent
 
 if TYPE_CHECKING:
-    from molecule.model.responses.balances import DayBalance, ExecutionBalance
-    from molecule.model.responses.records import RecordTrace
+    from molecule.model.responses.data_movement.balances import DayBalance, ExecutionBalance
+    from molecule.model.responses.data_movement.records import RecordTrace
 
 
 class Settings(TypedDict, total=False):

@@ -19,8 +19,8 @@ from molecule.client.results import BatchResult, Execution, Progress, Result, Ti
 from molecule.client.values import to_document
 
 if TYPE_CHECKING:
-    from molecule.model.responses.balances import DayBalance, ExecutionBalance
-    from molecule.model.responses.records import RecordTrace
+    from molecule.model.responses.data_movement.balances import DayBalance, ExecutionBalance
+    from molecule.model.responses.data_movement.records import RecordTrace
 
 T = TypeVar("T")
 Call: TypeAlias = Generator[ApiRequest, ApiResponse, T]

@@ -84,18 +84,42 @@ RETRY_EXECUTION = Route("POST", "executions/{execution}/retry")
 
 # `./dev docs` generates the rest of this file from molecule/model/operations.
 if TYPE_CHECKING:
-    from molecule.model.responses.alerts import AlertPage, AlertShape, TakenShape
-    from molecule.model.responses.approvals import ApprovalPage, ApprovalShape, Taken
-    from molecule.model.responses.balances import BalancePage, ExecutionBalance
-    from molecule.model.responses.bulk_actions import BulkItemPage, BulkPage, BulkShape, ChangePage
-    from molecule.model.responses.cluster import (
+    from molecule.model.responses.administration.cluster import (
         ClusterShape,
         NodePage,
         NodeShape,
         Postmortem,
         PostmortemPage,
     )
+    from molecule.model.responses.administration.node_administration import (
+        NodeDiagnosticsShape,
+        NodeLogPage,
+        RestartShape,
+        StoredBackupPage,
+    )
+    from molecule.model.responses.administration.upgrades import (
+        BundleUploadShape,
+        FinalShape,
+        SiteUpgradeShape,
+        UpgradeShape,
+    )
+    from molecule.model.responses.alerts import AlertPage, AlertShape, TakenShape
+    from molecule.model.responses.approvals import ApprovalPage, ApprovalShape, Taken
+    from molecule.model.responses.bulk_actions import BulkItemPage, BulkPage, BulkShape, ChangePage
     from molecule.model.responses.connections import ConnectionPage, ConnectionShape
+    from molecule.model.responses.data_movement.balances import BalancePage, ExecutionBalance
+    from molecule.model.responses.data_movement.records import RecordTrace
+    from molecule.model.responses.data_movement.replications import (
+        ComparisonShape,
+        ReplicationShape,
+    )
+    from molecule.model.responses.data_movement.syncs import (
+        SyncListPage,
+        SyncPruned,
+        SyncRecordPage,
+        SyncRunShape,
+        SyncShape,
+    )
     from molecule.model.responses.dead_letters import DeadLetter, DeadLetterPage
     from molecule.model.responses.dry_runs import DryRunShape
     from molecule.model.responses.environments import EnvironmentPage, EnvironmentShape
@@ -116,12 +140,6 @@ if TYPE_CHECKING:
         ExecutionSteps,
         FailureGroups,
     )
-    from molecule.model.responses.node_administration import (
-        NodeDiagnosticsShape,
-        NodeLogPage,
-        RestartShape,
-        StoredBackupPage,
-    )
     from molecule.model.responses.notification_routes import RoutePage, RouteShape
     from molecule.model.responses.partners import ExchangePage, PartnerPage
     from molecule.model.responses.processes import (
@@ -137,23 +155,8 @@ if TYPE_CHECKING:
         RowPage,
         RowShape,
     )
-    from molecule.model.responses.records import RecordTrace
     from molecule.model.responses.replays import ReplayPage
-    from molecule.model.responses.replications import ComparisonShape, ReplicationShape
-    from molecule.model.responses.syncs import (
-        SyncListPage,
-        SyncPruned,
-        SyncRecordPage,
-        SyncRunShape,
-        SyncShape,
-    )
     from molecule.model.responses.timelines import TimelinePage, Why
-    from molecule.model.responses.upgrades import (
-        BundleUploadShape,
-        FinalShape,
-        SiteUpgradeShape,
-        UpgradeShape,
-    )
 
 LIST_AUDIT_RECORDS = Route("GET", "audit")
 VERIFY_AUDIT_LOG = Route("GET", "audit/verify")
@@ -194,15 +197,6 @@ GRANT_ROLE = Route("POST", "grants")
 REVOKE_GRANT = Route("POST", "grants/revoke", is_repeatable=False)
 GET_SCIM_STATUS = Route("GET", "scim")
 LIST_SCIM_USERS = Route("GET", "scim/users")
-LIST_ALERTS: Route[AlertPage] = Route("GET", "alerts")
-GET_ALERT: Route[AlertShape] = Route("GET", "alerts/{name}")
-LIST_NOTIFICATION_ROUTES: Route[RoutePage] = Route("GET", "routes")
-GET_NOTIFICATION_ROUTE: Route[RouteShape] = Route("GET", "routes/{environment}/{route}")
-ACKNOWLEDGE_ALERT: Route[TakenShape] = Route("POST", "alerts/{name}/acknowledge")
-SILENCE_ALERT = Route("POST", "alerts/{name}/silence", is_repeatable=False)
-END_SILENCE = Route("DELETE", "alerts/silences/{silence_id}", is_repeatable=False)
-TEST_ALERT = Route("POST", "alerts/test", is_repeatable=False)
-TEST_NOTIFICATION_ROUTE = Route("POST", "routes/{environment}/{route}/test", is_repeatable=False)
 GET_CLUSTER: Route[ClusterShape] = Route("GET", "cluster")
 LIST_TOPICS = Route("GET", "events", is_download=True)
 LIST_CHANGES: Route[ChangePage] = Route("GET", "cluster/changes")
@@ -221,6 +215,37 @@ RELEASE_HELD_WORK = Route("POST", "cluster/release/{process}")
 GET_UPGRADE: Route[UpgradeShape] = Route("GET", "upgrade")
 CHECK_UPGRADE = Route("GET", "upgrade/preflight", wait_s=60)
 FINALIZE_UPGRADE: Route[FinalShape] = Route("POST", "upgrade/finalize")
+GET_NODE_LOG: Route[NodeLogPage] = Route("GET", "nodes/{node}/log")
+GET_NODE_DIAGNOSTICS: Route[NodeDiagnosticsShape] = Route("GET", "nodes/{node}/diagnostics")
+RESTART_NODE: Route[RestartShape] = Route("POST", "nodes/{node}/restart", is_repeatable=False)
+LIST_BACKUPS: Route[StoredBackupPage] = Route("GET", "cluster/backups")
+LIST_NODES: Route[NodePage] = Route("GET", "nodes")
+GET_NODE: Route[NodeShape] = Route("GET", "nodes/{node}")
+GET_CHECKUP = Route("GET", "checkup")
+LIST_CERTIFICATES = Route("GET", "certificates")
+PLAN_DRAIN = Route("GET", "nodes/{node}/drain-plan")
+DRAIN_NODE: Route[NodeShape] = Route("POST", "nodes/{node}/drain")
+UNDRAIN_NODE: Route[NodeShape] = Route("POST", "nodes/{node}/undrain")
+GET_CA = Route("GET", "cluster/authority")
+CREATE_JOIN_TOKEN = Route("POST", "cluster/tokens")
+ADMIT_NODE = Route("POST", "cluster/admit/{node}")
+JOIN = Route("POST", "cluster/join")
+CHECK_JOIN = Route("POST", "cluster/preflight")
+REMOVE_NODE = Route("POST", "cluster/leave/{node}", wait_s=30)
+TRANSFER_LEADERSHIP = Route("POST", "cluster/transfer")
+GET_STANDBY = Route("GET", "standby")
+SET_PROTECTION = Route("POST", "standby/protection")
+PROMOTE_STANDBY = Route("POST", "standby/promote")
+SWITCH_OVER = Route("POST", "standby/switchover")
+LIST_ALERTS: Route[AlertPage] = Route("GET", "alerts")
+GET_ALERT: Route[AlertShape] = Route("GET", "alerts/{name}")
+LIST_NOTIFICATION_ROUTES: Route[RoutePage] = Route("GET", "routes")
+GET_NOTIFICATION_ROUTE: Route[RouteShape] = Route("GET", "routes/{environment}/{route}")
+ACKNOWLEDGE_ALERT: Route[TakenShape] = Route("POST", "alerts/{name}/acknowledge")
+SILENCE_ALERT = Route("POST", "alerts/{name}/silence", is_repeatable=False)
+END_SILENCE = Route("DELETE", "alerts/silences/{silence_id}", is_repeatable=False)
+TEST_ALERT = Route("POST", "alerts/test", is_repeatable=False)
+TEST_NOTIFICATION_ROUTE = Route("POST", "routes/{environment}/{route}/test", is_repeatable=False)
 LIST_CONNECTIONS: Route[ConnectionPage] = Route("GET", "connections")
 GET_CONNECTION: Route[ConnectionShape] = Route("GET", "connections/{environment}/{connection}")
 LIST_CREDENTIALS = Route("GET", "credentials")
@@ -368,60 +393,6 @@ GET_COMPONENT = Route("GET", "components/types/{component}", wait_s=60)
 LIST_GUIDES = Route("GET", "guides")
 GET_GUIDE = Route("GET", "guides/{page}")
 LIST_USABLE_CONNECTIONS = Route("GET", "environments/{environment}/usable-connections", wait_s=60)
-GET_NODE_LOG: Route[NodeLogPage] = Route("GET", "nodes/{node}/log")
-GET_NODE_DIAGNOSTICS: Route[NodeDiagnosticsShape] = Route("GET", "nodes/{node}/diagnostics")
-RESTART_NODE: Route[RestartShape] = Route("POST", "nodes/{node}/restart", is_repeatable=False)
-LIST_BACKUPS: Route[StoredBackupPage] = Route("GET", "cluster/backups")
-LIST_NODES: Route[NodePage] = Route("GET", "nodes")
-GET_NODE: Route[NodeShape] = Route("GET", "nodes/{node}")
-GET_CHECKUP = Route("GET", "checkup")
-LIST_CERTIFICATES = Route("GET", "certificates")
-PLAN_DRAIN = Route("GET", "nodes/{node}/drain-plan")
-DRAIN_NODE: Route[NodeShape] = Route("POST", "nodes/{node}/drain")
-UNDRAIN_NODE: Route[NodeShape] = Route("POST", "nodes/{node}/undrain")
-GET_CA = Route("GET", "cluster/authority")
-CREATE_JOIN_TOKEN = Route("POST", "cluster/tokens")
-ADMIT_NODE = Route("POST", "cluster/admit/{node}")
-JOIN = Route("POST", "cluster/join")
-CHECK_JOIN = Route("POST", "cluster/preflight")
-REMOVE_NODE = Route("POST", "cluster/leave/{node}", wait_s=30)
-TRANSFER_LEADERSHIP = Route("POST", "cluster/transfer")
-LIST_PROCESSES: Route[ProcessPage] = Route("GET", "processes")
-GET_PROCESS: Route[ProcessShape] = Route("GET", "processes/{process}")
-PAUSE_PROCESS: Route[ProcessShape] = Route("POST", "processes/{process}/pause")
-FREEZE_PROCESS: Route[ProcessShape] = Route("POST", "processes/{process}/freeze")
-STOP_PROCESS: Route[ProcessShape] = Route("POST", "processes/{process}/stop", is_repeatable=False)
-RESUME_PROCESS: Route[ProcessShape] = Route("POST", "processes/{process}/resume")
-SET_LOG_LEVEL: Route[ProcessShape] = Route("POST", "processes/{process}/log-level")
-RELEASE_KEY: Route[ProcessShape] = Route(
-    "POST", "processes/{process}/settle-key", is_repeatable=False
-)
-DELETE_PROCESS = Route("DELETE", "processes/{process}", wait_s=60)
-PLAN_DELETE_PROCESS = Route("GET", "processes/{process}/delete-plan", wait_s=60)
-DRY_RUN: Route[DryRunShape] = Route("POST", "processes/{process}/dry-run")
-LIST_PROMOTIONS = Route("GET", "promotions")
-GET_PROMOTION = Route("GET", "promotions/{promotion}")
-LIST_DEPLOYMENTS = Route("GET", "deployments")
-APPROVE_PROMOTION = Route("POST", "promotions/{promotion}/approve", is_repeatable=False, wait_s=60)
-REJECT_PROMOTION = Route("POST", "promotions/{promotion}/reject", is_repeatable=False, wait_s=60)
-WITHDRAW_PROMOTION = Route(
-    "POST", "promotions/{promotion}/withdraw", is_repeatable=False, wait_s=60
-)
-REPLAY: Route[ReplayPage] = Route("POST", "processes/{process}/replay", wait_s=60)
-REPLAY_TEST_CASE = Route("POST", "processes/{process}/replay/test-case", wait_s=60)
-GET_REPLICATION: Route[ReplicationShape] = Route("GET", "replications/{environment}/{process}")
-APPROVE_COLUMNS: Route[ReplicationShape] = Route(
-    "POST", "replications/{environment}/{process}/approve"
-)
-RELOAD_TABLE: Route[ReplicationShape] = Route(
-    "POST", "replications/{environment}/{process}/reload", is_repeatable=False
-)
-START_COMPARISON: Route[ComparisonShape] = Route(
-    "POST", "replications/{environment}/{process}/compare", wait_s=60
-)
-GET_COMPARISON: Route[ComparisonShape] = Route(
-    "GET", "replications/{environment}/{process}/comparison", wait_s=60
-)
 GET_SITE_POLICY = Route("GET", "uplink/policy")
 SET_SITE_POLICY = Route("POST", "uplink/policy")
 UPLOAD_BUNDLE: Route[BundleUploadShape] = Route("PUT", "site-upgrade/bundles/{sha256}")
@@ -459,10 +430,42 @@ GET_SITE = Route("GET", "sites/{name}")
 LIST_SITE_EXECUTIONS = Route("GET", "site-executions")
 LIST_SITE_ALERTS = Route("GET", "site-alerts")
 LIST_SITE_USAGE = Route("GET", "site-usage")
-GET_STANDBY = Route("GET", "standby")
-SET_PROTECTION = Route("POST", "standby/protection")
-PROMOTE_STANDBY = Route("POST", "standby/promote")
-SWITCH_OVER = Route("POST", "standby/switchover")
+LIST_PROCESSES: Route[ProcessPage] = Route("GET", "processes")
+GET_PROCESS: Route[ProcessShape] = Route("GET", "processes/{process}")
+PAUSE_PROCESS: Route[ProcessShape] = Route("POST", "processes/{process}/pause")
+FREEZE_PROCESS: Route[ProcessShape] = Route("POST", "processes/{process}/freeze")
+STOP_PROCESS: Route[ProcessShape] = Route("POST", "processes/{process}/stop", is_repeatable=False)
+RESUME_PROCESS: Route[ProcessShape] = Route("POST", "processes/{process}/resume")
+SET_LOG_LEVEL: Route[ProcessShape] = Route("POST", "processes/{process}/log-level")
+RELEASE_KEY: Route[ProcessShape] = Route(
+    "POST", "processes/{process}/settle-key", is_repeatable=False
+)
+DELETE_PROCESS = Route("DELETE", "processes/{process}", wait_s=60)
+PLAN_DELETE_PROCESS = Route("GET", "processes/{process}/delete-plan", wait_s=60)
+DRY_RUN: Route[DryRunShape] = Route("POST", "processes/{process}/dry-run")
+LIST_PROMOTIONS = Route("GET", "promotions")
+GET_PROMOTION = Route("GET", "promotions/{promotion}")
+LIST_DEPLOYMENTS = Route("GET", "deployments")
+APPROVE_PROMOTION = Route("POST", "promotions/{promotion}/approve", is_repeatable=False, wait_s=60)
+REJECT_PROMOTION = Route("POST", "promotions/{promotion}/reject", is_repeatable=False, wait_s=60)
+WITHDRAW_PROMOTION = Route(
+    "POST", "promotions/{promotion}/withdraw", is_repeatable=False, wait_s=60
+)
+REPLAY: Route[ReplayPage] = Route("POST", "processes/{process}/replay", wait_s=60)
+REPLAY_TEST_CASE = Route("POST", "processes/{process}/replay/test-case", wait_s=60)
+GET_REPLICATION: Route[ReplicationShape] = Route("GET", "replications/{environment}/{process}")
+APPROVE_COLUMNS: Route[ReplicationShape] = Route(
+    "POST", "replications/{environment}/{process}/approve"
+)
+RELOAD_TABLE: Route[ReplicationShape] = Route(
+    "POST", "replications/{environment}/{process}/reload", is_repeatable=False
+)
+START_COMPARISON: Route[ComparisonShape] = Route(
+    "POST", "replications/{environment}/{process}/compare", wait_s=60
+)
+GET_COMPARISON: Route[ComparisonShape] = Route(
+    "GET", "replications/{environment}/{process}/comparison", wait_s=60
+)
 LIST_SYNCS: Route[SyncListPage] = Route("GET", "syncs")
 GET_SYNC: Route[SyncShape] = Route("GET", "syncs/{environment}/{process}")
 LIST_SYNC_RECORDS: Route[SyncRecordPage] = Route("GET", "syncs/{environment}/{process}/records")

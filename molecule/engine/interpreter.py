@@ -30,16 +30,9 @@ from molecule.engine.control import (
     step_runner,
     streaming,
 )
-from molecule.engine.flow import (
-    compensation,
-    dead_letter_parents,
-    delivered_claims,
-    empty_lists,
-    redriven_variables,
-    set_aside_rows,
-    step_accounting,
-    variable_access,
-)
+from molecule.engine.flow import empty_lists, step_accounting, variable_access
+from molecule.engine.flow.completeness import delivered_claims, set_aside_rows
+from molecule.engine.flow.failures import compensation, dead_letter_parents, redriven_variables
 from molecule.engine.operations import (
     child_executions,
     effects,

@@ -60,7 +60,7 @@ class ExpressionError(Exception):
         self.message, self.code, self.position, self.limit = message, code, position, limit
         self.hint = hint
         self.details: dict[str, str] = {}
-        """Facts that locate the cause, which `model/runtime/error_details.py` names."""
+        """Facts that locate the cause, which `model/runtime/failures/error_details.py` names."""
         self.took_too_long = code in _TIMEOUT_CODES
 
 

@@ -20,7 +20,7 @@ from molecule.formats.records import (
 from molecule.formats.resumable_reading import ChunksFrom, Mark, ResumableRecords
 from molecule.model.document import Document, Stored
 from molecule.model.naming.ids import DocumentId
-from molecule.model.runtime import error_details
+from molecule.model.runtime.failures import error_details
 from molecule.model.types import typed_objects
 from molecule.model.types.field_types import NO_TYPES, FieldTypes
 

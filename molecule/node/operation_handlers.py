@@ -14,7 +14,12 @@ from typing import Any, Final, Generic, TypeVar
 
 from molecule.access.policy import Actor
 from molecule.model.errors import MoleculeError, OutcomeUnknown
-from molecule.model.operations.base import ActionOperation, ArgumentsT, Operation, ReadOperation
+from molecule.model.operations.declaration.base import (
+    ActionOperation,
+    ArgumentsT,
+    Operation,
+    ReadOperation,
+)
 from molecule.node.replication.read_barrier import ReadBarrier
 
 View = Mapping[str, Any]

@@ -4,9 +4,9 @@ from collections.abc import Iterator
 from typing import Final
 
 from molecule.model.effect import Effect
-from molecule.model.runtime import repair_profile
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.model.runtime.repair_profile import RepairProfile, StepProfile
+from molecule.model.runtime.versions import repair_profile
+from molecule.model.runtime.versions.repair_profile import RepairProfile, StepProfile
 from molecule.repair import lookups, ordering, shared_source
 from molecule.repair.facts import Case, DeadLetter, Objection, Plan, RepairRequest, Risk, Way
 

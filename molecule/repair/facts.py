@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from enum import Enum, StrEnum, auto
 from typing import NamedTuple
 
-from molecule.model.runtime.repair_profile import PredictedWrite, RepairProfile
+from molecule.model.runtime.versions.repair_profile import PredictedWrite, RepairProfile
 from molecule.repair.other_runs import OtherRuns
 from molecule.repair.past_effects import PastEffects
 

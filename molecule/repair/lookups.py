@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 
-from molecule.model.runtime.repair_profile import RepairProfile, StepProfile
+from molecule.model.runtime.versions.repair_profile import RepairProfile, StepProfile
 from molecule.repair.facts import Case, Objection, Risk
 
 

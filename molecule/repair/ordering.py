@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final, NamedTuple
 
 from molecule.model.effect import Effect
-from molecule.model.runtime.repair_profile import StepProfile
+from molecule.model.runtime.versions.repair_profile import StepProfile
 from molecule.repair import pre_upgrade_writes
 from molecule.repair.facts import Case, Objection, RepairRequest, Risk, Way
 

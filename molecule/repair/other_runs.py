@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from molecule.model.effect import Effect
-from molecule.model.runtime.repair_profile import RepairProfile
+from molecule.model.runtime.versions.repair_profile import RepairProfile
 from molecule.repair.past_effects import PastEffects
 
 

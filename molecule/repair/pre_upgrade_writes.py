@@ -7,7 +7,7 @@ each of their failures that any execution has followed.
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 
-from molecule.model.runtime.repair_profile import PredictedWrite, StepProfile
+from molecule.model.runtime.versions.repair_profile import PredictedWrite, StepProfile
 from molecule.repair.facts import Case, NewerWrite, Way
 
 

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from molecule.model.effect import Effect
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.model.runtime.repair_profile import StepProfile
+from molecule.model.runtime.versions.repair_profile import StepProfile
 from molecule.repair import lookups, ordering, shared_source
 from molecule.repair.facts import Case, Objection, Plan, RepairRequest, Risk, Way
 from molecule.repair.past_effects import PastEffects

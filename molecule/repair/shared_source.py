@@ -9,7 +9,7 @@ path may give other rows tomorrow.
 
 from collections.abc import Iterable, Iterator
 
-from molecule.model.runtime.repair_profile import StepProfile
+from molecule.model.runtime.versions.repair_profile import StepProfile
 from molecule.repair.facts import Case, Objection, RepairRequest, Risk, Way
 from molecule.repair.other_runs import has_performed
 

@@ -15,7 +15,7 @@ from google.protobuf.message import DecodeError
 from molecule.model.errors import LimitExceeded, LinkDown, MoleculeError, OutcomeUnknown, Overloaded
 from molecule.rpc import error_codec
 from molecule.rpc.link_transfers import WHOLE_BYTES_MAX, PartReceiver, PartSender
-from molecule.support.pending_calls import PendingCalls
+from molecule.support.concurrency.pending_calls import PendingCalls
 from molecule.wire.v1.site_link_pb2 import LinkFrame
 
 _LENGTH_BYTES: Final = 4

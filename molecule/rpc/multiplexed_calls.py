@@ -18,7 +18,7 @@ from molecule.config import Limits
 from molecule.model.errors import BrokenInvariant, MoleculeError, OutcomeUnknown, Overloaded
 from molecule.rpc import error_codec, errors, interceptor
 from molecule.rpc.message_queue import MessageQueue
-from molecule.support.pending_calls import PendingCalls
+from molecule.support.concurrency.pending_calls import PendingCalls
 
 RequestT = TypeVar("RequestT", bound=Message)
 Reply = TypeVar("Reply", bound=Message)

@@ -7,7 +7,7 @@ import orjson
 
 from molecule.data.record_journal import journal
 from molecule.model.naming import part_ids
-from molecule.model.runtime.failed_steps import RESUME_SLOT
+from molecule.model.runtime.failures.failed_steps import RESUME_SLOT
 from molecule.model.runtime.storage_cipher import StorageCipher
 from molecule.storage import sql_queries
 from molecule.storage.read_pool import Rows

@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.model.runtime import error_details
+from molecule.model.runtime.failures import error_details
 from tests.connectors.sql.test_sql_batches import database, target  # noqa: F401
 from tests.fakes import scripted_http
 from tests.fakes.loads import Load

@@ -5,7 +5,7 @@ import pytest
 from molecule.cluster.rules.data import key_claims, key_table_changes
 from molecule.model import errors
 from molecule.model.effect import ErrorClass
-from molecule.model.runtime import failure_codes
+from molecule.model.runtime.failures import failure_codes
 from tests.tidy import failure_codes as scanner
 from tests.tidy.source import Source
 
@@ -18,7 +18,7 @@ def test_every_error_code_is_explained() -> None:
         for code, path in found.items()
         if failure_codes.explain(code) is None and not code.endswith("*")
     }
-    assert not unexplained, "explain them in molecule/model/runtime/failure_codes.py"
+    assert not unexplained, "explain them in molecule/model/runtime/failures/failure_codes.py"
 
 
 def test_codes_with_a_computed_end_are_known_families() -> None:

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from molecule.model.errors import NotFound, OutcomeUnknown
-from molecule.support.pending_calls import PendingCalls
+from molecule.support.concurrency.pending_calls import PendingCalls
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from molecule.support.pipelining import pipelined
+from molecule.support.concurrency.pipelining import pipelined
 
 
 def test_each_item_follows_its_work():

@@ -15,7 +15,7 @@ from molecule.api.http.api_context import ApiContext, request_caller
 from molecule.api.http.declared_routes import serves
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.model.errors import InvalidInput
-from molecule.model.operations.base import ActionOperation
+from molecule.model.operations.declaration.base import ActionOperation
 from molecule.model.operations.erasure import ERASE, EXPORT_DATA
 from molecule.model.responses.erasure import ErasureReport, ExportPage
 from molecule.model.schemas.base_models import Body

@@ -22,7 +22,7 @@ from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.middleware.session_cookie import COOKIE_PREFIX, csrf_token, set_session_cookie
 from molecule.model.errors import InvalidInput, MoleculeError
 from molecule.model.operations.access import identity
-from molecule.model.operations.parameters import Parameter
+from molecule.model.operations.declaration.parameters import Parameter
 from molecule.model.schemas.base_models import ClosedModel, OpenShape
 
 _COOKIE: Final = f"{COOKIE_PREFIX}oidc"

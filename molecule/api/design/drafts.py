@@ -17,9 +17,9 @@ from molecule.api.routes import repository_files
 from molecule.api.routes.processes import ProcessText
 from molecule.model.errors import InvalidInput
 from molecule.model.operations import design
-from molecule.model.operations.base import ActionOperation
+from molecule.model.operations.declaration.base import ActionOperation
+from molecule.model.operations.declaration.parameters import Parameter
 from molecule.model.operations.design import DraftArguments
-from molecule.model.operations.parameters import Parameter
 from molecule.model.schemas.base_models import Body
 from molecule.model.schemas.design.drafts import DraftHead
 

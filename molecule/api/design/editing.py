@@ -41,7 +41,7 @@ from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.routes import repository_files
 from molecule.model.errors import InvalidInput, LimitExceeded
 from molecule.model.operations import design
-from molecule.model.operations.base import ActionOperation
+from molecule.model.operations.declaration.base import ActionOperation
 from molecule.model.operations.design import INFER_SHAPES_ROUTE, TaskArguments
 from molecule.model.schemas.design.live_results import (
     StepRun,

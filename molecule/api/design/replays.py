@@ -16,7 +16,7 @@ from molecule.api.routes import repository_files
 from molecule.api.routes.processes import ProcessText
 from molecule.api.schemas.merges import DraftBaseBody
 from molecule.api.schemas.requests import FileInBase64
-from molecule.model.operations.base import ActionOperation
+from molecule.model.operations.declaration.base import ActionOperation
 from molecule.model.operations.replays import REPLAY, REPLAY_TEST_CASE, ReplayArguments
 from molecule.model.responses.replays import ReplayPage
 from molecule.model.schemas.design.run_models import ExecutionTestCase

@@ -26,7 +26,12 @@ from molecule.model.errors import (
     OutcomeUnknown,
     Unavailable,
 )
-from molecule.model.operations.base import ActionOperation, ArgumentsT, Operation, ReadOperation
+from molecule.model.operations.declaration.base import (
+    ActionOperation,
+    ArgumentsT,
+    Operation,
+    ReadOperation,
+)
 from molecule.wire.v1.door_pb2 import ReadReply
 
 AGE_HEADER = "molecule-age-ms"

@@ -6,7 +6,7 @@ from typing import Annotated, Any, NotRequired, Required, get_args, get_origin
 from pydantic import BaseModel, create_model
 from pydantic.fields import FieldInfo
 
-from molecule.model.operations.routes import JsonBody
+from molecule.model.operations.declaration.routes import JsonBody
 from molecule.model.schemas.base_models import Body, ClosedModel
 
 

@@ -11,9 +11,15 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.argument_models import body_model
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.http.query_parameters import parameter_docs
-from molecule.model.operations.base import ActionOperation, Operation, ReadOperation
 from molecule.model.operations.catalog import named_operations
-from molecule.model.operations.routes import BaseRoute, CustomRoute, JsonBody, Route, Segment
+from molecule.model.operations.declaration.base import ActionOperation, Operation, ReadOperation
+from molecule.model.operations.declaration.routes import (
+    BaseRoute,
+    CustomRoute,
+    JsonBody,
+    Route,
+    Segment,
+)
 
 _Endpoint = Callable[..., Awaitable[Response]]
 _EndpointT = TypeVar("_EndpointT", bound=_Endpoint)

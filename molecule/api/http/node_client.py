@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from typing import NamedTuple, Protocol
 
 from molecule.model.codec import lossless_json
-from molecule.model.operations.base import ActionOperation, ArgumentsT, ReadOperation
+from molecule.model.operations.declaration.base import ActionOperation, ArgumentsT, ReadOperation
 from molecule.wire.v1.door_pb2 import (
     ActRequest,
     AwaitReply,

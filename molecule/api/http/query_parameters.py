@@ -13,7 +13,7 @@ from starlette.requests import Request
 from molecule.config import Limits
 from molecule.definition.syntax import durations
 from molecule.model.errors import InvalidInput, LimitExceeded
-from molecule.model.operations.parameters import CURSOR, WAIT, Parameter, find_parameter
+from molecule.model.operations.declaration.parameters import CURSOR, WAIT, Parameter, find_parameter
 from molecule.model.runtime.execution_states import ExecutionState
 
 

@@ -9,7 +9,7 @@ from starlette.responses import Response
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.declared_routes import serves
 from molecule.api.http.openapi import request_body_docs, response_docs
-from molecule.model.operations import sites
+from molecule.model.operations.hybrid import sites
 from molecule.model.schemas.hybrid.enrolment import SiteLabelsShape
 
 _DAY_MS: Final = 86_400_000

@@ -10,7 +10,7 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.declared_routes import serves
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.model.naming.site_addresses import NAME_PATTERN, Target
-from molecule.model.operations.sites import RESOLVE_OUTBOX
+from molecule.model.operations.hybrid.sites import RESOLVE_OUTBOX
 from molecule.model.operations.tables_queues_triggers import PURGE_QUEUE, PURGE_SITE_OUTBOX_ROUTE
 from molecule.model.schemas.base_models import Body, ClosedModel
 

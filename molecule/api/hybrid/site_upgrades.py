@@ -11,8 +11,8 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.declared_routes import serves
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.model.hybrid.upgrades import SHA256_PATTERN, BundleSize
-from molecule.model.operations import site_upgrades
-from molecule.model.responses.upgrades import BundleUploadShape
+from molecule.model.operations.hybrid import site_upgrades
+from molecule.model.responses.administration.upgrades import BundleUploadShape
 from molecule.model.schemas.base_models import Body
 
 

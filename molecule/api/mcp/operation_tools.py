@@ -20,12 +20,12 @@ from molecule.api.http.api_context import ApiContext
 from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidInput
 from molecule.model.hybrid import site_header
-from molecule.model.operations.base import Operation, ReadOperation
 from molecule.model.operations.catalog import tool_operations
+from molecule.model.operations.declaration.base import Operation, ReadOperation
+from molecule.model.operations.declaration.parameters import CURSOR, Parameter
+from molecule.model.operations.declaration.routes import BaseRoute
+from molecule.model.operations.declaration.tools import Tool, ToolResult
 from molecule.model.operations.design import GET_DRAFT
-from molecule.model.operations.parameters import CURSOR, Parameter
-from molecule.model.operations.routes import BaseRoute
-from molecule.model.operations.tools import Tool, ToolResult
 from molecule.model.schemas.base_models import ClosedModel
 
 _PAGING_S: Final = 20

@@ -11,12 +11,12 @@ from molecule.api.http.argument_models import body_model
 from molecule.api.http.declared_routes import serves
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.schemas.requests import LimitBody
-from molecule.model.operations.base import ReasonArguments
 from molecule.model.operations.connections import (
     OVERRIDE_CONNECTION,
     OverrideArguments,
 )
-from molecule.model.operations.routes import JsonBody
+from molecule.model.operations.declaration.base import ReasonArguments
+from molecule.model.operations.declaration.routes import JsonBody
 from molecule.model.responses.connections import ConnectionShape
 
 Name = Annotated[str, Path(min_length=1, max_length=128)]

@@ -14,9 +14,9 @@ from molecule.api.schemas.requests import ApplyBody
 from molecule.api.schemas.responses import Applied
 from molecule.api.schemas.versions import ApplyPlanShape
 from molecule.model.errors import InvalidInput
-from molecule.model.operations.base import ActionOperation
+from molecule.model.operations.declaration.base import ActionOperation
+from molecule.model.operations.declaration.parameters import Parameter
 from molecule.model.operations.deployments import APPLY, PLAN_APPLY, ApplyArguments
-from molecule.model.operations.parameters import Parameter
 
 _APPLY: Final = (
     Parameter("environment", "Environment to apply the files to. Required."),

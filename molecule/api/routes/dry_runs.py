@@ -14,7 +14,7 @@ from molecule.api.http.node_client import build_act_request
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.api.routes.processes import ProcessText
 from molecule.api.schemas.requests import DryRunBody
-from molecule.model.operations.parameters import WAIT
+from molecule.model.operations.declaration.parameters import WAIT
 from molecule.model.operations.processes import DRY_RUN, DryRunArguments
 from molecule.model.responses.dry_runs import DryRunShape
 from molecule.wire.v1.door_pb2 import ReadReply

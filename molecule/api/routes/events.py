@@ -17,7 +17,7 @@ from molecule.api.http.declared_routes import serves
 from molecule.api.http.event_streams import STOP_KEY, Cursor, SharedFeed
 from molecule.api.http.openapi import response_docs
 from molecule.model.errors import InvalidInput, MoleculeError
-from molecule.model.operations.cluster import LIST_TOPICS
+from molecule.model.operations.administration.cluster import LIST_TOPICS
 
 _MEDIA_TYPE: Final = "text/event-stream"
 _RESUME_HEADER: Final = "Last-Event-ID"

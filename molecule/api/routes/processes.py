@@ -17,9 +17,9 @@ from molecule.api.schemas.requests import (
 )
 from molecule.api.schemas.responses import Deletion
 from molecule.api.schemas.versions import Activated
-from molecule.model.operations.base import ActionOperation
+from molecule.model.operations.declaration.base import ActionOperation
+from molecule.model.operations.declaration.parameters import Parameter
 from molecule.model.operations.deployments import PROMOTE, ROLL_BACK
-from molecule.model.operations.parameters import Parameter
 from molecule.model.operations.processes import (
     DELETE_PROCESS,
     PLAN_DELETE_PROCESS,

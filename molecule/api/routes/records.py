@@ -17,8 +17,8 @@ from molecule.api.http.openapi import response_docs
 from molecule.api.http.query_parameters import parameter_docs
 from molecule.model.errors import MoleculeError
 from molecule.model.operations.executions import TRACE_RECORDS
-from molecule.model.operations.sites import LIST_SITES
-from molecule.model.responses.records import RecordTrace
+from molecule.model.operations.hybrid.sites import LIST_SITES
+from molecule.model.responses.data_movement.records import RecordTrace
 
 _SITES_AT_ONCE: Final = 32
 _SITES_WITHIN_S: Final = 8.0

@@ -11,8 +11,8 @@ from molecule.api.http.api_context import ApiContext
 from molecule.api.http.declared_routes import serves
 from molecule.api.http.openapi import request_body_docs, response_docs
 from molecule.model.operations import syncs
-from molecule.model.operations.base import ActionOperation
-from molecule.model.responses.syncs import SyncRunShape
+from molecule.model.operations.declaration.base import ActionOperation
+from molecule.model.responses.data_movement.syncs import SyncRunShape
 from molecule.model.schemas.base_models import ClosedModel
 from molecule.model.sync.answers import Answer
 

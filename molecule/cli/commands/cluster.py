@@ -18,8 +18,12 @@ from molecule.client import routes
 from molecule.model.instants import format_utc
 
 if TYPE_CHECKING:
+    from molecule.model.responses.administration.cluster import (
+        ClusterShape,
+        LearnerShape,
+        Maintenance,
+    )
     from molecule.model.responses.alerts import AlertShape
-    from molecule.model.responses.cluster import ClusterShape, LearnerShape, Maintenance
 
 _LAZY_COMMANDS: Final = (
     (

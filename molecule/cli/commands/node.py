@@ -15,7 +15,7 @@ from molecule.cli.client.polling import PollTimeout, poll_until
 from molecule.client import routes
 
 if TYPE_CHECKING:
-    from molecule.model.responses.cluster import NodeShape
+    from molecule.model.responses.administration.cluster import NodeShape
 
 app = App(name="node", help="List, inspect and drain nodes.")
 

@@ -8,7 +8,7 @@ from molecule.cli.compliance.control import Control, Observation, Observations, 
 from molecule.cli.compliance.evidence import UPGRADE_FIX, Evidence
 from molecule.client import routes
 from molecule.model.operations.environments import LIST_ENVIRONMENTS
-from molecule.model.operations.sites import LIST_SITES
+from molecule.model.operations.hybrid.sites import LIST_SITES
 from molecule.model.settings.outbound_list import allows_all_hosts_or_files
 
 

@@ -10,7 +10,7 @@ from molecule.client import routes
 from molecule.model.runtime import scheduling_reasons
 
 if TYPE_CHECKING:
-    from molecule.model.responses.cluster import Postmortem
+    from molecule.model.responses.administration.cluster import Postmortem
 
 _COLUMNS: Final = (
     "id",

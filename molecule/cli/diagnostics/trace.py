@@ -11,7 +11,7 @@ from molecule.cli.client.options import SHARED, CommonOptions
 from molecule.client import routes
 
 if TYPE_CHECKING:
-    from molecule.model.responses.records import RecordJourney, RecordTrace
+    from molecule.model.responses.data_movement.records import RecordJourney, RecordTrace
 
 _COLUMNS: Final = ("at_ms", "event", "process", "step", "detail")
 

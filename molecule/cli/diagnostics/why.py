@@ -15,8 +15,9 @@ from molecule.cli.diagnostics.why_process import explain_deployment
 from molecule.client import routes
 from molecule.model import errors
 from molecule.model.errors import MoleculeError
-from molecule.model.runtime import failure_codes, scheduling_reasons
+from molecule.model.runtime import scheduling_reasons
 from molecule.model.runtime.execution_states import TERMINAL
+from molecule.model.runtime.failures import failure_codes
 
 if TYPE_CHECKING:
     from molecule.model.responses.executions import ExecutionHead

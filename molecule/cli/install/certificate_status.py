@@ -15,7 +15,7 @@ from molecule.client import routes
 from molecule.client.context_file import Context
 
 if TYPE_CHECKING:
-    from molecule.model.responses.cluster import NodeShape
+    from molecule.model.responses.administration.cluster import NodeShape
 
 View = Mapping[str, Any]
 

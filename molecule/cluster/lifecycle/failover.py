@@ -16,7 +16,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, WorkerCrash, ensure_progress
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.model.runtime.version_traits import MAY_REMOVE_OWN_ROWS
+from molecule.model.runtime.versions.version_traits import MAY_REMOVE_OWN_ROWS
 
 _S: Final = ExecutionState
 FAILOVER_FAILED: Final = "failover"

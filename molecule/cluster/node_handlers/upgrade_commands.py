@@ -16,7 +16,7 @@ from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.records.upgrade import Upgrade
-from molecule.model.runtime import version_traits
+from molecule.model.runtime.versions import version_traits
 from molecule.wire.v1 import commands_pb2 as wire
 from molecule.wire.v1 import state_pb2
 

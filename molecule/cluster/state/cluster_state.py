@@ -74,9 +74,9 @@ from molecule.model.naming.ids import (
     VersionId,
 )
 from molecule.model.naming.locations import DEFAULT_LOCATION
-from molecule.model.runtime import process_sites
 from molecule.model.runtime.execution_states import ExecutionState, WaitReason
 from molecule.model.runtime.retention_classes import DOCUMENT_CLASSES, RetentionClass
+from molecule.model.runtime.versions import process_sites
 from molecule.model.settings.connection_gate_policy import GatePolicy
 
 RULES_VERSION: Final = 11

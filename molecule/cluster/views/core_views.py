@@ -15,8 +15,8 @@ from molecule.cluster.rules.data import version_numbers
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Group, Node
 from molecule.cluster.state.records.failover_report import FailoverReport
 from molecule.cluster.views import override_views
-from molecule.model.runtime import version_traits
 from molecule.model.runtime.execution_states import ACTIVE, PARKED, ExecutionState
+from molecule.model.runtime.versions import version_traits
 
 
 def is_drained(state: ClusterState, node: Node) -> bool:

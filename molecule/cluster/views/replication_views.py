@@ -6,8 +6,9 @@ from typing import Final, NamedTuple
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, Group, Version
 from molecule.model.errors import NotFound
 from molecule.model.naming.ids import GroupId, ProcessName
-from molecule.model.runtime import replicated_tables, version_traits
+from molecule.model.runtime import replicated_tables
 from molecule.model.runtime.replicated_tables import Phase, SourceState, TableState
+from molecule.model.runtime.versions import version_traits
 
 # The leader reports every table's lag each second, and most tables are idle.
 _CACHED_TABLES: Final = 4_096

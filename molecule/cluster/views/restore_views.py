@@ -5,7 +5,7 @@ from typing import Any, Final
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, DeploymentName
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.records.restore import RestoreHold
-from molecule.model.runtime.version_traits import LACKS_VERIFY
+from molecule.model.runtime.versions.version_traits import LACKS_VERIFY
 
 _LISTED_MAX: Final = 1_000
 """Maximum number of executions listed per process; the rest are only counted."""

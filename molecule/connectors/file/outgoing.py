@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from molecule.component.contract import CallContext
 from molecule.expression.expression import data_error
 from molecule.model.document import Stored
-from molecule.support.abandoned_tasks import discard
 from molecule.support.call_timeouts import TransferProgress
+from molecule.support.concurrency.abandoned_tasks import discard
 
 
 @dataclass(frozen=True, slots=True)

@@ -59,9 +59,9 @@ from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.types.field_types import nest, shared_type, unnest
-from molecule.support.abandoned_tasks import discard
 from molecule.support.call_timeouts import time_limit
-from molecule.support.pipelining import packing, pipelined
+from molecule.support.concurrency.abandoned_tasks import discard
+from molecule.support.concurrency.pipelining import packing, pipelined
 from molecule.support.scratch_files import spooled
 
 _CHUNK_BYTES: Final = 256 * 1024

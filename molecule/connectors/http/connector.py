@@ -54,7 +54,7 @@ from molecule.model.document import Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
-from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.runtime.failures.failure_causes import FailureCause
 from molecule.model.settings import outbound_list
 from molecule.support.call_timeouts import TransferProgress, transfer_limit
 

@@ -4,7 +4,7 @@ import re
 from typing import Final
 
 from molecule.expression.expression import data_error
-from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.runtime.failures.failure_causes import FailureCause
 
 _HTML: Final = re.compile(
     rb"(?:\xef\xbb\xbf)?\s*(?:<[?!][^>]*>\s*)*<(?:!doctype html|html|head|title|body|h1)\b",

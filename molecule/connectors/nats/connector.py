@@ -32,7 +32,7 @@ from molecule.connectors.support.target_errors import (
 from molecule.connectors.support.tcp_keepalive import enable_keepalive
 from molecule.model.effect import Blame, ErrorClass
 from molecule.model.errors import InvalidConfig, MoleculeError, StepError
-from molecule.support.single_flight import SingleFlight
+from molecule.support.concurrency.single_flight import SingleFlight
 
 if TYPE_CHECKING:
     from nats.aio.client import Client

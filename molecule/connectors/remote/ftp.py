@@ -26,7 +26,7 @@ from molecule.connectors.support.target_errors import missing_library, not_open,
 from molecule.connectors.support.tcp_keepalive import enable_keepalive
 from molecule.model import error_text
 from molecule.model.errors import InvalidConfig
-from molecule.model.runtime.failure_causes import PLAIN_TEXT_REASONS
+from molecule.model.runtime.failures.failure_causes import PLAIN_TEXT_REASONS
 
 if TYPE_CHECKING:
     from aioftp import Client

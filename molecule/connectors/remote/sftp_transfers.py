@@ -10,8 +10,8 @@ from contextlib import asynccontextmanager, contextmanager, suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.file.outgoing import Outgoing
-from molecule.support.abandoned_tasks import discard
 from molecule.support.call_timeouts import TransferProgress
+from molecule.support.concurrency.abandoned_tasks import discard
 
 if TYPE_CHECKING:
     from asyncssh import SFTPClientFile

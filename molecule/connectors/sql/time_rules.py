@@ -18,7 +18,7 @@ from molecule.component.contract import CallContext, Reply
 from molecule.component.spec import Field
 from molecule.data.rows.columns import Column
 from molecule.expression.expression import data_error
-from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.runtime.failures.failure_causes import FailureCause
 
 FIELDS: Final = {
     "ambiguous_dates": Field.choice(

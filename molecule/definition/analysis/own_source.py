@@ -7,8 +7,8 @@ from molecule.definition.analysis import decided_writes, rereads, step_roles
 from molecule.definition.process import state_usage
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.model.effect import Effect, WriteKind
-from molecule.model.runtime import version_traits
-from molecule.model.runtime.source_profile import SourceProfile
+from molecule.model.runtime.versions import version_traits
+from molecule.model.runtime.versions.source_profile import SourceProfile
 
 _ADDING: Final = (WriteKind.APPEND, WriteKind.SEND)
 _CLOCK: Final = re.compile(r"\$(now|millis|execution)\b")

@@ -1,7 +1,7 @@
 """Make runs take turns if each would otherwise add the same changes of a `diff` step."""
 
 from molecule.definition.process.model import ProcessDefinition
-from molecule.model.runtime import version_traits
+from molecule.model.runtime.versions import version_traits
 
 
 def traits(definition: ProcessDefinition) -> dict[str, bool]:

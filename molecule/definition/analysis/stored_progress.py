@@ -3,7 +3,7 @@
 from molecule.component.purposes import Store
 from molecule.definition.analysis import own_source, step_roles
 from molecule.definition.process.model import ProcessDefinition
-from molecule.model.runtime import version_traits
+from molecule.model.runtime.versions import version_traits
 
 
 def traits(definition: ProcessDefinition, *, is_sync: bool) -> dict[str, bool]:

@@ -26,7 +26,7 @@ from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import Finding, StepError
 from molecule.model.naming.ids import ProcessName, VersionId
-from molecule.model.runtime import version_traits
+from molecule.model.runtime.versions import version_traits
 from molecule.model.settings.connection_gate_policy import NO_GATE, GatePolicy
 
 

@@ -12,7 +12,7 @@ from molecule.design.live import sync_sides
 from molecule.design.live.connections import DraftConnections
 from molecule.design.task_input import TaskInput
 from molecule.model.errors import Finding, StepError
-from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.runtime.failures.failure_causes import FailureCause
 from molecule.model.sync.links import SIDE_NAMES, SIDES
 from molecule.model.sync.memory_store import MemoryLinkStore
 from molecule.steps.sync import binding

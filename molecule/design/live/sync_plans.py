@@ -9,7 +9,7 @@ from molecule.design import draft_runs, linting
 from molecule.design.live import request_preview, sync_sides
 from molecule.design.live.connections import DraftConnections
 from molecule.design.task_input import TaskInput
-from molecule.model.responses import sync_views
+from molecule.model.responses.data_movement import sync_views
 from molecule.model.sync.links import LinkStore
 from molecule.steps.sync import actions, binding
 from molecule.steps.sync.survey import survey

@@ -16,7 +16,9 @@ from molecule.data.lists.document_lists import DocumentList, block_of
 from molecule.definition.process.model import MaxFailed, StepNode
 from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.engine.checkpoints import effect_codec, environment_values, positions
-from molecule.engine.flow import compensation, record_marks, step_accounting, undelivered_rows
+from molecule.engine.flow import record_marks, step_accounting
+from molecule.engine.flow.completeness import undelivered_rows
+from molecule.engine.flow.failures import compensation
 from molecule.engine.operations import (
     child_executions,
     effects,

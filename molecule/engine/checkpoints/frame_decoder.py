@@ -12,7 +12,7 @@ from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import StepNode
 from molecule.engine.checkpoints import effect_codec, paused_codec, running_codec, stream_codec
 from molecule.engine.checkpoints.variable_codec import VariableDecoder
-from molecule.engine.flow import compensation
+from molecule.engine.flow.failures import compensation
 from molecule.engine.protocol import failures
 from molecule.engine.state.frames import (
     DELAY,

@@ -51,8 +51,8 @@ from molecule.model.encoding.load_progress import LoadProgress
 from molecule.model.errors import DamagedData
 from molecule.model.naming.ids import Digest, DocumentId, EffectKey
 from molecule.model.records import tally
-from molecule.model.runtime.error_details import RECORD_NAME
 from molecule.model.runtime.execution_states import WaitReason
+from molecule.model.runtime.failures.error_details import RECORD_NAME
 
 VERSION: Final = 2
 """The format version. Version 1 stored paths in a mapping by name, and had neither failing blocks

@@ -21,17 +21,13 @@ from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.definition.process.subprocess_calls import PROCESS, RETURNS
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.control import parallel_paths, repeat_loop
-from molecule.engine.flow import (
-    block_results,
+from molecule.engine.flow import block_results, early_return, step_outcomes
+from molecule.engine.flow.completeness import delivered_claims, set_aside_rows, undelivered_rows
+from molecule.engine.flow.failures import (
     body_retries,
     compensation,
-    delivered_claims,
-    early_return,
     error_catching,
     in_doubt_branches,
-    set_aside_rows,
-    step_outcomes,
-    undelivered_rows,
 )
 from molecule.engine.operations import child_executions, waits
 from molecule.engine.protocol import failures

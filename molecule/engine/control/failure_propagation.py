@@ -8,7 +8,7 @@ owner dies in between.
 
 from molecule.definition.process.model import OnError
 from molecule.engine.control import blocks, parallel_paths
-from molecule.engine.flow import compensation, error_catching
+from molecule.engine.flow.failures import compensation, error_catching
 from molecule.engine.operations import effects
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.recovery import resume_points

@@ -16,8 +16,10 @@ from molecule.data.lists.document_lists import (
 )
 from molecule.definition.process.model import StepNode
 from molecule.definition.process.sort_order_scope import keeps_order
-from molecule.engine.flow import block_results, compensation, in_doubt_branches, undelivered_rows
-from molecule.engine.flow.incomplete_lists import mark_missing
+from molecule.engine.flow import block_results
+from molecule.engine.flow.completeness import undelivered_rows
+from molecule.engine.flow.completeness.incomplete_lists import mark_missing
+from molecule.engine.flow.failures import compensation, in_doubt_branches
 from molecule.engine.flow.step_outcomes import mark_lost
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Block, Branches, Sequence, root_of

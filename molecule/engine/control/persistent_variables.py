@@ -9,7 +9,8 @@ Invariant: saving starts only when the execution would otherwise complete.
 from collections.abc import Iterable
 
 from molecule.data.lists.document_lists import DocumentList
-from molecule.engine.flow import compensation, redriven_variables, undelivered_rows
+from molecule.engine.flow.completeness import undelivered_rows
+from molecule.engine.flow.failures import compensation, redriven_variables
 from molecule.engine.state.execution_variables import ExecutionVariables, Phase
 from molecule.engine.state.frames import Sequence
 from molecule.engine.state.parents import Parents

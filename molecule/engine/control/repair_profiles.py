@@ -21,7 +21,7 @@ from molecule.engine.state.frames import BODY
 from molecule.expression.expression import Expression, Expressions
 from molecule.expression.template import Template
 from molecule.model.effect import Effect, WriteKind
-from molecule.model.runtime.repair_profile import RepairProfile, StepProfile
+from molecule.model.runtime.versions.repair_profile import RepairProfile, StepProfile
 
 _ADDING: Final = (WriteKind.APPEND, WriteKind.SEND)
 

@@ -9,16 +9,13 @@ and `undo`.
 from functools import partial
 
 from molecule.engine.control import blocks, step_runner, streaming
-from molecule.engine.flow import (
+from molecule.engine.flow import empty_lists, located_rows, variable_access
+from molecule.engine.flow.completeness import missing_fields, undelivered_rows
+from molecule.engine.flow.failures import (
     body_retries,
     compensation,
-    empty_lists,
     error_catching,
     in_doubt_branches,
-    located_rows,
-    missing_fields,
-    undelivered_rows,
-    variable_access,
 )
 from molecule.engine.operations import (
     effects,

@@ -21,7 +21,7 @@ from molecule.engine.state.frames import BODY, NO_DOCUMENT, Foreach, Paths, Scop
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.runtime.repair_profile import start_problem
+from molecule.model.runtime.versions.repair_profile import start_problem
 
 _STAGES: Final = frozenset({BODY, PROCESS})
 """The parts of a `try` or `call` in which a redrive may start. The others, such as a catch, depend

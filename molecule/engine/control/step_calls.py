@@ -12,15 +12,8 @@ from molecule.component.contract import StepContext
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.control import declared_responses, unpacking
-from molecule.engine.flow import (
-    error_catching,
-    redriven_variables,
-    routing,
-    selection,
-    step_contexts,
-    step_outcomes,
-    variable_access,
-)
+from molecule.engine.flow import routing, selection, step_contexts, step_outcomes, variable_access
+from molecule.engine.flow.failures import error_catching, redriven_variables
 from molecule.engine.protocol.events import BatchesRan, StepOutcome, StepRan
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import RunBatches, RunStep

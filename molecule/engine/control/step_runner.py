@@ -21,13 +21,13 @@ from molecule.engine.flow import (
     block_results,
     date_order,
     early_return,
-    error_catching,
     selection,
     step_contexts,
     step_outcomes,
     variable_access,
     whole_list_operations,
 )
+from molecule.engine.flow.failures import error_catching
 from molecule.engine.operations import (
     batch_writes,
     effects,

@@ -13,13 +13,8 @@ from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.accounting import timeline
 from molecule.engine.control import step_results
-from molecule.engine.flow import (
-    error_catching,
-    routing,
-    selection,
-    step_accounting,
-    step_outcomes,
-)
+from molecule.engine.flow import routing, selection, step_accounting, step_outcomes
+from molecule.engine.flow.failures import error_catching
 from molecule.engine.operations import child_executions
 from molecule.engine.protocol.events import PartsRead, StepOutcome
 from molecule.engine.protocol.failures import Failure

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, Final
 
 from molecule.data.rows.row_batches import Rows
-from molecule.engine.flow.field_search import Part
+from molecule.engine.flow.completeness.field_search import Part
 
 _DATE: Final = re.compile(r"\s*(\d\d?)([-/.]) ?(\d\d?)\2 ?\d{4}(?!\d)")
 _SAMPLE_ROWS: Final = 20

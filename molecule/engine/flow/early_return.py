@@ -10,8 +10,10 @@ from typing import Final, TypeGuard
 
 from molecule.data.lists.document_lists import COPY, DocumentList, is_copy
 from molecule.definition.process.subprocess_calls import PROCESS
-from molecule.engine.flow import body_retries, step_contexts, undelivered_rows
-from molecule.engine.flow.incomplete_lists import mark_missing
+from molecule.engine.flow import step_contexts
+from molecule.engine.flow.completeness import undelivered_rows
+from molecule.engine.flow.completeness.incomplete_lists import mark_missing
+from molecule.engine.flow.failures import body_retries
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Block, Scope, Sequence, Try, children
 from molecule.engine.state.run_state import Run

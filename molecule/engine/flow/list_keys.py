@@ -7,7 +7,7 @@ rows therefore meets the key of the first run, and a redriven row never does.
 from collections.abc import Iterator
 
 from molecule.definition.process.model import StepNode
-from molecule.engine.flow import redriven_variables
+from molecule.engine.flow.failures import redriven_variables
 from molecule.engine.state.frames import BODY, Foreach, Scope, Sequence, Try
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document

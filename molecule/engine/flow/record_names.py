@@ -9,7 +9,7 @@ from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.run_state import Run
 from molecule.expression.expression import Expression
 from molecule.model.document import Document
-from molecule.model.runtime.error_details import RECORD_NAME
+from molecule.model.runtime.failures.error_details import RECORD_NAME
 
 
 def named(run: Run, node: StepNode, document: Document, failure: Failure) -> Failure:

@@ -15,16 +15,10 @@ from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.record_journal.journal import Kind
 from molecule.definition.process.model import OnError, OutputMode, StepNode, WhenEmpty
 from molecule.engine.accounting import failures as failure_accounting
-from molecule.engine.flow import (
-    body_retries,
-    dead_letter_parents,
-    error_catching,
-    located_rows,
-    record_names,
-    set_aside_rows,
-    undelivered_rows,
-)
-from molecule.engine.flow.incomplete_lists import mark_missing
+from molecule.engine.flow import located_rows, record_names
+from molecule.engine.flow.completeness import set_aside_rows, undelivered_rows
+from molecule.engine.flow.completeness.incomplete_lists import mark_missing
+from molecule.engine.flow.failures import body_retries, dead_letter_parents, error_catching
 from molecule.engine.flow.step_contexts import EMPTY, ERROR_PROPERTY
 from molecule.engine.protocol import rejected_records
 from molecule.engine.protocol.failures import MAY_NOT_RECUR, OUTPUT_ERROR_CODE, Failure, as_variable

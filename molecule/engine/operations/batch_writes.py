@@ -20,7 +20,8 @@ from molecule.component.contract import Request
 from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.definition.process.model import OutputMode, StepNode, WhenEmpty
-from molecule.engine.flow import error_catching, step_contexts
+from molecule.engine.flow import step_contexts
+from molecule.engine.flow.failures import error_catching
 from molecule.engine.protocol.events import RequestPerformed
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import BatchWrite

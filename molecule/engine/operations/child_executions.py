@@ -17,7 +17,7 @@ from molecule.data.lists.document_lists import DocumentList, lineage
 from molecule.definition.process.model import StepNode
 from molecule.engine.flow import early_return, step_contexts, step_outcomes
 from molecule.engine.flow import quoted_secrets as stored_quotes
-from molecule.engine.flow.incomplete_lists import mark_missing
+from molecule.engine.flow.completeness.incomplete_lists import mark_missing
 from molecule.engine.operations import dispatch_results, file_path_conflicts
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.events import StoredSignal

@@ -23,15 +23,8 @@ from molecule.data.record_journal.journal import Kind
 from molecule.definition.process.model import OnError, OutputMode
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.accounting import timeline
-from molecule.engine.flow import (
-    compensation,
-    dead_letter_parents,
-    error_catching,
-    record_marks,
-    selection,
-    step_contexts,
-    step_outcomes,
-)
+from molecule.engine.flow import record_marks, selection, step_contexts, step_outcomes
+from molecule.engine.flow.failures import compensation, dead_letter_parents, error_catching
 from molecule.engine.operations import (
     batch_lookups,
     batch_writes,

@@ -10,9 +10,10 @@ from enum import StrEnum
 from typing import Final
 
 from molecule.data.lists.document_lists import DocumentList, ancestor
-from molecule.engine.flow import block_results, compensation, step_contexts
-from molecule.engine.flow.in_doubt_branches import detach, is_needed_by_list_step
-from molecule.engine.flow.incomplete_lists import mark_missing
+from molecule.engine.flow import block_results, step_contexts
+from molecule.engine.flow.completeness.incomplete_lists import mark_missing
+from molecule.engine.flow.failures import compensation
+from molecule.engine.flow.failures.in_doubt_branches import detach, is_needed_by_list_step
 from molecule.engine.protocol.events import OpenIntent
 from molecule.engine.state.frames import (
     CATCH,

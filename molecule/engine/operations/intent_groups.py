@@ -14,7 +14,8 @@ from typing import Final
 
 from molecule.component.contract import Request
 from molecule.definition.process.model import OutputMode, StepNode
-from molecule.engine.flow import error_catching, step_contexts
+from molecule.engine.flow import step_contexts
+from molecule.engine.flow.failures import error_catching
 from molecule.engine.operations import record_keys
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Effects, IntentGroup, Paths, Try

@@ -16,14 +16,9 @@ from molecule.data.rows.row_batches import Rows
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.accounting import failures as failure_accounting
-from molecule.engine.flow import (
-    body_retries,
-    error_catching,
-    list_keys,
-    partial_inputs,
-    step_contexts,
-    step_outcomes,
-)
+from molecule.engine.flow import list_keys, step_contexts, step_outcomes
+from molecule.engine.flow.completeness import partial_inputs
+from molecule.engine.flow.failures import body_retries, error_catching
 from molecule.engine.operations import operation_progress, request_accounting
 from molecule.engine.protocol.instructions import JointList
 from molecule.engine.protocol.rejected_records import JointReply

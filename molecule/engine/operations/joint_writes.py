@@ -12,7 +12,8 @@ from typing import Final
 
 from molecule.component.contract import Request
 from molecule.definition.process.model import OnError, StepNode
-from molecule.engine.flow import error_catching, step_contexts
+from molecule.engine.flow import step_contexts
+from molecule.engine.flow.failures import error_catching
 from molecule.engine.operations import file_path_conflicts, joint_rows
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import JointWrite

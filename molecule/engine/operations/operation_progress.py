@@ -11,7 +11,7 @@ from molecule.component.contract import Request
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OutputMode
 from molecule.engine.accounting import timeline
-from molecule.engine.flow import error_catching
+from molecule.engine.flow.failures import error_catching
 from molecule.engine.operations import batch_writes, dispatch_results, table_writes, waits
 from molecule.engine.state.frames import (
     NO_DOCUMENT,

@@ -12,7 +12,8 @@ from molecule.data.lists.document_lists import DocumentList
 from molecule.data.lists.list_writer import store_rows
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import OnError
-from molecule.engine.flow import error_catching, step_outcomes
+from molecule.engine.flow import step_outcomes
+from molecule.engine.flow.failures import error_catching
 from molecule.engine.operations import batch_writes, retries
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Batching, Effects

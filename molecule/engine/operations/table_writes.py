@@ -8,7 +8,8 @@ from itertools import islice
 
 from molecule.component.contract import Request
 from molecule.definition.process.model import OutputMode
-from molecule.engine.flow import error_catching, step_contexts
+from molecule.engine.flow import step_contexts
+from molecule.engine.flow.failures import error_catching
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Effects, Prepared
 from molecule.engine.state.run_state import Run

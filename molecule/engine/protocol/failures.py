@@ -14,8 +14,8 @@ from molecule.component.batches.contract import refused_rows
 from molecule.model.codec import payload
 from molecule.model.effect import PARTIAL_CODES, Blame, ErrorClass, names_of_error
 from molecule.model.errors import StepError
-from molecule.model.runtime import error_details
-from molecule.model.runtime.failure_causes import cause_of
+from molecule.model.runtime.failures import error_details
+from molecule.model.runtime.failures.failure_causes import cause_of
 
 CERTAINLY_NOT_DONE: Final = frozenset(
     {

@@ -1,4 +1,4 @@
-"""The progress that an execution must not save; see `flow/undelivered_rows.py`."""
+"""The progress that an execution must not save; see `flow/completeness/undelivered_rows.py`."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field

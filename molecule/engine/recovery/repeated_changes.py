@@ -15,7 +15,8 @@ from molecule.data.record_journal.journal import Kind
 from molecule.definition.process.model import ChangeReceiver, StepNode
 from molecule.engine.accounting import entries
 from molecule.engine.accounting import failures as failure_accounting
-from molecule.engine.flow import dead_letter_parents, record_marks, step_contexts, step_outcomes
+from molecule.engine.flow import record_marks, step_contexts, step_outcomes
+from molecule.engine.flow.failures import dead_letter_parents
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Effects, Stage, walk
 from molecule.engine.state.run_state import Run

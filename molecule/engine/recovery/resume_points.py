@@ -37,7 +37,7 @@ from molecule.engine.state.run_state import Run
 from molecule.formats.reported_rows import LocatedReply
 from molecule.model.document import Document
 from molecule.model.effect import PARTIAL_CODES, Effect
-from molecule.model.runtime.repair_profile import RAN_TO_END
+from molecule.model.runtime.versions.repair_profile import RAN_TO_END
 
 _IN_PROGRESS: Final = "was in the middle of a request that cannot be continued"
 

@@ -75,7 +75,7 @@ class Sequence:
     """
     is_incomplete: bool = False
     """Whether a document failed or was detached, here or earlier, so that the list is incomplete
-    (`flow/incomplete_lists.py`).
+    (`flow/completeness/incomplete_lists.py`).
     """
     state_at_start: SharedState | None = None
     """The variables and caches when the current step started (`flow/variable_access.py`)."""
@@ -458,7 +458,7 @@ class Try:
     returned: DocumentList = field(default_factory=DocumentList)
     """The documents that left a called process through `return`."""
     done: DocumentList = field(default_factory=DocumentList)
-    """The body's effects that can be compensated; see `flow/compensation.py`."""
+    """The body's effects that can be compensated; see `flow/failures/compensation.py`."""
     caught: DocumentList = field(default_factory=DocumentList)
     """With `each`, the inputs that failed in the body, with their failures as values."""
     uncaught: DocumentList = field(default_factory=DocumentList)
@@ -468,7 +468,7 @@ class Try:
     retried: DocumentList = field(default_factory=DocumentList)
     """The inputs of the current retry."""
     unrepeatable: DocumentList = field(default_factory=DocumentList)
-    """The inputs that must not be retried; see `flow/body_retries.py`."""
+    """The inputs that must not be retried; see `flow/failures/body_retries.py`."""
     fails_siblings: bool = False
     """Whether a failed input may still have other documents in progress."""
     failing: Failure | None = None
@@ -535,7 +535,7 @@ class Repeat:
 
 @dataclass(slots=True, eq=False)
 class Compensation:
-    """The frame that compensates effects in reverse order; see `flow/compensation.py`.
+    """The frame that compensates effects in reverse order; see `flow/failures/compensation.py`.
 
     It belongs to a sequence without steps. Failures around it do not stop it.
     """

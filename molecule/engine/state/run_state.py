@@ -62,8 +62,9 @@ from molecule.model.encoding.load_progress import LoadProgress
 from molecule.model.errors import invariant
 from molecule.model.naming.ids import DocumentId, EffectKey, ExecutionId, SignalId
 from molecule.model.records.record_keys import RecordOutcome, Refusal
-from molecule.model.runtime import document_samples, failed_steps
+from molecule.model.runtime import document_samples
 from molecule.model.runtime.execution_states import WaitReason
+from molecule.model.runtime.failures import failed_steps
 from molecule.model.settings.limits import FEW_DEAD_LETTERS
 
 _DEAD_LETTERS_PER_COMMIT: Final = 5_000
@@ -294,7 +295,7 @@ class Run:
         yet, by effect key.
         """
         self.done = DocumentList()
-        """The compensable effects that belong to no `try`; see `flow/compensation.py`."""
+        """The compensable effects that belong to no `try`; see `flow/failures/compensation.py`."""
         self.undoable = 0
         """The total number of compensable effects so far."""
         self.stuck: list[Compensation] = []

@@ -7,7 +7,7 @@ from typing import Annotated, Final
 from pydantic import Field
 
 from molecule.model.hybrid.link_call_types import BinaryMessage, LinkMessage, LinkMethod
-from molecule.model.responses.upgrades import NodeUpgradeState, SiteUpgradeState
+from molecule.model.responses.administration.upgrades import NodeUpgradeState, SiteUpgradeState
 
 VERSION: Final = re.compile(r"^(\d+)\.(\d+)\.(\d+)(?:\.dev(\d+))?$")
 SHA256_PATTERN: Final = "^[0-9a-f]{64}$"

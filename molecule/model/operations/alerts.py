@@ -2,25 +2,25 @@
 
 from typing import Annotated, NotRequired
 
-from molecule.model.operations.base import (
+from molecule.model.operations.declaration.base import (
     ActionOperation,
     NoArguments,
     ReadOperation,
     ReasonArguments,
 )
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.parameters import (
     ENVIRONMENT,
     FRESH,
     PAGE,
     Parameter,
 )
-from molecule.model.operations.placement import (
+from molecule.model.operations.declaration.placement import (
     OPERATE,
     WORKER_REPLY,
     Relayed,
 )
-from molecule.model.operations.routes import JsonBody, Route, Segment
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.declaration.routes import JsonBody, Route, Segment
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.responses.alerts import AlertPage, AlertShape, SharedLabels, TakenShape
 from molecule.model.responses.notification_routes import RoutePage, RouteShape
 from molecule.model.responses.sensitivity import (

@@ -6,7 +6,7 @@ import pkgutil
 from collections.abc import Mapping
 
 from molecule.model import operations
-from molecule.model.operations.base import Operation
+from molecule.model.operations.declaration.base import Operation
 
 
 @functools.cache

@@ -5,19 +5,18 @@ from typing import Annotated, NotRequired, TypedDict
 from pydantic import Field
 
 from molecule.model.network.report import NetworkReport
-from molecule.model.operations.base import (
+from molecule.model.operations.declaration.base import (
     ActionOperation,
     NoArguments,
     ReadOperation,
     ReasonArguments,
 )
-from molecule.model.operations.deployments import MergeArguments
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.parameters import (
     ENVIRONMENT,
     FRESH,
     PAGE,
 )
-from molecule.model.operations.placement import (
+from molecule.model.operations.declaration.placement import (
     DESIGN_AT_SITE,
     DRAFT_AT_SITE,
     Local,
@@ -25,8 +24,9 @@ from molecule.model.operations.placement import (
     Reach,
     Relayed,
 )
-from molecule.model.operations.routes import CustomRoute, JsonBody, Route, Segment
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.declaration.routes import CustomRoute, JsonBody, Route, Segment
+from molecule.model.operations.declaration.scopes import Scope
+from molecule.model.operations.deployments import MergeArguments
 from molecule.model.responses.connections import ConnectionPage, ConnectionShape
 from molecule.model.responses.sensitivity import Metadata
 from molecule.model.schemas.credentials import (

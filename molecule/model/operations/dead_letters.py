@@ -4,8 +4,13 @@ from typing import Annotated, Any, Literal, Required, TypedDict
 
 from pydantic import Field
 
-from molecule.model.operations.base import ActionOperation, Audited, ReadOperation, ReasonArguments
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.base import (
+    ActionOperation,
+    Audited,
+    ReadOperation,
+    ReasonArguments,
+)
+from molecule.model.operations.declaration.parameters import (
     CURSOR,
     ENVIRONMENT,
     FRESH,
@@ -13,9 +18,9 @@ from molecule.model.operations.parameters import (
     PROCESS,
     Parameter,
 )
-from molecule.model.operations.placement import Reach, Relayed
-from molecule.model.operations.routes import CustomRoute, JsonBody, Route
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.declaration.placement import Reach, Relayed
+from molecule.model.operations.declaration.routes import CustomRoute, JsonBody, Route
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.responses.bulk_actions import BulkItemPage, BulkPage, BulkShape
 from molecule.model.responses.dead_letters import DeadLetter, DeadLetterPage
 from molecule.model.responses.sensitivity import (

@@ -2,21 +2,21 @@
 
 from typing import Final, Literal, NotRequired, TypedDict
 
-from molecule.model.operations.base import (
+from molecule.model.operations.declaration.base import (
     SIGNED_IN,
     ActionOperation,
     Audited,
     ReadOperation,
     ReasonArguments,
 )
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.parameters import (
     FRESH,
     Parameter,
 )
-from molecule.model.operations.placement import Local
-from molecule.model.operations.routes import CustomRoute, Route
-from molecule.model.operations.scopes import Scope
-from molecule.model.operations.tools import Tool, ToolResult
+from molecule.model.operations.declaration.placement import Local
+from molecule.model.operations.declaration.routes import CustomRoute, Route
+from molecule.model.operations.declaration.scopes import Scope
+from molecule.model.operations.declaration.tools import Tool, ToolResult
 from molecule.model.responses.sensitivity import Metadata
 from molecule.model.schemas.triggers import OpenApiShape
 from molecule.model.schemas.versions import EnvironmentFiles, VersionSources

@@ -6,16 +6,21 @@ Those that call real systems are refused to a caller without `payload.read` inst
 
 from typing import Any, Final, TypedDict
 
-from molecule.model.operations.base import SIGNED_IN, ActionOperation, Audited, ReadOperation
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.base import (
+    SIGNED_IN,
+    ActionOperation,
+    Audited,
+    ReadOperation,
+)
+from molecule.model.operations.declaration.parameters import (
     FRESH,
     PAGE,
     Parameter,
 )
-from molecule.model.operations.placement import DRAFT_AT_SITE, Local
-from molecule.model.operations.routes import BaseRoute, CustomRoute, Route, Segment
-from molecule.model.operations.scopes import Scope
-from molecule.model.operations.tools import Tool, ToolResult
+from molecule.model.operations.declaration.placement import DRAFT_AT_SITE, Local
+from molecule.model.operations.declaration.routes import BaseRoute, CustomRoute, Route, Segment
+from molecule.model.operations.declaration.scopes import Scope
+from molecule.model.operations.declaration.tools import Tool, ToolResult
 from molecule.model.responses.sensitivity import Metadata
 from molecule.model.schemas.design.component_models import ComponentCatalog
 from molecule.model.schemas.design.drafts import DraftPage, DraftShape

@@ -4,22 +4,22 @@ from typing import Annotated, Final, Literal, Required, TypedDict
 
 from pydantic import Field
 
-from molecule.model.operations.base import (
+from molecule.model.operations.declaration.base import (
     ActionOperation,
     NoArguments,
     ReadOperation,
     ReasonArguments,
 )
-from molecule.model.operations.deployments import APPLY
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.parameters import (
     FRESH,
     PAGE,
     Parameter,
 )
-from molecule.model.operations.placement import Local, Relayed
-from molecule.model.operations.routes import CustomRoute, JsonBody, Route
-from molecule.model.operations.scopes import Scope
-from molecule.model.operations.tools import Tool, item_fields
+from molecule.model.operations.declaration.placement import Local, Relayed
+from molecule.model.operations.declaration.routes import CustomRoute, JsonBody, Route
+from molecule.model.operations.declaration.scopes import Scope
+from molecule.model.operations.declaration.tools import Tool, item_fields
+from molecule.model.operations.deployments import APPLY
 from molecule.model.responses.environments import EnvironmentPage, EnvironmentShape
 from molecule.model.schemas.access.encryption import EnabledShape, EncryptionShape
 from molecule.model.schemas.access.environments import EnvironmentSwitches

@@ -4,13 +4,18 @@ from typing import Annotated, Required, TypedDict
 
 from pydantic import Field
 
-from molecule.model.operations.base import ActionOperation, Audited, NoArguments, ReadOperation
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.base import (
+    ActionOperation,
+    Audited,
+    NoArguments,
+    ReadOperation,
+)
+from molecule.model.operations.declaration.parameters import (
     FRESH,
 )
-from molecule.model.operations.placement import Local, Relayed
-from molecule.model.operations.routes import CustomRoute, JsonBody, Route, Segment
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.declaration.placement import Local, Relayed
+from molecule.model.operations.declaration.routes import CustomRoute, JsonBody, Route, Segment
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.responses.erasure import ErasureReport, ExportPage
 from molecule.model.responses.sensitivity import Metadata
 from molecule.model.schemas.access.retention_policies import CENTURY_MS, RetentionRules

@@ -4,14 +4,14 @@ from typing import Annotated, Any, NotRequired, TypedDict
 
 from pydantic import Field
 
-from molecule.model.operations.base import (
+from molecule.model.operations.declaration.base import (
     SUBMIT,
     ActionOperation,
     Audited,
     ReadOperation,
     ReasonArguments,
 )
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.parameters import (
     CURSOR,
     ENVIRONMENT,
     FRESH,
@@ -20,17 +20,18 @@ from molecule.model.operations.parameters import (
     PROCESS,
     Parameter,
 )
-from molecule.model.operations.placement import (
+from molecule.model.operations.declaration.placement import (
     IDEMPOTENCY_KEY,
     MAY_BE_EMPTY,
     OPERATE,
     Relayed,
 )
-from molecule.model.operations.routes import CustomRoute, JsonBody, Route
-from molecule.model.operations.scopes import Scope
-from molecule.model.operations.tools import Tool
+from molecule.model.operations.declaration.routes import CustomRoute, JsonBody, Route
+from molecule.model.operations.declaration.scopes import Scope
+from molecule.model.operations.declaration.tools import Tool
 from molecule.model.responses.approvals import ApprovalPage, ApprovalShape, Taken
-from molecule.model.responses.balances import BalancePage, ExecutionBalance
+from molecule.model.responses.data_movement.balances import BalancePage, ExecutionBalance
+from molecule.model.responses.data_movement.records import RecordTrace
 from molecule.model.responses.executions import (
     Execution,
     ExecutionPage,
@@ -47,7 +48,6 @@ from molecule.model.responses.monitoring import (
     ExecutionSteps,
     FailureGroups,
 )
-from molecule.model.responses.records import RecordTrace
 from molecule.model.responses.sensitivity import (
     BUSINESS_KEY,
     METADATA,

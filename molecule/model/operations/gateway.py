@@ -2,8 +2,8 @@
 
 from typing import TypedDict
 
-from molecule.model.operations.base import PUBLIC, ActionOperation, ReadOperation
-from molecule.model.operations.placement import Local
+from molecule.model.operations.declaration.base import PUBLIC, ActionOperation, ReadOperation
+from molecule.model.operations.declaration.placement import Local
 
 
 class ListenerRequestArguments(TypedDict):

@@ -1,12 +1,12 @@
 """Operations that help an author to find a component, a connection or a guide."""
 
-from molecule.model.operations.base import SIGNED_IN, ReadOperation
+from molecule.model.operations.declaration.base import SIGNED_IN, ReadOperation
+from molecule.model.operations.declaration.parameters import LIMIT, Parameter
+from molecule.model.operations.declaration.placement import Local
+from molecule.model.operations.declaration.routes import Route, Segment
+from molecule.model.operations.declaration.scopes import Scope
+from molecule.model.operations.declaration.tools import Tool
 from molecule.model.operations.design import DESIGN
-from molecule.model.operations.parameters import LIMIT, Parameter
-from molecule.model.operations.placement import Local
-from molecule.model.operations.routes import Route, Segment
-from molecule.model.operations.scopes import Scope
-from molecule.model.operations.tools import Tool
 from molecule.model.schemas.design.guidance import (
     ComponentDetails,
     ComponentMatches,

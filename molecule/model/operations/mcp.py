@@ -2,15 +2,15 @@
 
 from typing import Any, Final, TypedDict
 
-from molecule.model.operations.base import (
+from molecule.model.operations.declaration.base import (
     SIGNED_IN,
     SUBMIT,
     ActionOperation,
     Audited,
     ReadOperation,
 )
-from molecule.model.operations.placement import Local
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.declaration.placement import Local
+from molecule.model.operations.declaration.scopes import Scope
 
 KEY_ARGUMENT: Final = "idempotency_key"
 """The argument that the gateway adds to each process's tool, and removes from its input."""

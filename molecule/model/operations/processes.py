@@ -4,22 +4,27 @@ from typing import Annotated, Any, Literal, Required, TypedDict
 
 from pydantic import Field
 
-from molecule.model.operations.base import ActionOperation, Audited, ReadOperation, ReasonArguments
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.base import (
+    ActionOperation,
+    Audited,
+    ReadOperation,
+    ReasonArguments,
+)
+from molecule.model.operations.declaration.parameters import (
     DEPLOYMENT_FILTERS,
     FRESH,
     PAGE,
 )
-from molecule.model.operations.placement import (
+from molecule.model.operations.declaration.placement import (
     DESIGN_AT_SITE,
     OPERATE,
     Local,
     Reach,
     Relayed,
 )
-from molecule.model.operations.routes import CustomRoute, JsonBody, Route
-from molecule.model.operations.scopes import Scope
-from molecule.model.operations.tools import Tool, item_fields
+from molecule.model.operations.declaration.routes import CustomRoute, JsonBody, Route
+from molecule.model.operations.declaration.scopes import Scope
+from molecule.model.operations.declaration.tools import Tool, item_fields
 from molecule.model.responses.dry_runs import DryRunShape
 from molecule.model.responses.processes import ProcessPage, ProcessShape
 from molecule.model.responses.sensitivity import (

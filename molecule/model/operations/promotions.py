@@ -7,16 +7,20 @@ from typing import Annotated
 
 from pydantic import Field
 
-from molecule.model.operations.base import ActionOperation, ReadOperation, ReasonArguments
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.base import (
+    ActionOperation,
+    ReadOperation,
+    ReasonArguments,
+)
+from molecule.model.operations.declaration.parameters import (
     ENVIRONMENT,
     FRESH,
     PAGE,
     Parameter,
 )
-from molecule.model.operations.placement import Local
-from molecule.model.operations.routes import JsonBody, Route
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.declaration.placement import Local
+from molecule.model.operations.declaration.routes import JsonBody, Route
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.schemas.access.promotions import (
     ChangeSetPage,
     ChangeSetShape,

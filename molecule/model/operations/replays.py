@@ -2,12 +2,12 @@
 
 from typing import Annotated
 
-from molecule.model.operations.base import ActionOperation, Audited
+from molecule.model.operations.declaration.base import ActionOperation, Audited
+from molecule.model.operations.declaration.placement import WORKER_REPLY, Local, NeedsOptIn, Relayed
+from molecule.model.operations.declaration.routes import CustomRoute
+from molecule.model.operations.declaration.scopes import Scope
+from molecule.model.operations.declaration.tools import Tool
 from molecule.model.operations.deployments import MergeArguments
-from molecule.model.operations.placement import WORKER_REPLY, Local, NeedsOptIn, Relayed
-from molecule.model.operations.routes import CustomRoute
-from molecule.model.operations.scopes import Scope
-from molecule.model.operations.tools import Tool
 from molecule.model.responses.replays import ReplayPage
 from molecule.model.responses.sensitivity import Metadata
 

@@ -4,18 +4,22 @@ from typing import Annotated, TypedDict
 
 from pydantic import Field
 
-from molecule.model.operations.base import ActionOperation, ReadOperation, ReasonArguments
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.base import (
+    ActionOperation,
+    ReadOperation,
+    ReasonArguments,
+)
+from molecule.model.operations.declaration.parameters import (
     FRESH,
     Parameter,
 )
-from molecule.model.operations.placement import (
+from molecule.model.operations.declaration.placement import (
     OPERATE,
     Relayed,
 )
-from molecule.model.operations.routes import JsonBody, Route
-from molecule.model.operations.scopes import Scope
-from molecule.model.responses.replications import ComparisonShape, ReplicationShape
+from molecule.model.operations.declaration.routes import JsonBody, Route
+from molecule.model.operations.declaration.scopes import Scope
+from molecule.model.responses.data_movement.replications import ComparisonShape, ReplicationShape
 from molecule.model.responses.sensitivity import (
     METADATA,
     Metadata,

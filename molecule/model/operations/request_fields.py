@@ -4,9 +4,13 @@ from collections.abc import Iterator, Mapping
 from types import NoneType, UnionType
 from typing import Annotated, Any, NamedTuple, NotRequired, Required, Union, get_args, get_origin
 
-from molecule.model.operations.base import ActionOperation, Operation, ReadOperation
-from molecule.model.operations.parameters import find_parameter
-from molecule.model.operations.placement import IDEMPOTENCY_KEY, MAY_BE_EMPTY, NeedsOptIn
+from molecule.model.operations.declaration.base import ActionOperation, Operation, ReadOperation
+from molecule.model.operations.declaration.parameters import find_parameter
+from molecule.model.operations.declaration.placement import (
+    IDEMPOTENCY_KEY,
+    MAY_BE_EMPTY,
+    NeedsOptIn,
+)
 from molecule.model.responses.sensitivity import METADATA, FilteredAs, Sensitivity
 from molecule.model.settings.hybrid_settings import Allowed
 

@@ -4,32 +4,32 @@ from typing import Annotated, Final, TypedDict
 
 from pydantic import Field
 
-from molecule.model.operations.base import ActionOperation, ReadOperation
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.base import ActionOperation, ReadOperation
+from molecule.model.operations.declaration.parameters import (
     ENVIRONMENT,
     FRESH,
     PAGE,
     Parameter,
 )
-from molecule.model.operations.placement import (
+from molecule.model.operations.declaration.placement import (
     IDEMPOTENCY_KEY,
     OPERATE,
     Relayed,
 )
-from molecule.model.operations.routes import BaseRoute, CustomRoute, JsonBody, Route
-from molecule.model.operations.scopes import Scope
-from molecule.model.responses.sensitivity import (
-    BUSINESS_KEY,
-    METADATA,
-    BusinessKey,
-    Metadata,
-)
-from molecule.model.responses.syncs import (
+from molecule.model.operations.declaration.routes import BaseRoute, CustomRoute, JsonBody, Route
+from molecule.model.operations.declaration.scopes import Scope
+from molecule.model.responses.data_movement.syncs import (
     SyncListPage,
     SyncPruned,
     SyncRecordPage,
     SyncRunShape,
     SyncShape,
+)
+from molecule.model.responses.sensitivity import (
+    BUSINESS_KEY,
+    METADATA,
+    BusinessKey,
+    Metadata,
 )
 
 _OPERATE_OR_DESIGN: Final = Relayed(

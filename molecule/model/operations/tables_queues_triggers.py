@@ -4,27 +4,27 @@ from typing import Annotated, Any, Required, TypedDict
 
 from pydantic import Field
 
-from molecule.model.operations.base import (
+from molecule.model.operations.declaration.base import (
     ActionOperation,
     NoArguments,
     ReadOperation,
     ReasonArguments,
 )
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.parameters import (
     DEPLOYMENT_FILTERS,
     ENVIRONMENT,
     FRESH,
     PAGE,
     Parameter,
 )
-from molecule.model.operations.placement import (
+from molecule.model.operations.declaration.placement import (
     OPERATE,
     Local,
     Reach,
     Relayed,
 )
-from molecule.model.operations.routes import CustomRoute, JsonBody, Route, Segment
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.declaration.routes import CustomRoute, JsonBody, Route, Segment
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.responses.partners import ExchangePage, PartnerPage
 from molecule.model.responses.processes import TriggerPage, TriggerShape
 from molecule.model.responses.queues_and_tables import (

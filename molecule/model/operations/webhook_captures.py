@@ -8,11 +8,11 @@ from typing import Annotated, Any, Literal, TypedDict
 
 from pydantic import AfterValidator, Field
 
-from molecule.model.operations.base import PUBLIC, ActionOperation, ReadOperation
+from molecule.model.operations.declaration.base import PUBLIC, ActionOperation, ReadOperation
+from molecule.model.operations.declaration.placement import Local
+from molecule.model.operations.declaration.routes import CustomRoute, JsonBody, Route, Segment
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.operations.design import DESIGN
-from molecule.model.operations.placement import Local
-from molecule.model.operations.routes import CustomRoute, JsonBody, Route, Segment
-from molecule.model.operations.scopes import Scope
 from molecule.model.schemas.design.webhook_captures import NewCaptureShape, check_path
 
 

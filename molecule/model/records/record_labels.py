@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 
 import orjson
 
-from molecule.model.runtime import version_traits
+from molecule.model.runtime.versions import version_traits
 
 SCHEME_LENGTH: Final = 6
 """A label starts with its scheme. Only labels of one scheme can be compared."""

@@ -6,7 +6,8 @@ from dataclasses import dataclass
 from typing import Annotated, Any, Final, TypeVar
 
 from molecule.model.naming import effect_keys
-from molecule.model.runtime import failure_codes, scheduling_reasons
+from molecule.model.runtime import scheduling_reasons
+from molecule.model.runtime.failures import failure_codes
 from molecule.model.settings.hybrid_settings import Shared
 
 T = TypeVar("T")

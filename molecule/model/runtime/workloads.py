@@ -3,7 +3,7 @@
 from collections.abc import Collection
 from enum import StrEnum
 
-from molecule.model.runtime import version_traits
+from molecule.model.runtime.versions import version_traits
 
 
 class Workload(StrEnum):

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from molecule.model.operations.base import Operation
+from molecule.model.operations.declaration.base import Operation
 from molecule.wire.v1 import door_pb2 as d
 
 

@@ -13,7 +13,7 @@ from molecule.definition.resources import stored_connections
 from molecule.definition.resources.environment_export import FLAGS
 from molecule.model.alerting.notification_routes import routes_from_settings
 from molecule.model.naming.ids import ProcessName
-from molecule.model.operations.base import USE_CONNECTION
+from molecule.model.operations.declaration.base import USE_CONNECTION
 from molecule.model.operations.deployments import APPLY
 from molecule.model.operations.processes import DELETE_PROCESS
 from molecule.node.access import version_permissions

@@ -14,8 +14,10 @@ from molecule.access.grants import CLUSTER, Resource
 from molecule.access.policy import Actor, ActorKind
 from molecule.model.errors import Conflict, NotFound
 from molecule.model.naming import approval_ids
-from molecule.model.operations.base import PUBLIC, SIGNED_IN, SUBMIT, Operation
 from molecule.model.operations.dead_letters import DISCARD_DEAD_LETTER, REDRIVE_DEAD_LETTER
+from molecule.model.operations.declaration.base import PUBLIC, SIGNED_IN, SUBMIT, Operation
+from molecule.model.operations.declaration.placement import Local
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.operations.deployments import GET_VERSION
 from molecule.model.operations.executions import (
     CANCEL_EXECUTION,
@@ -23,8 +25,6 @@ from molecule.model.operations.executions import (
     RELEASE_EXECUTION,
     RESOLVE_EXECUTION,
 )
-from molecule.model.operations.placement import Local
-from molecule.model.operations.scopes import Scope
 from molecule.node.access import version_permissions
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.resource_locator import ResourceLocator, labelled_resource

@@ -10,7 +10,7 @@ import structlog
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import MoleculeError, NotFound
 from molecule.model.operations import environments
-from molecule.model.operations.base import NoArguments
+from molecule.model.operations.declaration.base import NoArguments
 from molecule.model.runtime.storage_cipher import RECORD_KIND
 from molecule.node.access.master_key_check import VoterKeys
 from molecule.node.access.record_store import RecordKind, RecordStore

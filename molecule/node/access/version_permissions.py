@@ -8,7 +8,7 @@ from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.definition.process import guard_steps
 from molecule.model.naming.ids import ProcessName, VersionId
-from molecule.model.operations.base import USE_CONNECTION
+from molecule.model.operations.declaration.base import USE_CONNECTION
 from molecule.model.operations.deployments import APPLY
 
 

@@ -9,7 +9,7 @@ from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model.operations.base import PUBLIC, SIGNED_IN
+from molecule.model.operations.declaration.base import PUBLIC, SIGNED_IN
 from molecule.node.access.resource_locator import labelled_resource
 
 _ViewT = TypeVar("_ViewT", bound=Mapping[str, Any])

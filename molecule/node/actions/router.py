@@ -6,7 +6,7 @@ from typing import Any, cast
 from molecule.access.policy import Actor
 from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidInput
-from molecule.model.operations.base import ActionOperation
+from molecule.model.operations.declaration.base import ActionOperation
 from molecule.node.operation_handlers import ActionCall, CatchUp, Read, View, find_handlers
 from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.wire.v1 import door_pb2 as d

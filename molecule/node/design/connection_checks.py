@@ -4,12 +4,12 @@ Invariant: a refresh token goes from the worker into a credential, and never int
 """
 
 from molecule.model.design_tasks import Task
-from molecule.model.operations.base import NoArguments
 from molecule.model.operations.connections import (
     AUTHORIZE_CREDENTIAL,
     CHECK_CONNECTION,
     AuthorizationArguments,
 )
+from molecule.model.operations.declaration.base import NoArguments
 from molecule.node.actions.resources.credentials import CredentialActions, parse_name
 from molecule.node.design.live_tasks import LiveTasks
 from molecule.node.operation_handlers import ActionCall, View, handles_action

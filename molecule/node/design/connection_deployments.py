@@ -23,13 +23,13 @@ from molecule.model.errors import (
     NeedsFinalize,
     NotFound,
 )
-from molecule.model.operations.base import NoArguments
 from molecule.model.operations.connections import (
     DELETE_CONNECTION,
     DEPLOY_CONNECTION,
     GET_CONNECTION_FILES,
     DeployArguments,
 )
+from molecule.model.operations.declaration.base import NoArguments
 from molecule.model.settings.credential_bindings import StoredBindings
 from molecule.model.settings.outbound_list import Destination, OutboundList
 from molecule.node.access import version_permissions
@@ -40,9 +40,9 @@ from molecule.node.actions.deployments.merging.deployment_merge import Deploymen
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
-from molecule.node.queries.deployed_files import DeployedFiles
-from molecule.node.queries.source_files import SourceQueries
-from molecule.node.queries.version_cache import VersionCache
+from molecule.node.queries.deployed.deployed_files import DeployedFiles
+from molecule.node.queries.deployed.source_files import SourceQueries
+from molecule.node.queries.deployed.version_cache import VersionCache
 from molecule.node.replication.upgrade_guard import FINALIZE_COMMAND
 from molecule.node.tenants import single_process_deployment
 from molecule.node.tenants.single_process_deployment import SingleProcess

@@ -13,7 +13,7 @@ from molecule.node.access.request_guard import current_caller
 from molecule.node.design import component_search
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action, handles_read
-from molecule.node.queries.deployed_files import DeployedFiles
+from molecule.node.queries.deployed.deployed_files import DeployedFiles
 
 
 class EditingActions:

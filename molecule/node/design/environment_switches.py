@@ -23,8 +23,8 @@ from molecule.node.actions.deployments import drift
 from molecule.node.actions.deployments.deploy import settings_command
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.queries.environments import require_environment
-from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication import protobuf_conversion, rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.proposer import GroupResult

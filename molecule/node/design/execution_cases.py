@@ -17,8 +17,8 @@ from molecule.node.access.request_guard import current_caller
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
+from molecule.node.queries.deployed.source_files import SourceQueries, find_version
 from molecule.node.queries.executions.lookup import ExecutionQueries
-from molecule.node.queries.source_files import SourceQueries, find_version
 from molecule.storage.state_store import StateStore
 
 _INPUT_BYTES_MAX: Final = 256 * 1024

@@ -16,7 +16,7 @@ from molecule.definition.resources import environment_codec
 from molecule.model.design_tasks import Task
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.operations import design
-from molecule.model.operations.base import USE_CONNECTION
+from molecule.model.operations.declaration.base import USE_CONNECTION
 from molecule.model.operations.deployments import APPLY
 from molecule.node.access import (
     apply_checks,
@@ -27,7 +27,7 @@ from molecule.node.access import (
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall, View, handles_action
-from molecule.node.queries.deployed_files import DeployedFiles
+from molecule.node.queries.deployed.deployed_files import DeployedFiles
 from molecule.wire.v1 import worker_pb2 as w
 
 _SHARED_FOLDERS: Final = ("connections/", "connectors/", "environments/")

@@ -14,13 +14,13 @@ from molecule.model.design_tasks import Task
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations import mcp
-from molecule.model.operations.base import SIGNED_IN, SUBMIT, Operation
 from molecule.model.operations.catalog import all_operations
+from molecule.model.operations.declaration.base import SIGNED_IN, SUBMIT, Operation
 from molecule.node.access.request_guard import current_caller
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
-from molecule.node.queries.source_files import SourceQueries
-from molecule.node.queries.version_cache import VersionCache
+from molecule.node.queries.deployed.source_files import SourceQueries
+from molecule.node.queries.deployed.version_cache import VersionCache
 from molecule.node.submission.submitter import find_deployment
 
 

@@ -8,8 +8,9 @@ from typing import Any, Final
 from molecule.model.codec import payload
 from molecule.model.document import DocumentRef
 from molecule.model.naming.ids import Digest
-from molecule.model.runtime import document_samples, error_details
-from molecule.model.runtime.failed_steps import RESUME_SLOT
+from molecule.model.runtime import document_samples
+from molecule.model.runtime.failures import error_details
+from molecule.model.runtime.failures.failed_steps import RESUME_SLOT
 from molecule.node.erasure.content import plain_text
 from molecule.node.erasure.content.record_ids import RecordIds
 from molecule.node.erasure.content.removal import GONE, Fetch, Removal, is_documents

@@ -15,7 +15,7 @@ from molecule.data.record_journal import journal
 from molecule.model.errors import NotFound
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId
-from molecule.model.runtime.failed_steps import RESUME_SLOT
+from molecule.model.runtime.failures.failed_steps import RESUME_SLOT
 from molecule.model.runtime.journal_rows import JournalRow
 from molecule.node.erasure.content import record_ids
 from molecule.node.erasure.content.record_ids import RecordIds

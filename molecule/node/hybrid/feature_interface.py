@@ -19,7 +19,7 @@ from molecule.node.hybrid.records import UPLINK, UPLINK_NAME, Uplink
 from molecule.node.hybrid.residency import Residency
 from molecule.node.hybrid.routing import CallRouter
 from molecule.node.leader.standby_barrier import AskStandby
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.replica import Replica
 from molecule.node.submission.submitter import AskWorker

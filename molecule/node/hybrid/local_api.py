@@ -11,7 +11,7 @@ from typing import Any, Protocol
 
 from molecule.access.policy import Actor
 from molecule.model.codec import lossless_json
-from molecule.model.operations.base import ActionOperation, ArgumentsT, ReadOperation
+from molecule.model.operations.declaration.base import ActionOperation, ArgumentsT, ReadOperation
 from molecule.wire.v1 import door_pb2 as d
 
 

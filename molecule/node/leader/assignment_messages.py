@@ -20,7 +20,7 @@ from molecule.model.naming import completion_signals
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime import workloads
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.model.runtime.version_traits import SCHEDULED
+from molecule.model.runtime.versions.version_traits import SCHEDULED
 from molecule.node.backup.ledger import ERASURE_KIND
 from molecule.storage.row_types import PayloadRow
 from molecule.wire.v1 import commands_pb2 as c

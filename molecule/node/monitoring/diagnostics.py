@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from molecule.config import NodeConfig
-from molecule.model.operations.nodes import GET_CHECKUP, LIST_CERTIFICATES
+from molecule.model.operations.administration.nodes import GET_CHECKUP, LIST_CERTIFICATES
 from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.model.settings import optional_extras
 from molecule.node.monitoring import safeguards

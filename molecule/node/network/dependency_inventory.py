@@ -15,7 +15,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Node, Version
 from molecule.definition.resources.process_settings import ProcessSettings
 from molecule.model.errors import InvalidProcess, Unavailable
 from molecule.model.network.dependencies import Dependent, Endpoint, Listener
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.submission.submitter import AskWorker
 from molecule.wire.v1 import worker_pb2 as w
 

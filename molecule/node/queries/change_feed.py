@@ -12,8 +12,8 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import EntryResult
 from molecule.cluster.state.records.access import AccessRecords
 from molecule.model.naming import part_ids
-from molecule.model.operations.base import SIGNED_IN
-from molecule.model.operations.cluster import LIST_TOPICS
+from molecule.model.operations.administration.cluster import LIST_TOPICS
+from molecule.model.operations.declaration.base import SIGNED_IN
 from molecule.model.runtime.execution_states import PARKED, ExecutionState
 from molecule.node.access.request_guard import current_caller
 from molecule.node.operation_handlers import View, handles_read

@@ -14,8 +14,8 @@ from molecule.cluster.views import (
 from molecule.config import NodeConfig
 from molecule.model.errors import NotFound
 from molecule.model.naming.ids import NodeId
-from molecule.model.operations.cluster import GET_CLUSTER
-from molecule.model.operations.nodes import GET_NODE, LIST_NODES
+from molecule.model.operations.administration.cluster import GET_CLUSTER
+from molecule.model.operations.administration.nodes import GET_NODE, LIST_NODES
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.model.runtime.trigger_offsets import receipts_group
 from molecule.node.access import visibility

@@ -22,7 +22,7 @@ from molecule.model.operations.dead_letters import (
     LIST_DEAD_LETTERS,
     LIST_REJECTED_ROWS,
 )
-from molecule.model.runtime import error_details
+from molecule.model.runtime.failures import error_details
 from molecule.node.access import visibility
 from molecule.node.documents.dead_letter_reader import DeadLetterReader
 from molecule.node.documents.payload_store import PayloadStore

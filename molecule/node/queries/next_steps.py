@@ -16,13 +16,14 @@ from molecule.model.encoding import dead_letter_origin
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.responses.next_steps import NextStep
-from molecule.model.runtime import document_samples, error_details, failed_steps
-from molecule.model.runtime.error_details import Details
+from molecule.model.runtime import document_samples
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.failures import error_details, failed_steps
+from molecule.model.runtime.failures.error_details import Details
 from molecule.node.documents.dead_letter_reader import DeadLetterReader
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.scheduler.explanations import next_steps
 from molecule.scheduler.explanations.next_steps import FailedStep
 from molecule.storage.row_types import DeadLetterQuery, DeadLetterRow

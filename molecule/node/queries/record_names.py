@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from molecule.cluster.rules.executions import dead_letter_resolution
 from molecule.cluster.rules.executions.event_reruns import REDRIVE_KEY_PREFIX
 from molecule.model.errors import MoleculeError
-from molecule.model.runtime import error_details
+from molecule.model.runtime.failures import error_details
 from molecule.node.operation_handlers import View
 from molecule.node.queries.next_steps import NextSteps
 from molecule.storage.row_types import DeadLetterRow

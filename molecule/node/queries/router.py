@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterable, Mapping
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import NodeConfig
 from molecule.model.errors import NotFound
-from molecule.model.operations.base import SIGNED_IN, Operation, ReadOperation
-from molecule.model.operations.placement import Local
+from molecule.model.operations.declaration.base import SIGNED_IN, Operation, ReadOperation
+from molecule.model.operations.declaration.placement import Local
 from molecule.node.access.payloads.declared_queues import DeclaredQueues
 from molecule.node.access.resource_locator import ResourceLocator
 from molecule.node.clocks.cluster_clock import wall_ms
@@ -27,7 +27,8 @@ from molecule.node.queries.change_feed import TopicQueries
 from molecule.node.queries.cluster_status import ClusterQueries
 from molecule.node.queries.connection_sessions import SessionsClient
 from molecule.node.queries.dead_letters import DeadLetterQueries
-from molecule.node.queries.deployments import DeploymentQueries
+from molecule.node.queries.deployed.deployments import DeploymentQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.queries.environments import EnvironmentQueries
 from molecule.node.queries.executions.balances import BalanceQueries
 from molecule.node.queries.executions.in_doubt_requests import InDoubtRequestQueries
@@ -44,7 +45,6 @@ from molecule.node.queries.records.rejections import Rejections
 from molecule.node.queries.records.search import RecordSearch
 from molecule.node.queries.records.tracer import TraceSources
 from molecule.node.queries.replications import ReplicationQueries
-from molecule.node.queries.source_files import SourceQueries
 from molecule.node.queries.syncs import SyncQueries
 from molecule.node.queries.tables import TableQueries
 from molecule.node.queries.triggers_bulk_changes import OperatorControlQueries

@@ -11,8 +11,8 @@ from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.syncs import GET_SYNC, LIST_SYNC_RECORDS, LIST_SYNCS
 from molecule.model.operations.tables_queues_triggers import GET_TRIGGER
-from molecule.model.responses.sync_views import record_view
-from molecule.model.runtime.version_traits import SYNCS_RECORD
+from molecule.model.responses.data_movement.sync_views import record_view
+from molecule.model.runtime.versions.version_traits import SYNCS_RECORD
 from molecule.model.sync.links import SIDE_NAMES, LinkStore, State
 from molecule.node.access import visibility
 from molecule.node.operation_handlers import Read, View, handles_read

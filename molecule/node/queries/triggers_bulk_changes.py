@@ -10,7 +10,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.operator_controls import BulkAction, ChangeRecord
 from molecule.cluster.views import override_views
 from molecule.model.errors import InvalidInput, NotFound
-from molecule.model.operations.cluster import LIST_CHANGES
+from molecule.model.operations.administration.cluster import LIST_CHANGES
 from molecule.model.operations.dead_letters import (
     GET_BULK_ACTION,
     LIST_BULK_ACTIONS,

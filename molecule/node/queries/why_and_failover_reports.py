@@ -15,7 +15,7 @@ from molecule.cluster.views import core_views, volatile_execution_views
 from molecule.config import Limits
 from molecule.model.encoding import delayed_requests
 from molecule.model.errors import NotFound, Unavailable
-from molecule.model.operations.cluster import GET_POSTMORTEM, LIST_POSTMORTEMS
+from molecule.model.operations.administration.cluster import GET_POSTMORTEM, LIST_POSTMORTEMS
 from molecule.model.operations.executions import EXPLAIN_EXECUTION
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.access import visibility

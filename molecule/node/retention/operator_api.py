@@ -9,7 +9,11 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records import retention_policy
 from molecule.model.errors import InvalidInput, MoleculeError
 from molecule.model.naming.ids import NodeId
-from molecule.model.operations.cluster import GET_RETENTION, PURGE_HISTORY, PurgeArguments
+from molecule.model.operations.administration.cluster import (
+    GET_RETENTION,
+    PURGE_HISTORY,
+    PurgeArguments,
+)
 from molecule.model.runtime.disk_usage import DiskPressure, DiskReport
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.model.settings.storage_settings import Retention

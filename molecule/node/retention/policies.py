@@ -10,7 +10,7 @@ from molecule.cluster.state.records import retention_policy
 from molecule.cluster.state.records.retention_policy import LegalHold, RetentionPolicy
 from molecule.model.errors import Conflict, InvalidInput, NotFound
 from molecule.model.operations import erasure
-from molecule.model.operations.base import NoArguments
+from molecule.model.operations.declaration.base import NoArguments
 from molecule.model.operations.erasure import HoldArguments, PolicyArguments
 from molecule.node.access.record_store import RecordKind, RecordStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read

@@ -9,8 +9,12 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import NodeConfig
 from molecule.model.errors import Conflict
 from molecule.model.naming.ids import NodeId
-from molecule.model.operations.base import NoArguments
-from molecule.model.operations.cluster import GET_SCRUB, ROTATE_STORAGE_KEYS, START_SCRUB
+from molecule.model.operations.administration.cluster import (
+    GET_SCRUB,
+    ROTATE_STORAGE_KEYS,
+    START_SCRUB,
+)
+from molecule.model.operations.declaration.base import NoArguments
 from molecule.node.access.encryption import ENCRYPTION
 from molecule.node.access.record_store import RecordStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read

@@ -17,7 +17,8 @@ import orjson
 from molecule.access.policy import Actor
 from molecule.model.codec import lossless_json
 from molecule.model.errors import MoleculeError, NotFound, OutcomeUnknown, Unavailable
-from molecule.model.operations.base import SIGNED_IN, Operation
+from molecule.model.operations.declaration.base import SIGNED_IN, Operation
+from molecule.model.operations.declaration.placement import Local
 from molecule.model.operations.gateway import (
     AUTHENTICATE_LISTENER_REQUEST,
     GET_CHANGE_FEED,
@@ -25,8 +26,7 @@ from molecule.model.operations.gateway import (
     GET_METRICS,
     LIST_LISTENERS,
 )
-from molecule.model.operations.placement import Local
-from molecule.model.responses.cluster import StaleView
+from molecule.model.responses.administration.cluster import StaleView
 from molecule.model.runtime.execution_states import ACTIVE
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.audit import submissions
@@ -41,7 +41,7 @@ from molecule.node.monitoring.scrape_cache import ScrapeCache
 from molecule.node.notifications.notifier import Notifier
 from molecule.node.operation_handlers import View
 from molecule.node.queries.change_feed import ChangeFeed
-from molecule.node.queries.listener_table import ListenerTable
+from molecule.node.queries.deployed.listener_table import ListenerTable
 from molecule.node.queries.router import QueryRouter
 from molecule.node.replication.freshness import ReplicaFreshness
 from molecule.node.replication.replica import Replica

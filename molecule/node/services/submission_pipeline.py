@@ -28,8 +28,9 @@ from molecule.model.errors import (
     Unavailable,
 )
 from molecule.model.naming.ids import ExecutionId, IdempotencyKey
-from molecule.model.operations.base import SUBMIT
-from molecule.model.runtime import overload_error, version_traits
+from molecule.model.operations.declaration.base import SUBMIT
+from molecule.model.runtime import overload_error
+from molecule.model.runtime.versions import version_traits
 from molecule.node.access.request_guard import RequestGuard
 from molecule.node.actions.repair.planning import Repairs
 from molecule.node.actions.repair.retry import fill_retry

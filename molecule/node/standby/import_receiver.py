@@ -9,7 +9,7 @@ from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.executions import imported_executions
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import Conflict, NotFound
-from molecule.model.operations.standby import PROMOTE_STANDBY
+from molecule.model.operations.administration.standby import PROMOTE_STANDBY
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.erasure.records import ERASURES
 from molecule.node.replication.forwarder import Forwarder

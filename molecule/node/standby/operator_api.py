@@ -6,7 +6,11 @@ from dataclasses import asdict, dataclass
 from molecule.cluster.rules import standby_protection
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import Conflict, NotFound
-from molecule.model.operations.standby import GET_STANDBY, SWITCH_OVER, SwitchoverArguments
+from molecule.model.operations.administration.standby import (
+    GET_STANDBY,
+    SWITCH_OVER,
+    SwitchoverArguments,
+)
 from molecule.node.access.master_key_check import VoterKeys
 from molecule.node.membership import locations
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read

@@ -11,7 +11,10 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import promotion_views
 from molecule.config import NodeConfig
 from molecule.model.errors import Conflict, MoleculeError, OutcomeUnknown
-from molecule.model.operations.standby import PROMOTE_STANDBY, PromoteStandbyArguments
+from molecule.model.operations.administration.standby import (
+    PROMOTE_STANDBY,
+    PromoteStandbyArguments,
+)
 from molecule.node.actions import change_reason
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.replica_locator import ReplicaLocator

@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from molecule.model.errors import Conflict
-from molecule.model.operations.standby import PROMOTE_STANDBY
+from molecule.model.operations.administration.standby import PROMOTE_STANDBY
 from molecule.raft.model.configuration import Configuration, decode_with_index
 from molecule.raft.protocol import takeover
 from molecule.wire.v1 import commands_pb2 as c

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from molecule.cluster.rules import standby_protection
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import Conflict, MoleculeError
-from molecule.model.operations.standby import SET_PROTECTION, ProtectionArguments
+from molecule.model.operations.administration.standby import SET_PROTECTION, ProtectionArguments
 from molecule.node.leader.standby_barrier import AskStandby
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.replication import protobuf_conversion, rejections

@@ -28,8 +28,8 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.idempotency_keys import created_at_ms, key_or_batch_created_at_ms
 from molecule.model.naming.ids import IdempotencyKey, ProcessName
-from molecule.model.operations.base import SUBMIT
-from molecule.model.runtime import version_traits
+from molecule.model.operations.declaration.base import SUBMIT
+from molecule.model.runtime.versions import version_traits
 from molecule.node.access.authentication import Authenticator
 from molecule.node.access.external_credentials import is_jwt
 from molecule.wire.v1 import door_pb2 as d

@@ -19,7 +19,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.config import Limits
 from molecule.model.errors import Unavailable
 from molecule.model.naming.ids import NodeId
-from molecule.model.runtime import version_traits
+from molecule.model.runtime.versions import version_traits
 from molecule.node.agent.service import Agent
 from molecule.node.clocks.cluster_clock import boottime_us
 from molecule.wire.v1 import commands_pb2 as c

@@ -13,7 +13,7 @@ from molecule.node.access import promotion_records
 from molecule.node.access.promotion_records import OPEN, ChangeSet
 from molecule.node.access.request_guard import current_caller
 from molecule.node.operation_handlers import View, handles_read
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.tenants import promotion_diffs
 from molecule.node.tenants.change_set_store import ChangeSetStore
 

@@ -14,8 +14,8 @@ from molecule.model.operations import environments
 from molecule.node.access.promotion_records import ProcessChange
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.operation_handlers import View, handles_read
-from molecule.node.queries.source_files import SourceQueries, find_version
-from molecule.node.queries.version_cache import VersionCache
+from molecule.node.queries.deployed.source_files import SourceQueries, find_version
+from molecule.node.queries.deployed.version_cache import VersionCache
 from molecule.node.tenants import promotion_diffs
 
 

@@ -9,7 +9,7 @@ from molecule.cluster.views import outbound_views
 from molecule.model.errors import CredentialNotApproved, Finding, InvalidProcess
 from molecule.model.settings.credential_bindings import BindingPolicy, CredentialUse
 from molecule.model.settings.outbound_list import Destination, OutboundList
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,13 +10,13 @@ import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.hybrid.link_call_types import HUB
-from molecule.model.runtime import process_sites
+from molecule.model.runtime.versions import process_sites
 from molecule.model.settings import destination_changes, site_overrides
 from molecule.model.settings.destination_changes import Use
 from molecule.model.settings.outbound_list import Destination
 from molecule.model.settings.site_overrides import Settings
 from molecule.node.access import visibility
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.wire.v1 import worker_pb2 as w
 
 

@@ -11,7 +11,7 @@ from molecule.model.codec import lossless_json
 from molecule.model.encoding import unified_diff
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.node.access.promotion_records import ProcessChange
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 
 
 async def of_process(state: ClusterState, sources: SourceQueries, change: ProcessChange) -> str:

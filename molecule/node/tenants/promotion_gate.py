@@ -19,7 +19,7 @@ from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.node.access import promotion_records, promotion_rules, site_attachment_records
 from molecule.node.access.promotion_records import OPEN, ChangeSet, Content, ProcessChange
 from molecule.node.access.promotion_rules import PromotionRule
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.replication import rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.proposer import GroupResult

@@ -15,8 +15,8 @@ from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.deployments import ApplyArguments
 from molecule.node.access.promotion_records import settings_digest
 from molecule.node.operation_handlers import ActionCall
-from molecule.node.queries.deployed_files import DeployedFiles
-from molecule.node.queries.source_files import short_version
+from molecule.node.queries.deployed.deployed_files import DeployedFiles
+from molecule.node.queries.deployed.source_files import short_version
 from molecule.wire.v1 import worker_pb2 as w
 
 _NEW_ENVIRONMENT: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,62}")

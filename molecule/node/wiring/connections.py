@@ -12,8 +12,8 @@ from molecule.node.design.connection_deployments import (
 )
 from molecule.node.design.live_tasks import LiveTasks
 from molecule.node.design.worker_tasks import WorkerTasks
-from molecule.node.queries.deployed_files import DeployedFiles
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.deployed_files import DeployedFiles
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.submission.submitter import AskWorker
 
 

@@ -19,10 +19,10 @@ from molecule.node.design.replay.pages import Replays
 from molecule.node.design.webhook_captures import WebhookCaptureHandlers
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.documents.payload_store import PayloadStore
-from molecule.node.queries.deployed_files import DeployedFiles
+from molecule.node.queries.deployed.deployed_files import DeployedFiles
+from molecule.node.queries.deployed.listener_openapi import OpenApiQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.queries.executions.lookup import ExecutionQueries
-from molecule.node.queries.listener_openapi import OpenApiQueries
-from molecule.node.queries.source_files import SourceQueries
 from molecule.node.submission.submitter import AskWorker
 from molecule.node.tenants.change_set_store import ChangeSetStore
 from molecule.storage.state_store import StateStore

@@ -71,9 +71,9 @@ from molecule.node.notifications.failure_messages import FailureMessages
 from molecule.node.notifications.notifier import Notifier
 from molecule.node.notifications.routes import NotificationRoutes
 from molecule.node.queries.connection_sessions import SessionsClient
-from molecule.node.queries.deployed_files import DeployedFiles
+from molecule.node.queries.deployed.deployed_files import DeployedFiles
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.queries.router import QueryRouter
-from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.freshness import ReplicaFreshness
 from molecule.node.replication.member_addresses import MemberAddresses

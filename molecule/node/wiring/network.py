@@ -14,7 +14,7 @@ from molecule.node.network.monitor import NetworkMonitor
 from molecule.node.network.placement_advice import PlanAdvisor
 from molecule.node.network.probe_client import ProbeClient
 from molecule.node.network.probe_coordinator import ProbeCoordinator
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.submission.submitter import AskWorker
 from molecule.telemetry.metrics.network_metrics import NetworkMetrics
 

@@ -13,7 +13,7 @@ from molecule.node.design.environment_switches import EnvironmentSwitches
 from molecule.node.design.replay.pages import Replays
 from molecule.node.design.replay.requirement import RequiredReplays
 from molecule.node.documents.payload_store import PayloadStore
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.submitter import AskWorker
 from molecule.node.tenants.change_set_queries import ChangeSetQueries

@@ -16,7 +16,7 @@ from molecule.model.errors import BrokenInvariant, MoleculeError, Unavailable
 from molecule.node.workers.sent_packages import SentPackages
 from molecule.rpc import interceptor
 from molecule.rpc.message_queue import MessageQueue
-from molecule.support.pending_calls import PendingCalls
+from molecule.support.concurrency.pending_calls import PendingCalls
 from molecule.telemetry import logs
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.sync_links_pb2 import ReadLinks

@@ -35,8 +35,8 @@ from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.model.records.record_keys import Refusal
 from molecule.model.replay_skips import NotReplayable, Skip
-from molecule.model.runtime import failed_steps
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.failures import failed_steps
 from molecule.rehearsal.case_files import Case
 from molecule.rehearsal.in_memory_cluster import InMemoryCluster
 from molecule.rehearsal.mock_approvers import MockApprovers

@@ -14,7 +14,7 @@ from google.protobuf.message import Message
 from molecule.model.errors import OutcomeUnknown
 from molecule.rpc.error_codec import decode_error
 from molecule.rpc.local.frames import FrameConnection
-from molecule.support.pending_calls import PendingCalls
+from molecule.support.concurrency.pending_calls import PendingCalls
 
 REQUEST_HEADER: Final = struct.Struct("!QBd")
 """The call's number, its `Method`, and its timeout in seconds."""

@@ -14,8 +14,9 @@ from typing import Any, Final
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model import instants
 from molecule.model.encoding.delayed_requests import DelayedRequest
-from molecule.model.runtime import failure_codes, scheduling_reasons
+from molecule.model.runtime import scheduling_reasons
 from molecule.model.runtime.execution_states import BETWEEN_STEPS, PARKED, TERMINAL, WaitReason
+from molecule.model.runtime.failures import failure_codes
 from molecule.scheduler.explanations import operator_advice, time_breakdown, wait_causes
 from molecule.scheduler.explanations.time_breakdown import TimelineEvent
 from molecule.scheduler.explanations.wait_causes import Cause, DecisionRef

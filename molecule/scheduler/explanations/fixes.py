@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from molecule.model.responses.next_steps import NextStepKind
-from molecule.model.runtime.failure_causes import FailureCause as Cause
+from molecule.model.runtime.failures.failure_causes import FailureCause as Cause
 
 _UNTRUSTED: Final = "Check the target's certificate or host key, and what {connection} trusts."
 _INVALID_REQUEST: Final = (

@@ -12,8 +12,8 @@ from urllib.parse import quote, urlencode
 
 from molecule.model.naming import credential_references
 from molecule.model.responses.next_steps import NextStep, NextStepKind
-from molecule.model.runtime import failure_codes
-from molecule.model.runtime.error_details import RECORD_NAME, Details
+from molecule.model.runtime.failures import failure_codes
+from molecule.model.runtime.failures.error_details import RECORD_NAME, Details
 from molecule.scheduler.explanations.fixes import FIXES
 
 _SIGN_IN: Final = frozenset({"http_401", "credential", "smtp_535", "bad_key"})

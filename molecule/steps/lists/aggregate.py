@@ -37,7 +37,7 @@ from molecule.steps.lists.long_list_grouping import (
     group_types,
     with_media_type,
 )
-from molecule.support.pipelining import packing, pipelined
+from molecule.support.concurrency.pipelining import packing, pipelined
 
 
 @step(

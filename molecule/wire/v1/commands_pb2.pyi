@@ -1775,7 +1775,7 @@ class VersionOptions(_message.Message):
 
     @_builtins.property
     def traits(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
-        """See molecule/model/runtime/version_traits.py."""
+        """See molecule/model/runtime/versions/version_traits.py."""
 
     def __init__(
         self,

@@ -21,7 +21,7 @@ from molecule.engine.protocol.instructions import PerformRequest
 from molecule.model.effect import Blame, ErrorClass
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import EffectKey
-from molecule.support.abandoned_tasks import discard
+from molecule.support.concurrency.abandoned_tasks import discard
 from molecule.worker.attempts.request_sender import RequestSender
 from molecule.worker.runtime.opened_process import OpenedProcess
 

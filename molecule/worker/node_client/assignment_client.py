@@ -40,8 +40,8 @@ from molecule.model.naming import part_ids
 from molecule.model.naming.ids import EffectKey, SignalId
 from molecule.model.records import tally
 from molecule.model.records.record_keys import Refusal
-from molecule.model.runtime import error_details
 from molecule.model.runtime.execution_states import ExecutionState, WaitReason
+from molecule.model.runtime.failures import error_details
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client import (

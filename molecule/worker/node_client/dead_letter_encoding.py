@@ -11,7 +11,7 @@ from molecule.model.document import Stored
 from molecule.model.encoding import dead_letter_batches
 from molecule.model.encoding.dead_letter_batches import Member
 from molecule.model.encoding.dead_letter_origin import encode_origin
-from molecule.model.runtime import error_details
+from molecule.model.runtime.failures import error_details
 from molecule.wire.v1 import commands_pb2 as c
 
 BATCH_FROM: Final = 20

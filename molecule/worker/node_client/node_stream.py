@@ -10,7 +10,7 @@ from collections.abc import AsyncIterable, AsyncIterator, Callable, Sequence
 from typing import Protocol
 
 from molecule.model.errors import OutcomeUnknown
-from molecule.support.pending_calls import PendingCalls
+from molecule.support.concurrency.pending_calls import PendingCalls
 from molecule.wire.v1 import worker_pb2 as w
 
 OpenStream = Callable[[AsyncIterator[Sequence[w.FromWorker]]], AsyncIterable[Sequence[w.ToWorker]]]

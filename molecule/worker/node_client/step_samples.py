@@ -5,7 +5,8 @@ from typing import Final
 
 from molecule.config import Limits
 from molecule.engine.protocol.instructions import StepOutput
-from molecule.model.runtime import document_samples, failed_steps
+from molecule.model.runtime import document_samples
+from molecule.model.runtime.failures import failed_steps
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.worker.security.redaction import Redactor
 

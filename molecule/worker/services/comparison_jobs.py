@@ -14,13 +14,13 @@ import structlog
 from molecule.engine.protocol.failures import escape_invalid
 from molecule.model import error_text
 from molecule.model.errors import Conflict, MoleculeError
-from molecule.support.polled_jobs import PolledJobs
+from molecule.support.concurrency.polled_jobs import PolledJobs
 from molecule.telemetry import logs
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.runtime.process_cache import ProcessCache
 
 if TYPE_CHECKING:
-    from molecule.model.responses.replications import ComparedTable, ComparisonShape
+    from molecule.model.responses.data_movement.replications import ComparedTable, ComparisonShape
 
 _log = structlog.get_logger()
 

@@ -5,7 +5,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Final
 
 from molecule.model.errors import Conflict
-from molecule.support.polled_jobs import PolledJobs
+from molecule.support.concurrency.polled_jobs import PolledJobs
 
 _RUNNING_MAX: Final = 4
 

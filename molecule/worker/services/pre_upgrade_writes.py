@@ -28,7 +28,7 @@ from molecule.model.codec import payload
 from molecule.model.document import Stored, is_batch
 from molecule.model.errors import StepError
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.model.runtime.repair_profile import RAN_TO_END, PredictedWrite
+from molecule.model.runtime.versions.repair_profile import RAN_TO_END, PredictedWrite
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts import attempt_start
 from molecule.worker.steps import component_calls

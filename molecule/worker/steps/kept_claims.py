@@ -7,7 +7,7 @@ from itertools import islice
 from typing import Final
 
 from molecule.data.lists.list_operations import Lists
-from molecule.engine.flow.delivered_claims import DeliveredRows
+from molecule.engine.flow.completeness.delivered_claims import DeliveredRows
 from molecule.model.encoding import key_sets
 from molecule.model.naming.ids import EffectKey
 from molecule.worker.node_client.cluster_operations import ClusterOperations

@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 from molecule.component.contract import JointRequests, PartStore, Reply
 from molecule.data.lists.list_builder import ListBuilder
 from molecule.data.rows import long_results
-from molecule.engine.flow.delivered_claims import DeliveredRows
+from molecule.engine.flow.completeness.delivered_claims import DeliveredRows
 from molecule.engine.protocol.events import StepOutcome
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import (

@@ -12,8 +12,8 @@ from molecule.node.actions.deployments.deploy import Deployer
 from molecule.node.actions.deployments.promote_rollback import VersionActions
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.package_cache import StoredPackages
-from molecule.node.queries.deployed_files import DeployedFiles
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.deployed_files import DeployedFiles
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.wiring.design import build_replays
 from molecule.node.wiring.quotas_and_promotions import build_tenants
 from molecule.wire.v1 import worker_pb2 as w

@@ -36,8 +36,8 @@ from molecule.node.certificates.expiry import CertificateExpiry, ExpiryByNode
 from molecule.node.documents.package_cache import StoredPackages
 from molecule.node.documents.replica_locator import ReplicaLocator
 from molecule.node.notifications.routes import NotificationRoutes
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.queries.router import QueryRouter
-from molecule.node.queries.source_files import SourceQueries
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.node.services.gateway_service import GatewayService

@@ -19,7 +19,7 @@ from molecule.cluster.state.command_outcome import Outcome
 from molecule.config import Limits, NodeConfig, Timing, TlsFiles
 from molecule.model.errors import NoLeader
 from molecule.model.naming.ids import Digest
-from molecule.model.runtime.repair_profile import RepairProfile, StepProfile
+from molecule.model.runtime.versions.repair_profile import RepairProfile, StepProfile
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.leader import decisions
 from molecule.node.replication.forwarder import Forwarder

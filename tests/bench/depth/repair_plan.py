@@ -10,7 +10,7 @@ import orjson
 
 from molecule.cli.client.polling import poll_until
 from molecule.model.naming.execution_ids import make_id
-from molecule.model.runtime.failed_steps import RESUME_SLOT
+from molecule.model.runtime.failures.failed_steps import RESUME_SLOT
 from molecule.storage.row_types import Batch
 from molecule.storage.state_store import StateStore
 from tests.bench import machine

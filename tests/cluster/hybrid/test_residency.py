@@ -20,7 +20,7 @@ from molecule.cli.main import main
 from molecule.cli.server import startup
 from molecule.client import context_file
 from molecule.model.operations.catalog import relayed_operations
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.settings.hybrid_settings import Allowed, Shared
 from tests.cluster.hybrid import field_markers, markers, office
 from tests.cluster.hybrid.harness import Hybrid, Member, Spec

@@ -10,7 +10,7 @@ from molecule.component.listener_protocols import ProcessBodies
 from molecule.definition import version_description
 from molecule.model.document import Document
 from molecule.model.errors import StepError
-from molecule.node.queries import listener_openapi
+from molecule.node.queries.deployed import listener_openapi
 from tests.connectors.http.test_http_listen import a_definition, a_process, admitted
 from tests.unit.definition.authoring.test_lint import HEAD
 from tests.unit.definition.builders import format_findings, parse

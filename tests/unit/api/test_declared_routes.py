@@ -9,8 +9,8 @@ from molecule.api.http import bodies
 from molecule.api.http.argument_models import body_model
 from molecule.model.errors import InvalidInput
 from molecule.model.operations.catalog import all_operations, relayed_operations
+from molecule.model.operations.declaration.routes import JsonBody
 from molecule.model.operations.request_fields import declared_fields
-from molecule.model.operations.routes import JsonBody
 from molecule.model.responses.sensitivity import BUSINESS_KEY, Metadata
 from tools.published_routes import published_routes
 

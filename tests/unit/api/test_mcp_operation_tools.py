@@ -6,9 +6,9 @@ import orjson
 import pytest
 
 from molecule.model.operations import deployments, design, mcp
-from molecule.model.operations.base import ActionOperation
 from molecule.model.operations.catalog import tool_operations
-from molecule.model.operations.tools import Tool
+from molecule.model.operations.declaration.base import ActionOperation
+from molecule.model.operations.declaration.tools import Tool
 from molecule.wire.v1.door_pb2 import ActRequest, ReadReply
 from tests.unit.api.test_mcp import call, message
 

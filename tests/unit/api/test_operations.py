@@ -9,8 +9,8 @@ import pytest
 from pydantic import BaseModel
 
 from molecule.api.http import bodies
-from molecule.model.operations.base import ActionOperation, ReadOperation
 from molecule.model.operations.catalog import all_operations
+from molecule.model.operations.declaration.base import ActionOperation, ReadOperation
 from molecule.model.operations.gateway import (
     AUTHENTICATE_LISTENER_REQUEST,
     GET_CHANGE_FEED,

@@ -7,9 +7,9 @@ from unittest.mock import MagicMock
 import pytest
 
 from molecule.config import Limits
-from molecule.model.operations.base import ActionOperation, Operation, ReadOperation
+from molecule.model.operations.administration.nodes import LIST_NODES
 from molecule.model.operations.catalog import all_operations
-from molecule.model.operations.nodes import LIST_NODES
+from molecule.model.operations.declaration.base import ActionOperation, Operation, ReadOperation
 from molecule.node.network.handlers import NetworkHandlers
 from molecule.node.operation_handlers import CatchUp, View, find_handlers, handles_read
 from molecule.node.retention.operator_api import RetentionApi

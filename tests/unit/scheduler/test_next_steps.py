@@ -5,8 +5,8 @@ import pytest
 from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.responses.timelines import Why
-from molecule.model.runtime import error_details, failure_codes
-from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.runtime.failures import error_details, failure_codes
+from molecule.model.runtime.failures.failure_causes import FailureCause
 from molecule.node.access.payloads.redaction import Redaction
 from molecule.scheduler.explanations.next_steps import FailedStep, for_doubt, next_step
 

@@ -9,7 +9,7 @@ from starlette.responses import Response
 from molecule.api.http.api_context import ApiContext
 from molecule.api.http.declared_routes import serves
 from molecule.api.http.openapi import response_docs
-from molecule.model.operations.nodes import LIST_CERTIFICATES
+from molecule.model.operations.administration.nodes import LIST_CERTIFICATES
 from molecule.model.schemas.base_models import ClosedModel
 
 

@@ -13,13 +13,13 @@ from molecule.api.http.declared_routes import serves
 from molecule.api.http.openapi import file_response_docs
 from molecule.api.http.query_parameters import parameter_docs
 from molecule.api.routes.execution.executions import ExecutionName
+from molecule.model.operations.declaration.parameters import CURSOR, FRESH
 from molecule.model.operations.executions import (
     EXPORT_BALANCE_ROUTE,
     EXPORT_BALANCES_ROUTE,
     GET_BALANCE,
     LIST_BALANCES,
 )
-from molecule.model.operations.parameters import CURSOR, FRESH
 
 _FILTERS: Final = tuple(each for each in LIST_BALANCES.query if each not in (CURSOR, FRESH))
 

@@ -20,11 +20,11 @@ from molecule.api.routes.execution.submission_endpoints import SubmissionEndpoin
 from molecule.api.schemas.requests import ResolveBody, RetryBody
 from molecule.api.schemas.responses import ExecutionResult, Submitted
 from molecule.model.errors import LimitExceeded, Purged
+from molecule.model.operations.declaration.parameters import WAIT
 from molecule.model.operations.executions import (
     RESOLVE_EXECUTION,
     ResolveArguments,
 )
-from molecule.model.operations.parameters import WAIT
 from molecule.model.responses.executions import (
     Execution,
 )

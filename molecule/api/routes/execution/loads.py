@@ -18,7 +18,7 @@ from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidInput
 from molecule.model.hybrid import policy_refusals
 from molecule.model.operations.dead_letters import LIST_REJECTED_ROWS
-from molecule.model.operations.parameters import Parameter
+from molecule.model.operations.declaration.parameters import Parameter
 
 _FORMAT: Final = (Parameter("format", "`csv` (default) or `jsonl` for JSON Lines."),)
 _MEDIA_TYPES: Final = {"csv": "text/csv", "jsonl": "application/x-ndjson"}

@@ -11,8 +11,8 @@ from molecule.api.http.declared_routes import serves
 from molecule.api.http.openapi import response_docs
 from molecule.api.http.raw_request import RawRequest
 from molecule.model.errors import MoleculeError
+from molecule.model.operations.declaration.parameters import Parameter
 from molecule.model.operations.executions import SEND_SIGNAL, SignalArguments
-from molecule.model.operations.parameters import Parameter
 from molecule.model.responses.executions import SignalKept
 
 _KEY_HEADER: Final = "Idempotency-Key"

@@ -22,7 +22,7 @@ from molecule.api.schemas.requests import BatchBody, RetryBody, SubmitBody
 from molecule.api.schemas.responses import BatchAnswer, Submitted
 from molecule.config import Limits
 from molecule.model.errors import InvalidInput, LimitExceeded
-from molecule.model.operations.parameters import WAIT
+from molecule.model.operations.declaration.parameters import WAIT
 from molecule.model.runtime import overload_error
 from molecule.wire.v1.door_pb2 import Submission
 

@@ -21,7 +21,7 @@ from molecule.client import routes
 from molecule.client.context_file import Context
 
 if TYPE_CHECKING:
-    from molecule.model.responses.cluster import ClusterShape
+    from molecule.model.responses.administration.cluster import ClusterShape
 
 _FILES: Final = {"haproxy": "haproxy.cfg", "nginx": "nginx.conf", "prometheus": "prometheus.yml"}
 _CA: Final = "molecule-ca.pem"

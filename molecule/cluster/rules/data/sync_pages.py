@@ -18,7 +18,7 @@ from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.hashing import fingerprint
 from molecule.model.naming.ids import ExecutionId, ProcessName, VersionId
 from molecule.model.runtime.execution_states import ACTIVE
-from molecule.model.runtime.version_traits import SYNCS_RECORD
+from molecule.model.runtime.versions.version_traits import SYNCS_RECORD
 from molecule.model.sync import link_layout as layout
 from molecule.wire.v1 import sync_links_pb2 as wire
 

@@ -15,7 +15,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.cluster.state.execution import Execution
 from molecule.model.naming import part_ids
-from molecule.model.runtime import version_traits
+from molecule.model.runtime.versions import version_traits
 from molecule.wire.v1 import commands_pb2 as wire
 
 _RULES: Final = 8

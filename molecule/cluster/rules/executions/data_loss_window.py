@@ -23,8 +23,8 @@ from molecule.cluster.state.replicated_limits import clamp_instant
 from molecule.model.naming.execution_ids import created_at_ms
 from molecule.model.naming.idempotency_keys import key_or_batch_created_at_ms
 from molecule.model.naming.ids import Digest, ProcessName, VersionId
-from molecule.model.runtime import version_traits
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.versions import version_traits
 from molecule.wire.v1 import commands_pb2 as wire
 
 FACT: Final[Mapping[str, str]] = {"older_than": "restore"}

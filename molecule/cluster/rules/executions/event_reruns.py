@@ -18,8 +18,8 @@ from molecule.cluster.state.execution import RERUN_RUNNING, EndedExecution, Exec
 from molecule.cluster.state.hashing import fingerprint
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId, IdempotencyKey
-from molecule.model.runtime import version_traits
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.versions import version_traits
 from molecule.wire.v1 import commands_pb2 as wire
 
 ALLOWED: Final = "allowed"

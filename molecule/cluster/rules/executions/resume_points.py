@@ -10,7 +10,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.cluster.state.entry_changes import Changes, PayloadRow
 from molecule.cluster.state.execution import Execution, PayloadSummary, ensure_progress
-from molecule.model.runtime.failed_steps import RESUME_SLOT
+from molecule.model.runtime.failures.failed_steps import RESUME_SLOT
 from molecule.wire.v1 import commands_pb2 as wire
 
 

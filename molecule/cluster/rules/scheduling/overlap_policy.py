@@ -15,8 +15,8 @@ from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.records.concurrency_key import KeyName
-from molecule.model.runtime import version_traits
 from molecule.model.runtime.execution_states import ACTIVE, PARKED, ExecutionState
+from molecule.model.runtime.versions import version_traits
 from molecule.model.sync.commands import SURVEY_KEY
 from molecule.wire.v1 import commands_pb2 as wire
 

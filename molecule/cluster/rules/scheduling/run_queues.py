@@ -18,8 +18,8 @@ from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.records.concurrency_key import KeyName
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId, ProcessName
-from molecule.model.runtime import version_traits
 from molecule.model.runtime.execution_states import PARKED, ExecutionState
+from molecule.model.runtime.versions import version_traits
 
 TURN: Final = 1_000_000
 """The fair-share virtual time that one assignment costs a process of weight 1. Other processes pay

@@ -7,7 +7,7 @@ from typing import Final
 
 from molecule.cluster.rules.scheduling import quotas
 from molecule.cluster.state.cluster_state import ClusterState, Version
-from molecule.model.runtime import version_traits
+from molecule.model.runtime.versions import version_traits
 from molecule.wire.v1 import commands_pb2 as wire
 
 _READ_RULES: Final = 9

@@ -18,8 +18,8 @@ from molecule.cluster.state.records.write_log import DataAge, Position, WriteLog
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ProcessName
 from molecule.model.records.record_labels import SCHEME_LENGTH
-from molecule.model.runtime import version_traits
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.versions import version_traits
 from molecule.wire.v1 import write_log_pb2 as wire
 
 _AGES: Final = "input_ages"

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 from molecule.connectors.file.path_style import PathStyle
 from molecule.connectors.file.watch.folder_scanner import FileVersion, WatchedFolder
 from molecule.connectors.file.watch.pattern_index import PatternIndex
-from molecule.support.single_flight import SingleFlight
+from molecule.support.concurrency.single_flight import SingleFlight
 from molecule.triggers.messages import TimeSlicer
 
 

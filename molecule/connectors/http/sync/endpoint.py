@@ -24,7 +24,7 @@ from molecule.model.document import Document
 from molecule.model.effect import Blame, ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import DocumentId
-from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.runtime.failures.failure_causes import FailureCause
 
 Message = dict[str, Any]
 """A request as `Http.send` takes it, except that its body is the unencoded `value`."""

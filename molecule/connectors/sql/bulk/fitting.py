@@ -18,7 +18,7 @@ from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error
 from molecule.model.errors import StepError
-from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.runtime.failures.failure_causes import FailureCause
 from molecule.model.types.field_types import NOT_NULL, Family, FieldTypes, parse
 
 

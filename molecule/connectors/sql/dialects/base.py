@@ -24,7 +24,7 @@ from molecule.connectors.support import tls
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.runtime.failures.failure_causes import FailureCause
 from molecule.model.types.field_types import FieldTypes
 
 if TYPE_CHECKING:

@@ -3,7 +3,7 @@
 import re
 from typing import Final, NamedTuple
 
-from molecule.model.runtime.failure_causes import FailureCause as Cause
+from molecule.model.runtime.failures.failure_causes import FailureCause as Cause
 
 
 class _Signs(NamedTuple):

@@ -18,7 +18,7 @@ from molecule.connectors.sql.dialects.error_causes import with_nulls_hint
 from molecule.connectors.sql.encoded_bytes import restore_bytes
 from molecule.expression.expression import data_error
 from molecule.model.codec import lossless_json
-from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.runtime.failures.failure_causes import FailureCause
 from molecule.model.types.exact_number import ExactNumber
 
 INT64: Final = range(-(2**63), 2**63)

@@ -23,7 +23,7 @@ from molecule.data.rows.row_batches import Rows
 from molecule.model.document import Document
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
-from molecule.model.responses.replications import ComparedTable
+from molecule.model.responses.data_movement.replications import ComparedTable
 from molecule.model.runtime.replicated_tables import TableState
 from molecule.support.call_timeouts import RollingTimeouts
 

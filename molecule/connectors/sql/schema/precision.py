@@ -15,7 +15,7 @@ from molecule.connectors.sql.dialects.value_conversion import excerpt
 from molecule.data.rows.columns import Column, Kind
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.runtime.failures.failure_causes import FailureCause
 
 _FLOAT_DIGITS: Final = 15
 """A float's further digits are an artefact of binary arithmetic, as in 0.1 + 0.2."""

@@ -14,7 +14,7 @@ from molecule.connectors.sql.sync.cells import CellKind, kind_of, to_values
 from molecule.model.codec import lossless_json
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.runtime.failures.failure_causes import FailureCause
 from molecule.model.sync.links import RecordId
 
 

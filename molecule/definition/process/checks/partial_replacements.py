@@ -1,7 +1,7 @@
 """Keep a write that replaces rows from getting only a part of them.
 
 A process is invalid only if the trigger's batches go straight to the replacement. Every other one
-must keep opening, and gets a warning. Its executions decide in `engine/flow/partial_inputs.py`.
+must keep opening, and gets a warning. Its executions decide in `partial_inputs.py`.
 """
 
 from collections.abc import Iterator, Sequence

@@ -2,16 +2,16 @@
 
 from typing import Final
 
-from molecule.model.operations.base import SIGNED_IN, ReadOperation
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.base import SIGNED_IN, ReadOperation
+from molecule.model.operations.declaration.parameters import (
     CURSOR,
     FRESH,
     PAGE,
     Parameter,
 )
-from molecule.model.operations.placement import Local
-from molecule.model.operations.routes import Route
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.declaration.placement import Local
+from molecule.model.operations.declaration.routes import Route
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.schemas.access.audit import (
     AuditExport,
     AuditPage,

@@ -2,19 +2,19 @@
 
 from typing import NotRequired, TypedDict
 
-from molecule.model.operations.base import (
+from molecule.model.operations.declaration.base import (
     PUBLIC,
     SIGNED_IN,
     ActionOperation,
     NoArguments,
     ReadOperation,
 )
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.parameters import (
     PAGE,
     Parameter,
 )
-from molecule.model.operations.placement import Local
-from molecule.model.operations.routes import CustomRoute, Route
+from molecule.model.operations.declaration.placement import Local
+from molecule.model.operations.declaration.routes import CustomRoute, Route
 from molecule.model.schemas.access.oidc import DeviceAuthorizationShape
 from molecule.model.schemas.access.second_factors import SecondFactorPage, SecondFactorShape
 from molecule.model.schemas.access.sessions import SessionPage, SessionShape

@@ -4,21 +4,21 @@ from typing import Annotated, Any, NotRequired, TypedDict
 
 from pydantic import Field
 
-from molecule.model.operations.base import (
+from molecule.model.operations.declaration.base import (
     SIGNED_IN,
     ActionOperation,
     Audited,
     NoArguments,
     ReadOperation,
 )
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.parameters import (
     FRESH,
     PAGE,
     Parameter,
 )
-from molecule.model.operations.placement import Local
-from molecule.model.operations.routes import CustomRoute, JsonBody, Route, Segment
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.declaration.placement import Local
+from molecule.model.operations.declaration.routes import CustomRoute, JsonBody, Route, Segment
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.schemas.access.roles import (
     GrantPage,
     GrantShape,

@@ -5,12 +5,12 @@ The name of a resource is its path below the SCIM base URL: `Users`, `Groups` or
 
 from typing import Any, Final, TypedDict
 
-from molecule.model.operations.base import ActionOperation, ReadOperation
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.base import ActionOperation, ReadOperation
+from molecule.model.operations.declaration.parameters import (
     PAGE,
 )
-from molecule.model.operations.placement import Local
-from molecule.model.operations.routes import Route
+from molecule.model.operations.declaration.placement import Local
+from molecule.model.operations.declaration.routes import Route
 from molecule.model.schemas.access.provisioning import ScimStatusShape, ScimUserPage
 
 USERS: Final = "Users"

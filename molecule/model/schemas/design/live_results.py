@@ -5,6 +5,7 @@ from typing import Any, Literal
 from pydantic import Field
 
 from molecule.model.network.connection_stages import ConnectionStage
+from molecule.model.responses.data_movement.syncs import SyncReport
 from molecule.model.responses.sensitivity import (
     BusinessKey,
     Diagnostic,
@@ -15,7 +16,6 @@ from molecule.model.responses.sensitivity import (
     RequestDetail,
     Structure,
 )
-from molecule.model.responses.syncs import SyncReport
 from molecule.model.schemas.base_models import Shape
 
 

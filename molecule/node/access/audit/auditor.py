@@ -25,9 +25,9 @@ from molecule.model.errors import (
 )
 from molecule.model.hybrid.current_policy import CurrentPolicy
 from molecule.model.operations import mcp
-from molecule.model.operations.base import PUBLIC, SUBMIT
-from molecule.model.operations.nodes import JOIN_CLUSTER
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.administration.nodes import JOIN_CLUSTER
+from molecule.model.operations.declaration.base import PUBLIC, SUBMIT
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.audit import event_fields, key_digests
 from molecule.node.access.audit.event_buffer import WINDOW_MS, Budget, Source

@@ -12,7 +12,7 @@ from molecule.access.policy import Actor, ActorKind
 from molecule.model.naming import effect_keys
 from molecule.model.operations import design, environments, promotions
 from molecule.model.operations.access import roles
-from molecule.model.operations.base import ActionOperation, Audited
+from molecule.model.operations.declaration.base import ActionOperation, Audited
 from molecule.model.operations.deployments import APPLY, PROMOTE, ROLL_BACK
 from molecule.model.operations.erasure import ERASE
 from molecule.model.operations.executions import RESOLVE_EXECUTION, RESUME_EXECUTION, RETRY_EDITED

@@ -1,6 +1,6 @@
 """Find the environment that a request concerns, which decides who may list its audit records."""
 
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.node.access import authorizer
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.draft_records import DRAFTS

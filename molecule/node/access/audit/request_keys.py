@@ -5,7 +5,7 @@ from typing import Any
 
 from molecule.model.naming import approval_ids, part_ids
 from molecule.model.naming.ids import ExecutionId
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.audit.event_fields import ROW_OPERATIONS
 from molecule.node.access.resource_locator import ResourceLocator

@@ -4,10 +4,15 @@ from typing import Final
 
 import orjson
 
-from molecule.model.operations.base import SUBMIT, ActionOperation, NoArguments, Operation
+from molecule.model.operations.declaration.base import (
+    SUBMIT,
+    ActionOperation,
+    NoArguments,
+    Operation,
+)
+from molecule.model.operations.declaration.placement import Local
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.operations.executions import GET_EXECUTION
-from molecule.model.operations.placement import Local
-from molecule.model.operations.scopes import Scope
 from molecule.node.access.api_call import ApiCall
 from molecule.wire.v1 import door_pb2 as d
 

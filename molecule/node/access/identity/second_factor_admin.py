@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from molecule.access import policy
 from molecule.model.errors import NotFound
 from molecule.model.operations.access import identity
-from molecule.model.operations.base import NoArguments
+from molecule.model.operations.declaration.base import NoArguments
 from molecule.node.access.identity.records import (
     LDAP,
     LOCAL,

@@ -7,7 +7,7 @@ from molecule.access.grants import Grant, role_view_of, view_of
 from molecule.access.policy import Actor, ActorKind
 from molecule.model.errors import NotFound
 from molecule.model.operations.access import identity
-from molecule.model.operations.base import NoArguments
+from molecule.model.operations.declaration.base import NoArguments
 from molecule.node.access.identity.records import SESSIONS, TOKENS, Session
 from molecule.node.access.identity.session_store import SessionStore, session_view
 from molecule.node.access.record_store import RecordStore

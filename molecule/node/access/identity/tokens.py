@@ -10,7 +10,7 @@ from molecule.access.policy import ADMIN, Actor, ActorKind
 from molecule.model.errors import AlreadyExists, Conflict, Forbidden, NotFound
 from molecule.model.naming.bearer_secrets import SECRET_BYTES, TOKEN_PREFIX, secret_digest
 from molecule.model.operations.access import identity
-from molecule.model.operations.base import NoArguments
+from molecule.model.operations.declaration.base import NoArguments
 from molecule.node.access.identity import validation
 from molecule.node.access.identity.records import TOKENS, USERS, ApiToken
 from molecule.node.access.record_store import RecordStore

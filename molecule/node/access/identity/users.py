@@ -9,7 +9,7 @@ from molecule.access import policy
 from molecule.access.grants import ANY, Grant, role_view_of
 from molecule.model.errors import AlreadyExists, Forbidden, InvalidInput, NotFound
 from molecule.model.operations.access import identity
-from molecule.model.operations.base import NoArguments
+from molecule.model.operations.declaration.base import NoArguments
 from molecule.node.access.identity import validation
 from molecule.node.access.identity.password_check import PasswordCheck
 from molecule.node.access.identity.passwords import PasswordHasher

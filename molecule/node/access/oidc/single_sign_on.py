@@ -12,7 +12,7 @@ from molecule.access.grants import Grant, Right
 from molecule.access.policy import Actor
 from molecule.model.errors import Conflict, Forbidden, Unauthenticated
 from molecule.model.operations.access import identity as identity_operations
-from molecule.model.operations.base import NoArguments
+from molecule.model.operations.declaration.base import NoArguments
 from molecule.node.access.external_credentials import is_jwt
 from molecule.node.access.identity import provisioned
 from molecule.node.access.identity.records import USERS

@@ -23,10 +23,10 @@ from molecule.model.operations.dead_letters import (
     REDRIVE_DEAD_LETTER,
     START_BULK_ACTION,
 )
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.operations.executions import LIST_EXECUTIONS, TRACE_RECORDS
+from molecule.model.operations.hybrid.sites import RESOLVE_OUTBOX
 from molecule.model.operations.processes import DRY_RUN
-from molecule.model.operations.scopes import Scope
-from molecule.model.operations.sites import RESOLVE_OUTBOX
 from molecule.model.operations.syncs import LIST_SYNC_RECORDS, RESOLVE_SYNC
 from molecule.model.operations.tables_queues_triggers import (
     GET_ROW,

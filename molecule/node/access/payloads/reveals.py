@@ -8,7 +8,7 @@ from functools import cache
 from typing import Any, Final
 
 from molecule.model.operations import design, replays
-from molecule.model.operations.base import Operation
+from molecule.model.operations.declaration.base import Operation
 from molecule.model.operations.deployments import EXPORT_FILES, PROMOTE
 from molecule.model.operations.tables_queues_triggers import PUT_ROW
 from molecule.model.operations.webhook_captures import GET_CAPTURE

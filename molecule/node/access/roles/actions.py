@@ -10,7 +10,7 @@ from molecule.access.grants import Grant, Role, view_of
 from molecule.access.policy import Actor
 from molecule.model.errors import AlreadyExists, Conflict, InvalidInput, NotFound, WrongState
 from molecule.model.operations.access import roles as role_operations
-from molecule.model.operations.base import NoArguments
+from molecule.model.operations.declaration.base import NoArguments
 from molecule.node.access.identity.records import TOKENS
 from molecule.node.access.last_admin import keep_an_admin
 from molecule.node.access.record_store import RecordStore

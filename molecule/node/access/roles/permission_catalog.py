@@ -4,8 +4,8 @@ from typing import Final
 
 from molecule.access.built_in_roles import BUILT_IN_ROLES
 from molecule.access.grants import ANY
-from molecule.model.operations.base import PUBLIC, SIGNED_IN
 from molecule.model.operations.catalog import all_operations
+from molecule.model.operations.declaration.base import PUBLIC, SIGNED_IN
 
 _CHECKED_BY_HANDLERS: Final = ("session.list", "session.revoke", "token.list", "token.revoke")
 """The permissions that neither an operation nor a built-in role names."""

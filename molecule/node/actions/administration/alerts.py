@@ -19,7 +19,7 @@ from molecule.model.operations.alerts import (
     AlertTestArguments,
     SilenceArguments,
 )
-from molecule.model.operations.base import NoArguments, ReasonArguments
+from molecule.model.operations.declaration.base import NoArguments, ReasonArguments
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.alerts import resolve_alert_id
 from molecule.node.replication import protobuf_conversion, rejections

@@ -14,15 +14,15 @@ from molecule.cluster.views import restore_views
 from molecule.config import Limits
 from molecule.model.errors import MoleculeError, WrongState
 from molecule.model.naming.ids import ProcessName
-from molecule.model.operations.base import NoArguments
-from molecule.model.operations.cluster import (
+from molecule.model.operations.administration.cluster import (
     GET_LAST_BACKUP,
     LIST_HELD_PROCESSES,
     RELEASE_PROCESS,
     START_BACKUP,
     ReleaseProcessArguments,
 )
-from molecule.model.runtime.version_traits import KEEPS_PROGRESS
+from molecule.model.operations.declaration.base import NoArguments
+from molecule.model.runtime.versions.version_traits import KEEPS_PROGRESS
 from molecule.node.access import visibility
 from molecule.node.actions import change_reason
 from molecule.node.backup.runner import BackupRunner

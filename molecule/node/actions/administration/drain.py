@@ -9,14 +9,14 @@ from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import Limits
 from molecule.model.errors import Conflict, InvalidInput, NotFound
 from molecule.model.naming.ids import NodeId
-from molecule.model.operations.base import NoArguments, ReasonArguments
-from molecule.model.operations.nodes import (
+from molecule.model.operations.administration.nodes import (
     DRAIN_NODE,
     GET_NODE,
     PLAN_DRAIN,
     UNDRAIN_NODE,
     DrainArguments,
 )
+from molecule.model.operations.declaration.base import NoArguments, ReasonArguments
 from molecule.node.actions import change_reason
 from molecule.node.documents.replica_locator import ReplicaLocator, ReplicaReport
 from molecule.node.operation_handlers import ActionCall, View, handles_action

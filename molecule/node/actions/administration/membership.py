@@ -28,8 +28,7 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.ids import NodeId
 from molecule.model.naming.locations import DEFAULT_LOCATION
-from molecule.model.operations.base import NoArguments
-from molecule.model.operations.nodes import (
+from molecule.model.operations.administration.nodes import (
     ADMIT_NODE,
     CREATE_JOIN_TOKEN,
     GET_CA_CERTIFICATE,
@@ -44,6 +43,7 @@ from molecule.model.operations.nodes import (
     PreflightArguments,
     TransferArguments,
 )
+from molecule.model.operations.declaration.base import NoArguments
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.replica_locator import ReplicaLocator
 from molecule.node.membership import locations

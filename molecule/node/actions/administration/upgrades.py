@@ -17,8 +17,12 @@ from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.config import NodeConfig
 from molecule.model.errors import Conflict, MoleculeError
-from molecule.model.operations.base import NoArguments, ReasonArguments
-from molecule.model.operations.cluster import CHECK_UPGRADE, FINALIZE_UPGRADE, GET_UPGRADE_STATUS
+from molecule.model.operations.administration.cluster import (
+    CHECK_UPGRADE,
+    FINALIZE_UPGRADE,
+    GET_UPGRADE_STATUS,
+)
+from molecule.model.operations.declaration.base import NoArguments, ReasonArguments
 from molecule.model.runtime.disk_usage import DiskPressure
 from molecule.node.certificates.expiry import ExpiryByNode, FetchExpiries
 from molecule.node.clocks.cluster_clock import wall_ms

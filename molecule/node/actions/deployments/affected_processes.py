@@ -16,7 +16,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.definition.resources import stored_connections
 from molecule.model.codec import lossless_json
 from molecule.node.access import visibility
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.wire.v1 import worker_pb2 as w
 
 SHARED_FOLDERS: Final = ("connections/", "schemas/")

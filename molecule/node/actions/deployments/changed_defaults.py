@@ -7,7 +7,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.definition import package_marks
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.node.clocks.time_slices import in_slices
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.wire.v1 import worker_pb2 as w
 
 

@@ -63,9 +63,9 @@ from molecule.node.actions.deployments.merging.deployment_merge import Deploymen
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action
-from molecule.node.queries import setting_origin, version_origin
-from molecule.node.queries.deployed_files import DeployedFiles
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed import setting_origin, version_origin
+from molecule.node.queries.deployed.deployed_files import DeployedFiles
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.replication import protobuf_conversion, rejections, upgrade_guard
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.proposer import GroupResult

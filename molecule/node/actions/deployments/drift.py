@@ -17,9 +17,9 @@ from molecule.model.operations.connections import GET_CONNECTION_FILES
 from molecule.model.operations.deployments import GET_VERSION
 from molecule.node.access.promotion_records import CHANGE_SETS
 from molecule.node.access.record_store import RecordStore
-from molecule.node.queries import setting_origin, version_origin
-from molecule.node.queries.setting_origin import STORED_FILE, digest
-from molecule.node.queries.source_files import SourceQueries, short_version
+from molecule.node.queries.deployed import setting_origin, version_origin
+from molecule.node.queries.deployed.setting_origin import STORED_FILE, digest
+from molecule.node.queries.deployed.source_files import SourceQueries, short_version
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 

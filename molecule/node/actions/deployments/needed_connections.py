@@ -7,7 +7,7 @@ import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import Conflict
-from molecule.node.queries.source_files import short_version
+from molecule.node.queries.deployed.source_files import short_version
 
 
 def check_kept(state: ClusterState, environment: str, current: bytes, new: bytes) -> None:

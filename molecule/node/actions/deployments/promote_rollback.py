@@ -48,7 +48,7 @@ from molecule.node.actions.deployments.deploy import Deployer
 from molecule.node.actions.deployments.merging import bases, process_tests, promoted_versions
 from molecule.node.actions.deployments.merging.promoted_versions import Promotion
 from molecule.node.operation_handlers import ActionCall, View, handles_action
-from molecule.node.queries.source_files import (
+from molecule.node.queries.deployed.source_files import (
     JsonObject,
     SourceQueries,
     find_version,

@@ -23,7 +23,7 @@ from molecule.node.actions.deployments import (
 from molecule.node.actions.deployments.sync_checks import SyncChecks
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.replication import rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.tenants.change_set_queries import summary

@@ -4,10 +4,10 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model.runtime import process_sites
-from molecule.model.runtime.version_traits import KEEPS_PROGRESS, KEEPS_WATERMARK
+from molecule.model.runtime.versions import process_sites
+from molecule.model.runtime.versions.version_traits import KEEPS_PROGRESS, KEEPS_WATERMARK
 from molecule.node.access.site_attachment_records import attached_clusters
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.wire.v1 import worker_pb2 as w
 
 _LISTED_MAX: Final = 5

@@ -8,7 +8,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import MoleculeError
 from molecule.model.hybrid import policy_refusals
 from molecule.model.hybrid.current_policy import CurrentPolicy
-from molecule.node.queries.source_files import JsonObject, SourceQueries
+from molecule.node.queries.deployed.source_files import JsonObject, SourceQueries
 from molecule.wire.v1 import worker_pb2 as w
 
 

@@ -13,8 +13,8 @@ from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.model.design_tasks import Task
 from molecule.model.errors import Finding, InvalidProcess, MoleculeError
 from molecule.model.naming.ids import ProcessName
-from molecule.model.runtime.version_traits import SYNCS
-from molecule.node.queries.source_files import SourceQueries
+from molecule.model.runtime.versions.version_traits import SYNCS
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.submission.submitter import AskWorker
 from molecule.wire.v1 import worker_pb2 as w
 

@@ -16,7 +16,7 @@ from molecule.model.operations.processes import (
 )
 from molecule.node.actions import change_reason
 from molecule.node.operation_handlers import ActionCall, View, handles_action
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.replication import protobuf_conversion, rejections, upgrade_guard
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.submitter import find_deployment

@@ -12,13 +12,13 @@ from molecule.cluster.rules.executions.repairs import RULES as REPAIR_RULES
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
 from molecule.model.errors import Conflict, InvalidInput, NotFound
-from molecule.model.operations.base import ReasonArguments
 from molecule.model.operations.dead_letters import (
     GET_BULK_ACTION,
     START_BULK_ACTION,
     STOP_BULK_ACTION,
     BulkArguments,
 )
+from molecule.model.operations.declaration.base import ReasonArguments
 from molecule.model.runtime import bulk_actions
 from molecule.node.access import version_permissions
 from molecule.node.access.authorizer import BULK_PERMISSIONS

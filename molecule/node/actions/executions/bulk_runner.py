@@ -24,7 +24,7 @@ from molecule.cluster.state.command_outcome import Applied
 from molecule.cluster.state.records.operator_controls import BulkAction
 from molecule.model.errors import MoleculeError, StorageFull, WitnessNode
 from molecule.model.naming.ids import ExecutionId
-from molecule.model.operations.base import ReasonArguments
+from molecule.model.operations.declaration.base import ReasonArguments
 from molecule.node.actions.executions.dead_letters import DeadLetterActions
 from molecule.node.actions.repair.bulk_items import WAYS, BulkItems
 from molecule.node.actions.repair.covered_failures import CoveredFailures

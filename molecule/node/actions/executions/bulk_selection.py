@@ -14,8 +14,8 @@ from typing import Any, Final
 
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.naming import part_ids
-from molecule.model.operations.base import ReadOperation
 from molecule.model.operations.dead_letters import LIST_DEAD_LETTERS
+from molecule.model.operations.declaration.base import ReadOperation
 from molecule.model.operations.executions import GET_EXECUTION, LIST_EXECUTIONS
 from molecule.model.runtime import bulk_actions
 from molecule.node.access import visibility

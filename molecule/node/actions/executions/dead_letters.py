@@ -19,7 +19,6 @@ from molecule.model.errors import (
     MoleculeError,
     WrongState,
 )
-from molecule.model.operations.base import ReasonArguments
 from molecule.model.operations.dead_letters import (
     DISCARD_DEAD_LETTER,
     GET_DEAD_LETTER,
@@ -27,6 +26,7 @@ from molecule.model.operations.dead_letters import (
     DiscardArguments,
     RedriveArguments,
 )
+from molecule.model.operations.declaration.base import ReasonArguments
 from molecule.node.access import version_permissions
 from molecule.node.actions import change_reason
 from molecule.node.actions.repair import inputs

@@ -8,7 +8,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
 from molecule.model.errors import Conflict
 from molecule.model.naming.ids import ExecutionId
-from molecule.model.operations.base import ReasonArguments
+from molecule.model.operations.declaration.base import ReasonArguments
 from molecule.model.operations.executions import (
     CANCEL_EXECUTION,
     FAIL_EXECUTION,

@@ -11,7 +11,7 @@ from molecule.cluster.state.cluster_state import Version
 from molecule.model.effect import Effect
 from molecule.model.records.write_claims import OUTDATED
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
-from molecule.model.runtime.repair_profile import RepairProfile
+from molecule.model.runtime.versions.repair_profile import RepairProfile
 from molecule.node.actions.repair import newer_work, pre_upgrade_writes
 from molecule.node.actions.repair.neighbours import Neighbour, Neighbours
 from molecule.node.actions.repair.pre_upgrade_writes import PredictedNeighbours

@@ -11,8 +11,8 @@ from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.executions import repairs
 from molecule.model.errors import MoleculeError
-from molecule.model.runtime import version_traits
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.versions import version_traits
 from molecule.node.actions.repair import sync_failures
 from molecule.node.actions.repair.planning import Planning, Repairs
 from molecule.node.actions.repair.replaced_failures import ReplacedFailures

@@ -19,7 +19,7 @@ from molecule.model.document import is_batch
 from molecule.model.errors import NotFound
 from molecule.model.naming import part_ids
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.model.runtime.repair_profile import StepProfile
+from molecule.model.runtime.versions.repair_profile import StepProfile
 from molecule.node.actions.repair.sources import Owner, RepairSources, letter_id
 from molecule.node.operation_handlers import View
 from molecule.repair.families import Family

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.naming.ids import ProcessName
-from molecule.model.runtime.repair_profile import RepairProfile, StepProfile
+from molecule.model.runtime.versions.repair_profile import RepairProfile, StepProfile
 from molecule.node.actions.repair.neighbours import Neighbour, Neighbours
 from molecule.node.actions.repair.sources import Owner
 from molecule.repair.facts import NewerWork

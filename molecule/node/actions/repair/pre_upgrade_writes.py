@@ -13,7 +13,7 @@ from pydantic import TypeAdapter
 
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model.runtime.repair_profile import PredictedWrite, RepairProfile
+from molecule.model.runtime.versions.repair_profile import PredictedWrite, RepairProfile
 from molecule.node.actions.repair.neighbours import (
     INPUT_BYTES_MAX,
     ByLabel,

@@ -15,7 +15,7 @@ from molecule.model.codec import payload
 from molecule.model.document import Stored
 from molecule.model.naming import part_ids
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
-from molecule.model.runtime.source_profile import SourceProfile
+from molecule.model.runtime.versions.source_profile import SourceProfile
 from molecule.node.actions.repair.sources import Owner, RepairSources, owner_of
 from molecule.node.operation_handlers import View
 from molecule.repair import shared_source

@@ -23,8 +23,8 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.model.runtime.failed_steps import RESUME_SLOT
-from molecule.model.runtime.repair_profile import RAN_TO_END, RepairProfile
+from molecule.model.runtime.failures.failed_steps import RESUME_SLOT
+from molecule.model.runtime.versions.repair_profile import RAN_TO_END, RepairProfile
 from molecule.node.documents.dead_letter_reader import DeadLetterReader
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from molecule.model.codec import payload
 from molecule.model.effect import ErrorClass
-from molecule.model.runtime.version_traits import SYNCS, SYNCS_RECORD
+from molecule.model.runtime.versions.version_traits import SYNCS, SYNCS_RECORD
 from molecule.model.sync.commands import FORBIDDEN, Action, action_of
 from molecule.node.actions.repair.sources import Owner, RepairSources
 from molecule.node.operation_handlers import View

@@ -9,13 +9,13 @@ from molecule.model.alerting.notifications import Notification
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.network import connection_stages
 from molecule.model.operations.alerts import TEST_NOTIFICATION_ROUTE
-from molecule.model.operations.base import NoArguments
 from molecule.model.operations.connections import (
     GET_CONNECTION,
     OVERRIDE_CONNECTION,
     TEST_CONNECTION,
     OverrideArguments,
 )
+from molecule.model.operations.declaration.base import NoArguments
 from molecule.node.actions import change_reason
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.leader import connection_tests

@@ -22,13 +22,13 @@ from molecule.cluster.views.assigned_work import Work
 from molecule.config import Limits
 from molecule.model.errors import Conflict, InvalidInput, LimitExceeded, MoleculeError, NotFound
 from molecule.model.naming import credential_references
-from molecule.model.operations.base import NoArguments
 from molecule.model.operations.connections import (
     DELETE_CREDENTIAL,
     REWRAP_CREDENTIALS,
     SET_CREDENTIAL,
     CredentialArguments,
 )
+from molecule.model.operations.declaration.base import NoArguments
 from molecule.node.access import site_attachment_records
 from molecule.node.access.work_credentials import WorkCredentials
 from molecule.node.backup.runner import BackupRunner

@@ -13,8 +13,12 @@ from molecule.cluster.state.command_outcome import Applied
 from molecule.config import Limits
 from molecule.model.errors import MoleculeError, NotFound, OutcomeUnknown
 from molecule.model.naming.ids import GroupId, ProcessName
-from molecule.model.operations.base import ReasonArguments
-from molecule.model.operations.cluster import GET_CLUSTER, SET_MAINTENANCE, MaintenanceArguments
+from molecule.model.operations.administration.cluster import (
+    GET_CLUSTER,
+    SET_MAINTENANCE,
+    MaintenanceArguments,
+)
+from molecule.model.operations.declaration.base import ReasonArguments
 from molecule.model.operations.tables_queues_triggers import (
     FIRE_TRIGGER,
     GET_TRIGGER,
@@ -29,7 +33,7 @@ from molecule.model.operations.tables_queues_triggers import (
 from molecule.model.runtime import trigger_offsets
 from molecule.node.actions import change_reason
 from molecule.node.operation_handlers import ActionCall, View, handles_action
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.replication import protobuf_conversion, rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.wire.v1 import commands_pb2 as c

@@ -6,7 +6,7 @@ from typing import Any, Final, cast
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import Conflict, NotFound
 from molecule.model.operations import environments
-from molecule.model.operations.base import NoArguments
+from molecule.model.operations.declaration.base import NoArguments
 from molecule.model.settings.outbound_list import RECORD_KIND, OutboundList
 from molecule.node.access.record_store import RecordKind, RecordStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read

@@ -11,9 +11,9 @@ from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming.ids import DocumentId, ExecutionId
 from molecule.model.operations import syncs
 from molecule.model.operations.syncs import SyncArguments
-from molecule.model.responses.sync_views import report_view
+from molecule.model.responses.data_movement.sync_views import report_view
 from molecule.model.runtime.execution_states import ACTIVE, ExecutionState
-from molecule.model.runtime.version_traits import SYNCS
+from molecule.model.runtime.versions.version_traits import SYNCS
 from molecule.model.sync.answers import Answer, answered
 from molecule.model.sync.commands import API_PROPERTIES, SURVEY_KEY, Action
 from molecule.model.sync.links import SIDE_NAMES

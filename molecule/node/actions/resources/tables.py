@@ -13,7 +13,7 @@ from molecule.cluster.state.records.key_table import TableName
 from molecule.config import Limits
 from molecule.model.codec import lossless_json
 from molecule.model.errors import Conflict, LimitExceeded, MoleculeError, NotFound
-from molecule.model.operations.base import NoArguments
+from molecule.model.operations.declaration.base import NoArguments
 from molecule.model.operations.tables_queues_triggers import (
     DELETE_ROW,
     GET_ROW,
@@ -21,7 +21,7 @@ from molecule.model.operations.tables_queues_triggers import (
     RowArguments,
 )
 from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.replication import protobuf_conversion, rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.wire.v1 import commands_pb2 as c

@@ -18,7 +18,7 @@ from molecule.definition import package_marks
 from molecule.definition.resources.process_settings import ProcessSettings, connections_in
 from molecule.model.errors import Conflict, InvalidInput, NotFound
 from molecule.model.naming.ids import ProcessName
-from molecule.model.operations.base import USE_CONNECTION
+from molecule.model.operations.declaration.base import USE_CONNECTION
 from molecule.model.operations.deployments import APPLY, GET_VERSION, MergeArguments
 from molecule.model.operations.processes import DRY_RUN
 from molecule.model.operations.promotions import GET_PROMOTION
@@ -36,8 +36,8 @@ from molecule.node.actions.deployments.merging import edits, promoted_versions, 
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge
 from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.operation_handlers import ActionCall
-from molecule.node.queries.deployed_files import DeployedFiles
-from molecule.node.queries.source_files import SourceQueries, find_version
+from molecule.node.queries.deployed.deployed_files import DeployedFiles
+from molecule.node.queries.deployed.source_files import SourceQueries, find_version
 from molecule.node.tenants.change_set_store import ChangeSetStore
 from molecule.support.sized_cache import SizedCache
 from molecule.wire.v1 import worker_pb2 as w

@@ -21,7 +21,7 @@ from molecule.node.clocks.time_slices import in_slices
 from molecule.node.design.replay.candidates import Comparison, Side
 from molecule.node.design.replay.pages import WINDOW_MS, Replays
 from molecule.node.design.replay.progress import Progress
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.tenants.replay_findings import ProcessReplay, ReplayFindings
 
 _EXECUTIONS_MAX: Final = 1_000

@@ -4,7 +4,7 @@ import re
 from typing import Any, Final
 
 from molecule.model.codec import lossless_json, payload
-from molecule.model.runtime import error_details
+from molecule.model.runtime.failures import error_details
 
 _FIELDS: Final = frozenset({"line", "file_line", "record", "column", "offset", "partition", "item"})
 _IN_TEXT: Final = re.compile(

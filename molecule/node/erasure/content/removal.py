@@ -18,7 +18,7 @@ from molecule.data.rows.row_batches import Rows
 from molecule.model.codec import lossless_json, payload
 from molecule.model.document import Batch, Document, DocumentRef, Stored
 from molecule.model.naming.ids import Digest
-from molecule.model.runtime import error_details
+from molecule.model.runtime.failures import error_details
 from molecule.model.types.typed_objects import tagged_like
 from molecule.node.documents.payload_store import digest_of
 from molecule.node.erasure.content import file_rows, plain_text

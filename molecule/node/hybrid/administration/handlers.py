@@ -7,7 +7,7 @@ from molecule.cluster.state.cluster_state import Node
 from molecule.model.errors import Conflict, InvalidInput, NotFound
 from molecule.model.hybrid.link_call_types import LinkMessage, LinkMethod, ReplyT, RequestT
 from molecule.model.naming.ids import NodeId
-from molecule.model.operations.node_administration import (
+from molecule.model.operations.administration.node_administration import (
     GET_NODE_DIAGNOSTICS,
     GET_NODE_LOG,
     LIST_BACKUPS,
@@ -27,7 +27,7 @@ _WITHIN_S: Final = 6.0
 
 
 class NodeAdministration:
-    """Handles the operations in `molecule.model.operations.node_administration`."""
+    """Handles the operations in `molecule.model.operations.administration.node_administration`."""
 
     def __init__(self, context: HybridContext) -> None:
         self._context = context

@@ -14,9 +14,9 @@ from molecule.access.policy import Actor, ActorKind
 from molecule.model.errors import Conflict
 from molecule.model.hybrid.link_call_types import LinkMessage, LinkMethod
 from molecule.model.naming.ids import NodeId
+from molecule.model.operations.administration.nodes import GET_CHECKUP, LIST_CERTIFICATES
 from molecule.model.operations.gateway import GET_HEALTH, GET_METRICS
-from molecule.model.operations.nodes import GET_CHECKUP, LIST_CERTIFICATES
-from molecule.model.responses.node_administration import (
+from molecule.model.responses.administration.node_administration import (
     CertificateExpiry,
     NodeCheckup,
     NodeReadiness,

@@ -10,8 +10,8 @@ from molecule.model.hybrid import deployment
 from molecule.model.hybrid.deployment import RolloutQuery, StartReply, StartRequest
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.naming import site_addresses
-from molecule.model.operations.base import NoArguments
-from molecule.model.operations.sites import (
+from molecule.model.operations.declaration.base import NoArguments
+from molecule.model.operations.hybrid.sites import (
     ATTACH_ENVIRONMENT,
     DETACH_ENVIRONMENT,
     GET_ROLLOUT,
@@ -20,7 +20,7 @@ from molecule.model.operations.sites import (
     AttachArguments,
     StartSiteArguments,
 )
-from molecule.model.runtime import process_sites
+from molecule.model.runtime.versions import process_sites
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.site_attachment_records import (
     ATTACHMENTS,

@@ -10,7 +10,10 @@ from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.model.errors import UnsupportedCall
 from molecule.model.hybrid.deployment import StartReply, StartRequest
 from molecule.model.naming.ids import ProcessName
-from molecule.model.operations.cluster import RELEASE_PROCESS, ReleaseProcessArguments
+from molecule.model.operations.administration.cluster import (
+    RELEASE_PROCESS,
+    ReleaseProcessArguments,
+)
 from molecule.node.access import site_attachment_records
 from molecule.node.actions.administration.backup_restore import start_refusal
 from molecule.node.hybrid.feature_interface import HybridContext

@@ -15,7 +15,7 @@ from molecule.definition.resources import environment_export
 from molecule.model.errors import CredentialNotApproved, InvalidProcess, MoleculeError
 from molecule.model.hybrid import deployment
 from molecule.model.hybrid.deployment import PlanReply, PlanRequest
-from molecule.model.runtime import process_sites
+from molecule.model.runtime.versions import process_sites
 from molecule.model.settings import site_overrides
 from molecule.node.access import promotion_rules, visibility
 from molecule.node.hybrid.deployment import site_abilities, site_policy

@@ -15,7 +15,7 @@ from molecule.definition.resources import stored_connections
 from molecule.model.codec import lossless_json
 from molecule.model.hybrid.deployment import Active, DeployRequest, EnvironmentStatus
 from molecule.model.naming.ids import ProcessName, VersionId
-from molecule.model.runtime import process_sites
+from molecule.model.runtime.versions import process_sites
 from molecule.model.settings import site_overrides
 from molecule.node.access.promotion_records import CHANGE_SETS
 from molecule.node.hybrid.deployment import site_abilities

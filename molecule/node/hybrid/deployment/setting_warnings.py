@@ -12,7 +12,7 @@ from molecule.model.errors import MoleculeError
 from molecule.model.hybrid.deployment import PROBLEM_LENGTH_MAX, WARNINGS_MAX
 from molecule.node.actions.deployments import site_send_warnings
 from molecule.node.hybrid.feature_interface import HybridContext
-from molecule.node.queries.source_files import JsonObject
+from molecule.node.queries.deployed.source_files import JsonObject
 
 _WITHIN_S: Final = 2.0
 

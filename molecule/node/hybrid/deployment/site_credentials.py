@@ -15,9 +15,9 @@ from molecule.cluster.snapshot import credential_rows
 from molecule.cluster.state.records.credential import CredentialName
 from molecule.model.errors import Conflict, CredentialUnavailable, NotFound, Unavailable
 from molecule.model.hybrid.deployment import CredentialRequest, CredentialStamp
-from molecule.model.operations.base import NoArguments
 from molecule.model.operations.connections import CredentialArguments
-from molecule.model.operations.sites import DELETE_SITE_CREDENTIAL, SET_SITE_CREDENTIAL
+from molecule.model.operations.declaration.base import NoArguments
+from molecule.model.operations.hybrid.sites import DELETE_SITE_CREDENTIAL, SET_SITE_CREDENTIAL
 from molecule.node.access.record_store import RecordKind, RecordStore
 from molecule.node.actions.resources import credentials
 from molecule.node.hybrid.feature_interface import HybridContext

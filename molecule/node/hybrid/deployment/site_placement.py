@@ -22,7 +22,7 @@ from molecule.model.network.dependencies import Endpoint
 from molecule.model.network.placement_advice import Location, Placement
 from molecule.model.network.probes import ProbeResult
 from molecule.model.operations.connections import TEST_CONNECTION
-from molecule.model.runtime import process_sites
+from molecule.model.runtime.versions import process_sites
 from molecule.model.settings import site_overrides
 from molecule.node.access import promotion_rules
 from molecule.node.hybrid.deployment import site_policy

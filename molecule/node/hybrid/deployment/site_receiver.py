@@ -31,12 +31,12 @@ from molecule.model.hybrid.deployment import (
     Wanted,
 )
 from molecule.model.hybrid.link_call_types import HUB
-from molecule.model.operations.base import USE_CONNECTION, NoArguments
 from molecule.model.operations.connections import (
     DELETE_CREDENTIAL,
     SET_CREDENTIAL,
     CredentialArguments,
 )
+from molecule.model.operations.declaration.base import USE_CONNECTION, NoArguments
 from molecule.model.operations.deployments import APPLY, ApplyArguments
 from molecule.model.operations.processes import DELETE_PROCESS
 from molecule.model.runtime.execution_states import ExecutionState

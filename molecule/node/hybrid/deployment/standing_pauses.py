@@ -16,8 +16,8 @@ from molecule.model.hybrid.deployment import (
     DeployRequest,
     Problem,
 )
-from molecule.model.operations.base import Operation
 from molecule.model.operations.connections import OVERRIDE_CONNECTION
+from molecule.model.operations.declaration.base import Operation
 from molecule.model.operations.processes import PAUSE_PROCESS
 from molecule.model.operations.tables_queues_triggers import PAUSE_TRIGGER
 from molecule.node.hybrid.routing import CallRouter

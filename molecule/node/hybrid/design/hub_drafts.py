@@ -23,8 +23,8 @@ from molecule.node.design.worker_tasks import WorkerTasks
 from molecule.node.hybrid.deployment.actions import attached_sites
 from molecule.node.hybrid.design import credential_delivery, draft_settings
 from molecule.node.hybrid.feature_interface import HybridContext
-from molecule.node.queries.deployed_files import DeployedFiles
-from molecule.node.queries.version_origin import files_of
+from molecule.node.queries.deployed.deployed_files import DeployedFiles
+from molecule.node.queries.deployed.version_origin import files_of
 from molecule.node.tenants.change_set_store import ChangeSetStore
 
 Files = Mapping[str, bytes]

@@ -8,8 +8,8 @@ from typing import Any
 
 from molecule.model.errors import Forbidden
 from molecule.model.hybrid import policy_refusals
-from molecule.model.operations.base import Operation
 from molecule.model.operations.connections import CHECK_CONNECTION
+from molecule.model.operations.declaration.base import Operation
 from molecule.model.operations.design import SEND_STEP
 from molecule.model.operations.replays import REPLAY
 from molecule.node.design import live_tasks

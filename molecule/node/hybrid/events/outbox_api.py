@@ -12,7 +12,7 @@ from molecule.model.errors import MoleculeError
 from molecule.model.hybrid import events, policy_refusals
 from molecule.model.hybrid.link_call_types import LinkMessage
 from molecule.model.naming.site_addresses import Target
-from molecule.model.operations.sites import LIST_OUTBOXES
+from molecule.model.operations.hybrid.sites import LIST_OUTBOXES
 from molecule.model.settings import outbound_list
 from molecule.model.settings.outbound_list import Refusal
 from molecule.node.access import visibility

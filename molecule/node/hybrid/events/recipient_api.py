@@ -9,7 +9,7 @@ from molecule.cluster.rules.data.site_event_streams import Outbox
 from molecule.cluster.state.records.queue_item import Item
 from molecule.model.errors import WrongState
 from molecule.model.naming.site_addresses import Target
-from molecule.model.operations import sites
+from molecule.model.operations.hybrid import sites
 from molecule.node.hybrid.events import batches, known_sites
 from molecule.node.hybrid.events.known_sites import RECIPIENTS, RELEASED
 from molecule.node.hybrid.feature_interface import HybridContext

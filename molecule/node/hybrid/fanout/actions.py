@@ -6,7 +6,7 @@ from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.model.errors import MoleculeError, NotFound
 from molecule.model.hybrid.link_call_types import HUB
-from molecule.model.operations.placement import Reach
+from molecule.model.operations.declaration.placement import Reach
 from molecule.model.operations.request_fields import used_fields
 from molecule.node.access.api_call import ApiCall
 from molecule.node.hybrid.fanout import states

@@ -7,7 +7,7 @@ from typing import Final
 from molecule.model.errors import Forbidden, MoleculeError, NotFound
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.operations.dead_letters import GET_BULK_ACTION
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.node.access.api_call import ApiCall
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.hybrid.fanout import totals

@@ -15,7 +15,7 @@ from molecule.model.codec import lossless_json
 from molecule.model.errors import MoleculeError, Unavailable
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.hybrid.relay import READ_SITE
-from molecule.model.operations.base import Operation
+from molecule.model.operations.declaration.base import Operation
 from molecule.node.hybrid.fanout.replies import HIDDEN, Json, Replies, malformed
 from molecule.node.hybrid.local_api import ApiService
 from molecule.node.hybrid.records import SiteRecord

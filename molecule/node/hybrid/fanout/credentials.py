@@ -7,7 +7,7 @@ from molecule.access.grants import Resource
 from molecule.model.errors import LinkDown
 from molecule.model.hybrid.deployment import READ_ROLLOUT, RolloutQuery
 from molecule.model.hybrid.link_call_types import HUB
-from molecule.model.operations.sites import LIST_SITES
+from molecule.model.operations.hybrid.sites import LIST_SITES
 from molecule.node.access.api_call import ApiCall
 from molecule.node.hybrid.fanout.clusters import Clusters
 from molecule.node.hybrid.fanout.replies import Json

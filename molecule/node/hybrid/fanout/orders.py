@@ -7,11 +7,11 @@ from typing import Final
 
 from molecule.model.responses.approvals import ApprovalPage
 from molecule.model.responses.bulk_actions import BulkItemPage, BulkPage
+from molecule.model.responses.data_movement.syncs import SyncListPage
 from molecule.model.responses.dead_letters import DeadLetterPage
 from molecule.model.responses.executions import ExecutionPage
 from molecule.model.responses.notification_routes import RoutePage
 from molecule.model.responses.queues_and_tables import QueuePage
-from molecule.model.responses.syncs import SyncListPage
 from molecule.model.runtime.execution_states import TERMINAL
 from molecule.model.schemas.tables import TablePage
 from molecule.node.hybrid.fanout.replies import Json

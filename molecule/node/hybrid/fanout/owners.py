@@ -6,8 +6,8 @@ from molecule.model.errors import NotFound, SiteRequired
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.naming import approval_ids
 from molecule.model.operations.dead_letters import GET_DEAD_LETTER
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.operations.executions import GET_EXECUTION
-from molecule.model.operations.scopes import Scope
 from molecule.node.access import authorizer
 from molecule.node.access.resource_locator import ResourceLocator
 from molecule.node.hybrid.fanout.clusters import Clusters

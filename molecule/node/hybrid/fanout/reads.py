@@ -7,11 +7,11 @@ from typing import Final
 
 from molecule.model.errors import MoleculeError, Unavailable
 from molecule.model.hybrid.link_call_types import HUB
-from molecule.model.operations.base import ReadOperation
+from molecule.model.operations.declaration.base import ReadOperation
+from molecule.model.responses.data_movement.syncs import SyncListPage
 from molecule.model.responses.dead_letters import DeadLetterPage
 from molecule.model.responses.executions import ExecutionPage
 from molecule.model.responses.monitoring import Activity, FailureGroups
-from molecule.model.responses.syncs import SyncListPage
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.access.api_call import ApiCall
 from molecule.node.clocks.cluster_clock import wall_ms

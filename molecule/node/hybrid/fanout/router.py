@@ -17,15 +17,15 @@ from molecule.model.errors import InvalidInput, MoleculeError
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.hybrid.relay import READ_SITE
 from molecule.model.naming.site_addresses import is_outbox
-from molecule.model.operations.base import SUBMIT, ActionOperation, Operation
 from molecule.model.operations.catalog import relayed_operations
 from molecule.model.operations.connections import (
     LIST_CREDENTIALS,
     TEST_CONNECTION,
 )
 from molecule.model.operations.dead_letters import GET_BULK_ACTION
-from molecule.model.operations.placement import Reach
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.declaration.base import SUBMIT, ActionOperation, Operation
+from molecule.model.operations.declaration.placement import Reach
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.operations.tables_queues_triggers import PURGE_QUEUE
 from molecule.model.responses.connections import ConnectionShape
 from molecule.model.responses.dead_letters import DeadLetterPage

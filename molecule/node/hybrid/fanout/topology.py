@@ -7,7 +7,7 @@ from molecule.model.errors import Conflict, MoleculeError, NotFound, SiteRequire
 from molecule.model.hybrid.deployment import READ_ROLLOUT, RolloutQuery
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.naming.ids import ProcessName
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.site_attachment_records import ATTACHMENTS
 from molecule.node.hybrid.fanout.replies import name_list

@@ -10,8 +10,8 @@ from dataclasses import replace
 from typing import Final
 
 from molecule.model.errors import NotFound, WrongState
-from molecule.model.operations import sites
-from molecule.model.operations.base import NoArguments
+from molecule.model.operations.declaration.base import NoArguments
+from molecule.model.operations.hybrid import sites
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.hybrid.feature_interface import HybridContext
 from molecule.node.hybrid.link import tls

@@ -12,9 +12,9 @@ from molecule.model.hybrid.link_call_types import HUB, LinkMessage
 from molecule.model.hybrid.site_token import SiteToken
 from molecule.model.naming.bearer_secrets import SECRET_BYTES, secret_digest
 from molecule.model.naming.site_addresses import LABEL_PART
-from molecule.model.operations import sites
-from molecule.model.operations.base import NoArguments
-from molecule.model.operations.sites import AddSiteArguments, LabelSiteArguments
+from molecule.model.operations.declaration.base import NoArguments
+from molecule.model.operations.hybrid import sites
+from molecule.model.operations.hybrid.sites import AddSiteArguments, LabelSiteArguments
 from molecule.model.settings.hybrid_settings import HubSettings
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.hybrid.deployment import inherited_processes

@@ -7,9 +7,9 @@ from molecule.access.policy import Actor
 from molecule.model.errors import Conflict, HubUnreachable, InvalidInput, NotFound, Unavailable
 from molecule.model.hybrid.site_token import SiteToken
 from molecule.model.naming.bearer_secrets import secret_digest
-from molecule.model.operations import sites
-from molecule.model.operations.base import NoArguments
-from molecule.model.operations.sites import ConnectArguments
+from molecule.model.operations.declaration.base import NoArguments
+from molecule.model.operations.hybrid import sites
+from molecule.model.operations.hybrid.sites import ConnectArguments
 from molecule.node.hybrid.feature_interface import HybridContext
 from molecule.node.hybrid.link import dialler, tls
 from molecule.node.hybrid.link.key_store import (

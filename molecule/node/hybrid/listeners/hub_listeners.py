@@ -13,7 +13,7 @@ from molecule.component.listener_protocols import IDENTIFYING_AUTHS
 from molecule.model.errors import LinkDown, MoleculeError, NotFound, UnsupportedCall
 from molecule.model.hybrid import listeners
 from molecule.model.hybrid.relay import RelayedCaller
-from molecule.model.operations.base import SUBMIT
+from molecule.model.operations.declaration.base import SUBMIT
 from molecule.node.access.audit import submissions
 from molecule.node.access.request_guard import RequestGuard
 from molecule.node.access.roles import site_grants

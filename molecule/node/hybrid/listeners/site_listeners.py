@@ -30,7 +30,7 @@ from molecule.model.hybrid.listeners import (
 )
 from molecule.model.hybrid.policy_refusals import listener_refusal
 from molecule.model.naming.ids import ProcessName
-from molecule.model.operations.base import SUBMIT
+from molecule.model.operations.declaration.base import SUBMIT
 from molecule.model.operations.gateway import (
     AUTHENTICATE_LISTENER_REQUEST,
     ListenerRequestArguments,

@@ -12,7 +12,7 @@ from molecule.access.policy import Actor
 from molecule.model import errors
 from molecule.model.errors import NotFound
 from molecule.model.hybrid.link_call_types import HUB, BinaryMessage, LinkMessage, LinkMethod
-from molecule.model.operations import sites as site_operations
+from molecule.model.operations.hybrid import sites as site_operations
 from molecule.node.access import visibility
 from molecule.node.access.site_attachment_records import ATTACHMENTS
 from molecule.node.clocks.cluster_clock import wall_ms

@@ -4,8 +4,8 @@ from collections.abc import Mapping
 
 import orjson
 
-from molecule.model.operations import sites
-from molecule.model.operations.base import ReadOperation
+from molecule.model.operations.declaration.base import ReadOperation
+from molecule.model.operations.hybrid import sites
 from molecule.node.access.request_guard import current_caller
 from molecule.node.hybrid.feature_interface import HybridContext
 from molecule.node.hybrid.monitoring.leader_queries import (

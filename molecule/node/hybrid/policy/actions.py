@@ -4,7 +4,11 @@ from collections.abc import Mapping
 
 from molecule.cluster.rules import feature_gates
 from molecule.model.errors import Conflict
-from molecule.model.operations.site_policy import GET_SITE_POLICY, SET_SITE_POLICY, PolicyArguments
+from molecule.model.operations.hybrid.site_policy import (
+    GET_SITE_POLICY,
+    SET_SITE_POLICY,
+    PolicyArguments,
+)
 from molecule.node.hybrid.feature_interface import HybridContext
 from molecule.node.hybrid.link.record_commits import commit
 from molecule.node.hybrid.monitoring.report_builder import policy_of

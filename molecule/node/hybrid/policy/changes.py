@@ -9,7 +9,7 @@ from typing import Final, get_args
 
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.hybrid.report import PATTERNS_MAX
-from molecule.model.operations.site_policy import PolicyArguments
+from molecule.model.operations.hybrid.site_policy import PolicyArguments
 from molecule.model.settings.hybrid_settings import AllowedPerEnvironment, SiteSettings
 from molecule.model.settings.named_policies import POLICIES, NamedPolicy
 from molecule.node.hybrid.policy import stored_policy

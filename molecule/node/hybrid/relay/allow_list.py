@@ -8,8 +8,8 @@ from typing import Any
 
 from molecule.model.errors import Forbidden
 from molecule.model.hybrid.policy_refusals import not_allowed, not_shared
-from molecule.model.operations.base import SUBMIT, USE_CONNECTION, Operation
 from molecule.model.operations.catalog import relayed_operations
+from molecule.model.operations.declaration.base import SUBMIT, USE_CONNECTION, Operation
 from molecule.model.operations.deployments import APPLY, GET_VERSION
 from molecule.model.operations.processes import DELETE_PROCESS
 from molecule.model.operations.request_fields import used_fields

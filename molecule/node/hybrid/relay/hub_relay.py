@@ -16,10 +16,10 @@ from molecule.model.codec import lossless_json
 from molecule.model.errors import Forbidden, InvalidInput, MoleculeError, NotFound, Unauthenticated
 from molecule.model.hybrid import relay
 from molecule.model.hybrid.link_call_types import BinaryMessage, LinkMethod, ReplyT, RequestT
-from molecule.model.operations.base import Operation
 from molecule.model.operations.catalog import relayed_operations
+from molecule.model.operations.declaration.base import Operation
+from molecule.model.operations.declaration.placement import REPLY_S, Local
 from molecule.model.operations.gateway import LIST_LISTENERS
-from molecule.model.operations.placement import REPLY_S, Local
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.audit import submissions
 from molecule.node.access.audit.auditor import AuditedRequest

@@ -11,7 +11,7 @@ from molecule.model.hybrid import policy_refusals
 from molecule.model.hybrid.link_call_types import BinaryMessage
 from molecule.model.hybrid.relay import RelayedExecutions
 from molecule.model.naming.idempotency_keys import key_or_batch_created_at_ms
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.responses.sensitivity import ERROR_CODE, ERROR_TEXT, REASON
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.hybrid.feature_interface import HybridContext

@@ -13,7 +13,7 @@ from molecule.model.errors import Forbidden, MoleculeError, NotFound
 from molecule.model.hybrid import policy_refusals
 from molecule.model.hybrid.relay import RelayedOperation, RelayedView
 from molecule.model.naming.ids import ExecutionId, ProcessName
-from molecule.model.operations.base import ActionOperation, Operation
+from molecule.model.operations.declaration.base import ActionOperation, Operation
 from molecule.model.operations.request_fields import idempotency_keys
 from molecule.model.operations.tables_queues_triggers import (
     LIST_QUEUE_ITEMS,
@@ -22,7 +22,7 @@ from molecule.model.operations.tables_queues_triggers import (
     PURGE_QUEUE,
     RESUME_QUEUE,
 )
-from molecule.model.responses.replications import ComparisonShape, ReplicationShape
+from molecule.model.responses.data_movement.replications import ComparisonShape, ReplicationShape
 from molecule.node.access.payloads import redaction
 from molecule.node.access.payloads.reveals import reveals_payloads
 from molecule.node.hybrid.design import site_drafts

@@ -23,10 +23,10 @@ from molecule.model.errors import (
 from molecule.model.hybrid import policy_refusals
 from molecule.model.hybrid.relay import CONTROL_SITE, READ_SITE, RelayedCaller
 from molecule.model.hybrid.report import NAME_PATTERN
-from molecule.model.operations.base import Operation, ReadOperation
+from molecule.model.operations.declaration.base import Operation, ReadOperation
+from molecule.model.operations.declaration.placement import Local
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.operations.deployments import GET_VERSION
-from molecule.model.operations.placement import Local
-from molecule.model.operations.scopes import Scope
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.settings.hybrid_settings import Allowed
 from molecule.node.access.api_call import ApiCall

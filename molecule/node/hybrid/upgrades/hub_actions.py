@@ -10,9 +10,9 @@ from molecule.model.errors import Conflict, InvalidInput, NotFound
 from molecule.model.hybrid import upgrades
 from molecule.model.hybrid.link_call_types import HUB, LinkMessage
 from molecule.model.hybrid.upgrades import BundleSignature, Observations, SiteStatus, UploadedPart
-from molecule.model.operations import site_upgrades
-from molecule.model.operations.base import NoArguments
-from molecule.model.operations.site_upgrades import StartUpgradeArguments, UploadArguments
+from molecule.model.operations.declaration.base import NoArguments
+from molecule.model.operations.hybrid import site_upgrades
+from molecule.model.operations.hybrid.site_upgrades import StartUpgradeArguments, UploadArguments
 from molecule.node.access.site_attachment_records import ATTACHMENTS, Attachment
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.hybrid.deployment import rollout_stages

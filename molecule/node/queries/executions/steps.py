@@ -13,15 +13,16 @@ from molecule.model.encoding import quoted_secrets
 from molecule.model.errors import NotFound, Unavailable
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId
-from molecule.model.operations.base import ReadOperation
+from molecule.model.operations.declaration.base import ReadOperation
 from molecule.model.operations.executions import (
     GET_DOCUMENTS,
     GET_FAILED_STEP,
     GET_REPEATS,
     GET_STEPS,
 )
-from molecule.model.runtime import document_samples, failed_steps
-from molecule.model.runtime.version_traits import LOADS, MAY_LOAD
+from molecule.model.runtime import document_samples
+from molecule.model.runtime.failures import failed_steps
+from molecule.model.runtime.versions.version_traits import LOADS, MAY_LOAD
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.executions import load_progress

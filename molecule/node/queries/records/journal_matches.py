@@ -5,7 +5,7 @@ from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.data.record_journal.journal import key_digest
-from molecule.model.runtime.version_traits import TRACKS
+from molecule.model.runtime.versions.version_traits import TRACKS
 from molecule.node.queries.executions.search import Search
 from molecule.storage.state_store import StateStore
 

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping
 from typing import get_args
 
 from molecule.data.record_journal.outcomes import ERRORS, Event, Origin
-from molecule.model.responses.records import (
+from molecule.model.responses.data_movement.records import (
     RecordDeadLetter,
     RecordEvent,
     RecordJourney,

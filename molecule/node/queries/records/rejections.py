@@ -8,7 +8,7 @@ from molecule.cluster.rules.executions import dead_letter_resolution
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.data.record_journal.outcomes import Event
 from molecule.model.encoding.dead_letter_origin import decode_origin
-from molecule.model.responses.records import RecordDeadLetter, RecordJourney
+from molecule.model.responses.data_movement.records import RecordDeadLetter, RecordJourney
 from molecule.node.documents.dead_letter_reader import DeadLetterReader
 from molecule.node.queries.records.journey_views import set_aside_view
 from molecule.storage.row_types import DeadLetterQuery, DeadLetterRow

@@ -8,8 +8,8 @@ from typing import Final
 from molecule.data.record_journal.journal import key_digest
 from molecule.model.errors import InvalidInput
 from molecule.model.operations.executions import TRACE_RECORDS
-from molecule.model.responses.records import RecordJourney, RecordTrace
-from molecule.model.runtime.version_traits import TRACKS
+from molecule.model.responses.data_movement.records import RecordJourney, RecordTrace
+from molecule.model.runtime.versions.version_traits import TRACKS
 from molecule.node.access import visibility
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.executions.lookup import readable_processes

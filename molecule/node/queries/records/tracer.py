@@ -11,7 +11,7 @@ from molecule.data.record_journal.journal import Kind, Mark
 from molecule.data.record_journal.outcomes import Event, Journey, Origin
 from molecule.model.errors import NotFound
 from molecule.model.naming import queue_names, site_addresses
-from molecule.model.responses.records import RecordJourney, RecordOutcome
+from molecule.model.responses.data_movement.records import RecordJourney, RecordOutcome
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.model.runtime.journal_rows import DEAD_LETTER_OWNER, link_of
 from molecule.node.operation_handlers import View

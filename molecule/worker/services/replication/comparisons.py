@@ -15,7 +15,7 @@ from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.model import error_text
 from molecule.model.document import Document
 from molecule.model.errors import InvalidInput, MoleculeError
-from molecule.model.responses.replications import ComparedTable
+from molecule.model.responses.data_movement.replications import ComparedTable
 from molecule.model.runtime.replicated_tables import TableState
 from molecule.telemetry import logs
 from molecule.wire.v1 import worker_pb2 as w

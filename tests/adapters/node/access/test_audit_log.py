@@ -24,17 +24,17 @@ from molecule.model.errors import (
 )
 from molecule.model.operations import design, mcp
 from molecule.model.operations.access import audit, identity, roles
-from molecule.model.operations.base import Operation
-from molecule.model.operations.cluster import PURGE_HISTORY
-from molecule.model.operations.deployments import APPLY
-from molecule.model.operations.executions import LIST_EXECUTIONS, RESOLVE_EXECUTION
-from molecule.model.operations.gateway import GET_METRICS
-from molecule.model.operations.nodes import (
+from molecule.model.operations.administration.cluster import PURGE_HISTORY
+from molecule.model.operations.administration.nodes import (
     DRAIN_NODE,
     GET_CA_CERTIFICATE,
     LIST_NODES,
     TRANSFER_LEADERSHIP,
 )
+from molecule.model.operations.declaration.base import Operation
+from molecule.model.operations.deployments import APPLY
+from molecule.model.operations.executions import LIST_EXECUTIONS, RESOLVE_EXECUTION
+from molecule.model.operations.gateway import GET_METRICS
 from molecule.model.operations.processes import PAUSE_PROCESS
 from molecule.model.operations.tables_queues_triggers import PUT_ROW
 from molecule.node.access.api_call import ApiCall

@@ -6,10 +6,10 @@ from molecule.access.grants import Right
 from molecule.access.policy import Actor, ActorKind
 from molecule.model.errors import Forbidden, NoLeader, OutcomeUnknown, Unavailable
 from molecule.model.operations import design, executions
-from molecule.model.operations.base import ActionOperation, NoArguments
+from molecule.model.operations.administration.nodes import PLAN_DRAIN
 from molecule.model.operations.dead_letters import DISCARD_DEAD_LETTER
-from molecule.model.operations.nodes import PLAN_DRAIN
-from molecule.model.operations.placement import Local
+from molecule.model.operations.declaration.base import ActionOperation, NoArguments
+from molecule.model.operations.declaration.placement import Local
 from molecule.model.operations.processes import DRY_RUN
 from molecule.model.operations.tables_queues_triggers import GET_ROW, LIST_ROWS, PUT_ROW
 from molecule.model.settings.hybrid_settings import SiteSettings

@@ -18,7 +18,7 @@ from molecule.api.http.problem_details import problem_from_error
 from molecule.api.middleware.session_cookie import COOKIE, CSRF_HEADER
 from molecule.config import Limits
 from molecule.model.errors import Forbidden, NoLeader, Overloaded, Unauthenticated
-from molecule.model.operations.base import ReadOperation
+from molecule.model.operations.declaration.base import ReadOperation
 from molecule.model.settings.security_settings import SecuritySettings
 from molecule.node.access.api_call import ApiCall
 from molecule.node.access.authorizer import Authorizer

@@ -16,8 +16,8 @@ from molecule.api.application import build
 from molecule.cluster.state.records.alert import AlertInstance
 from molecule.config import Limits
 from molecule.model.errors import Conflict
-from molecule.model.operations.base import SUBMIT, USE_CONNECTION, ReadOperation
 from molecule.model.operations.catalog import all_operations, named_operations
+from molecule.model.operations.declaration.base import SUBMIT, USE_CONNECTION, ReadOperation
 from molecule.model.operations.executions import GET_EXECUTION
 from molecule.node.access.payloads.declared_queues import DeclaredNames
 from molecule.node.operation_handlers import CatchUp, Handler

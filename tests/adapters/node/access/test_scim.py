@@ -12,7 +12,7 @@ from scim2_tester import check_server
 
 from molecule.access.policy import ADMIN
 from molecule.model.errors import Forbidden
-from molecule.model.operations.base import ActionOperation, ReadOperation
+from molecule.model.operations.declaration.base import ActionOperation, ReadOperation
 from molecule.node.access.identity.records import SESSIONS
 from molecule.node.access.oidc.claims import OidcIdentity
 from molecule.node.access.oidc.single_sign_on import SingleSignOn

@@ -5,7 +5,7 @@ from functools import cached_property
 import pytest
 
 from molecule.access.policy import ADMIN
-from molecule.model.operations.base import ActionOperation, ReadOperation
+from molecule.model.operations.declaration.base import ActionOperation, ReadOperation
 from molecule.node.operation_handlers import find_handlers
 from molecule.node.wiring.design import build_design_handlers
 from tests.adapters.node.access.callers import Api

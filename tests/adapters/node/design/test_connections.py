@@ -16,7 +16,7 @@ from molecule.cluster.views import credential_views
 from molecule.definition.resources import stored_connections
 from molecule.design import tasks
 from molecule.design.live.connections import LiveServices
-from molecule.model.operations.base import ActionOperation, ReadOperation
+from molecule.model.operations.declaration.base import ActionOperation, ReadOperation
 from molecule.model.schemas.design.connections import ChangedConnection
 from molecule.model.schemas.design.live_results import CheckedConnection
 from molecule.model.settings.outbound_list import OutboundList

@@ -9,7 +9,7 @@ from molecule.access.policy import ADMIN
 from molecule.cli.local.cluster_folder import free_ports, new_master_key
 from molecule.config import Limits
 from molecule.model.hybrid.link_call_types import HUB, LinkMessage, LinkMethod
-from molecule.model.operations.base import ActionOperation
+from molecule.model.operations.declaration.base import ActionOperation
 from molecule.model.settings.hub_address import host_and_port
 from molecule.model.settings.hybrid_settings import HubSettings, SiteSettings
 from molecule.model.settings.security_settings import SecuritySettings

@@ -12,8 +12,8 @@ from molecule.cluster.views import core_views
 from molecule.model.errors import InvalidInput
 from molecule.model.operations.processes import LIST_PROCESSES
 from molecule.node.access.payloads import payload_guard
+from molecule.node.queries.deployed.version_cache import VersionCache
 from molecule.node.queries.executions.outcomes import OutcomeQueries
-from molecule.node.queries.version_cache import VersionCache
 from molecule.node.tenants.deployment_reviews import DeploymentReviews
 from molecule.storage.history import history_search
 from tests.adapters.node.deployment_site import Site

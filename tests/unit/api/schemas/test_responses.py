@@ -21,7 +21,8 @@ from molecule.model.naming.ids import (
     Token,
     VersionId,
 )
-from molecule.model.responses import cluster, executions, processes
+from molecule.model.responses import executions, processes
+from molecule.model.responses.administration import cluster
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.queries.router import QueryRouter
 from tests.fakes.response_models import assert_matches

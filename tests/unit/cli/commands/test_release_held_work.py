@@ -6,7 +6,7 @@ import pytest
 
 from molecule.cli.commands import backup
 from molecule.cluster.state.command_outcome import Rejected
-from molecule.model.operations.cluster import LIST_HELD_PROCESSES
+from molecule.model.operations.administration.cluster import LIST_HELD_PROCESSES
 from molecule.node.replication.rejections import rejection_error
 from molecule.wire.v1 import door_pb2 as d
 from tests.fakes.gateway_service import FakeGatewayService

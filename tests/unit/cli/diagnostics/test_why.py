@@ -7,7 +7,8 @@ import pytest
 
 from molecule.cli.diagnostics import why
 from molecule.model import errors
-from molecule.model.runtime import failure_codes, scheduling_reasons
+from molecule.model.runtime import scheduling_reasons
+from molecule.model.runtime.failures import failure_codes
 from molecule.scheduler.explanations import operator_advice
 from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell

@@ -12,8 +12,8 @@ from molecule.engine.recovery import version_checks
 from molecule.engine.state.run_state import ExecutionFacts
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import Conflict
-from molecule.model.runtime import failed_steps
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.runtime.failures import failed_steps
 from molecule.repair.facts import RepairRequest, SavedPosition, Way
 from molecule.repair.past_effects import PastEffects
 from molecule.worker.node_client import step_samples

@@ -7,9 +7,9 @@ import pytest
 from molecule.access.grants import Resource, Right
 from molecule.access.policy import ADMIN, Actor, ActorKind
 from molecule.model.errors import InvalidInput, MoleculeError, WrongState
-from molecule.model.operations.base import ReadOperation
 from molecule.model.operations.catalog import all_operations
-from molecule.model.operations.placement import Local
+from molecule.model.operations.declaration.base import ReadOperation
+from molecule.model.operations.declaration.placement import Local
 from molecule.model.operations.processes import DRY_RUN
 from molecule.model.operations.tables_queues_triggers import LIST_QUEUE_ITEMS
 from molecule.model.responses.bulk_actions import ChangeShape

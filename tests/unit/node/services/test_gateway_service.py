@@ -21,7 +21,7 @@ from molecule.model.errors import (
     StorageFull,
     Unavailable,
 )
-from molecule.model.operations.base import Operation
+from molecule.model.operations.declaration.base import Operation
 from molecule.model.operations.executions import GET_EXECUTION
 from molecule.node.access.authorizer import Authorizer
 from molecule.node.access.request_guard import RequestGuard

@@ -9,7 +9,7 @@ from molecule.connectors.sql.dialects import error_causes
 from molecule.connectors.sql.dialects.base import row_error, statement_error, transient_error
 from molecule.model.effect import Blame, ErrorClass
 from molecule.model.errors import StepError
-from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.runtime.failures.failure_causes import FailureCause
 
 DUPLICATE: Final = 1062
 NO_TABLE: Final = 1146

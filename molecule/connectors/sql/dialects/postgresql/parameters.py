@@ -26,7 +26,7 @@ from molecule.connectors.sql.statement import Statement, without_terminator
 from molecule.connectors.support.pools import callers
 from molecule.expression.expression import data_error
 from molecule.model.errors import StepError
-from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.runtime.failures.failure_causes import FailureCause
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection

@@ -19,7 +19,7 @@ from molecule.data.rows.json_nulls import JSON_NULL
 from molecule.expression.expression import data_error
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
-from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.runtime.failures.failure_causes import FailureCause
 from molecule.model.types.exact_number import ExactNumber
 
 INTEGER_TYPES: Final = frozenset({"int2", "int4", "int8"})

@@ -4,7 +4,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from molecule.connectors.sql.dialects import value_conversion
 from molecule.connectors.sql.dialects.value_conversion import ColumnTypes, mismatch, modifiers
-from molecule.model.runtime.failure_causes import FailureCause
+from molecule.model.runtime.failures.failure_causes import FailureCause
 
 if TYPE_CHECKING:
     from sqlalchemy import ColumnElement

@@ -6,7 +6,7 @@ from molecule.model.operations.deployments import APPLY
 from molecule.node.access import version_bases
 from molecule.node.actions.deployments import drift
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge
-from molecule.node.queries import version_origin
+from molecule.node.queries.deployed import version_origin
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 

@@ -22,7 +22,7 @@ from molecule.model.operations.deployments import EXPORT_FILES, GET_VERSION, Mer
 from molecule.node.access import saved_tests, version_bases
 from molecule.node.access.promotion_records import settings_digest
 from molecule.node.access.saved_tests import SavedTests
-from molecule.node.queries.source_files import SourceQueries
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 

@@ -11,8 +11,8 @@ from molecule.node.access import saved_tests
 from molecule.node.actions.deployments.merging import versions
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge, texts_of
 from molecule.node.clocks.time_slices import in_slices
-from molecule.node.queries.deployed_files import DeployedFiles
-from molecule.node.queries.version_origin import files_of
+from molecule.node.queries.deployed.deployed_files import DeployedFiles
+from molecule.node.queries.deployed.version_origin import files_of
 from molecule.wire.v1 import worker_pb2 as w
 
 

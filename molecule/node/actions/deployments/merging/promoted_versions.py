@@ -17,8 +17,8 @@ from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
 from molecule.node.actions.deployments import changed_defaults
 from molecule.node.actions.deployments.merging import process_tests, versions
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge
-from molecule.node.queries import setting_origin
-from molecule.node.queries.version_origin import files_of
+from molecule.node.queries.deployed import setting_origin
+from molecule.node.queries.deployed.version_origin import files_of
 from molecule.node.tenants.promotion_checks import VersionChecker
 from molecule.wire.v1 import worker_pb2 as w
 

@@ -14,9 +14,9 @@ from molecule.node.access import version_bases
 from molecule.node.actions.deployments.merging import needed_settings, versions
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge, texts_of
 from molecule.node.clocks.time_slices import in_slices
-from molecule.node.queries import setting_origin, version_origin
-from molecule.node.queries.setting_origin import STORED_FILE, digest
-from molecule.node.queries.source_files import short_version
+from molecule.node.queries.deployed import setting_origin, version_origin
+from molecule.node.queries.deployed.setting_origin import STORED_FILE, digest
+from molecule.node.queries.deployed.source_files import short_version
 from molecule.wire.v1 import worker_pb2 as w
 
 _Settings = dict[KeyPath, Any]

@@ -10,7 +10,7 @@ from molecule.cluster.state.cluster_state import RULES_VERSION, Upgrade
 from molecule.definition import package, package_marks
 from molecule.definition.process import language_versions
 from molecule.model.errors import InvalidProcess, NeedsFinalize
-from molecule.node.queries import version_origin
+from molecule.node.queries.deployed import version_origin
 from molecule.node.tenants import hub_source_files
 from tests.adapters.node.deployment_site import GREET, REGISTRY, Site
 from tests.adapters.node.one_node import WITHIN_S, OneNode

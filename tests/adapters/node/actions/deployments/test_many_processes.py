@@ -9,7 +9,7 @@ from molecule.model.errors import InvalidProcess, LimitExceeded, Unavailable
 from molecule.node.access.work_credentials import WorkCredentials
 from molecule.node.actions.deployments import cluster_capacity, incremental_builds
 from molecule.node.network.dependency_inventory import InventoryReader
-from molecule.node.queries.listener_table import ListenerTable
+from molecule.node.queries.deployed.listener_table import ListenerTable
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from tests.adapters.node.deployment_site import ADMIN, ORDERS, Site

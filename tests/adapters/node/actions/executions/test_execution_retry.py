@@ -8,8 +8,8 @@ import pytest
 from molecule.model.effect import TAKES_BACK
 from molecule.model.errors import Conflict, InvalidInput, NotFound, WrongState
 from molecule.model.naming.ids import ExecutionId
-from molecule.model.runtime.repair_profile import RepairProfile
-from molecule.model.runtime.version_traits import UNDOES
+from molecule.model.runtime.versions.repair_profile import RepairProfile
+from molecule.model.runtime.versions.version_traits import UNDOES
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.gateway_fixture import GatewayFixture
 from tests.adapters.node.one_node import ENVIRONMENT, OneNode

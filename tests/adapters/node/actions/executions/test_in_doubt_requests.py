@@ -2,7 +2,7 @@
 
 import orjson
 
-from molecule.model.operations.base import ReadOperation
+from molecule.model.operations.declaration.base import ReadOperation
 from molecule.model.operations.executions import GET_IN_DOUBT_REQUEST
 from molecule.node.operation_handlers import View, find_handlers
 from molecule.node.queries.executions.in_doubt_requests import InDoubtRequestQueries

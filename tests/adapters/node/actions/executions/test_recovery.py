@@ -9,7 +9,7 @@ from molecule.model.codec import payload
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.responses.executions import FailedStep
-from molecule.model.runtime import failed_steps
+from molecule.model.runtime.failures import failed_steps
 from molecule.node.access.payloads.redaction import Redaction
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.gateway_fixture import GatewayFixture

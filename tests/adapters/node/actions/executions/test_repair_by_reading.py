@@ -5,7 +5,7 @@ import json
 import pytest
 
 from molecule.model.errors import Conflict, InvalidInput, NotFound
-from molecule.model.runtime.version_traits import (
+from molecule.model.runtime.versions.version_traits import (
     MERGES_WAITING_RUNS,
     PASSES_PARKED_RUN,
     TAKES_TURNS,

@@ -4,8 +4,9 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from molecule.model.errors import Conflict, NotFound
-from molecule.model.runtime import replicated_tables, version_traits
+from molecule.model.runtime import replicated_tables
 from molecule.model.runtime.replicated_tables import Phase, SourceState, TableState
+from molecule.model.runtime.versions import version_traits
 from molecule.node.leader.trigger_health import trigger_metrics
 from molecule.telemetry.metrics.label_cardinality import ProcessLimiter
 from molecule.telemetry.metrics.trigger_metrics import TriggerMetrics

@@ -8,7 +8,7 @@ import pytest
 from molecule.cluster.rules import standby_protection
 from molecule.cluster.rules.data import sync_pages
 from molecule.model.errors import Forbidden, StepError
-from molecule.model.runtime.version_traits import SYNCS_RECORD
+from molecule.model.runtime.versions.version_traits import SYNCS_RECORD
 from molecule.model.sync import link_edits
 from molecule.model.sync.links import Attention, Intent, Link, LostValue, State, Status, WriteKind
 from molecule.model.sync.memory_store import MemoryLinkStore

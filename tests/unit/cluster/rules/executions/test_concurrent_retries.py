@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.model.runtime.version_traits import UNDOES
+from molecule.model.runtime.versions.version_traits import UNDOES
 from tests.unit.cluster.builders import Replica, reason
 from tests.unit.cluster.node_handlers.test_restore_commands import check
 

@@ -6,7 +6,7 @@ from molecule.cluster.rules.executions import data_loss_window
 from molecule.cluster.state.command_outcome import Applied
 from molecule.cluster.views import restore_views
 from molecule.model.naming.idempotency_keys import make_key
-from molecule.model.runtime import version_traits
+from molecule.model.runtime.versions import version_traits
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, Replica, reason
 from tests.unit.cluster.node_handlers.test_restore_commands import (

@@ -4,7 +4,7 @@ import pytest
 
 from molecule.cluster.rules.scheduling import overlap_policy, run_queues
 from molecule.cluster.state.cluster_state import RULES_VERSION
-from molecule.model.runtime.version_traits import (
+from molecule.model.runtime.versions.version_traits import (
     MERGES_WAITING_RUNS,
     PASSES_PARKED_RUN,
     TAKES_TURNS,

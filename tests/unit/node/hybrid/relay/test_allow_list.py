@@ -3,10 +3,10 @@
 import pytest
 
 from molecule.model.errors import Forbidden
-from molecule.model.operations.base import ActionOperation, ReadOperation
 from molecule.model.operations.catalog import all_operations, relayed_operations
 from molecule.model.operations.dead_letters import BulkFilter, BulkOptions
-from molecule.model.operations.placement import Relayed
+from molecule.model.operations.declaration.base import ActionOperation, ReadOperation
+from molecule.model.operations.declaration.placement import Relayed
 from molecule.node.hybrid.relay import allow_list
 
 # These record a release. Never add to them: give the new operation or parameter an opt-in.

@@ -26,8 +26,8 @@ from molecule.node.access.request_guard import current_caller
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.documents.package_cache import ReadPackage
 from molecule.node.operation_handlers import handles_read
-from molecule.node.queries import setting_origin, version_origin
-from molecule.node.queries.version_cache import VersionCache
+from molecule.node.queries.deployed import setting_origin, version_origin
+from molecule.node.queries.deployed.version_cache import VersionCache
 from molecule.node.submission.submitter import AskWorker
 from molecule.support.sized_cache import SizedCache
 from molecule.wire.v1 import worker_pb2 as w

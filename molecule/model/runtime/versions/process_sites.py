@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from fnmatch import fnmatchcase
 from typing import Final
 
-from molecule.model.runtime.version_traits import RUNS_AT
+from molecule.model.runtime.versions.version_traits import RUNS_AT
 
 _HUB: Final = "hub"
 

@@ -15,14 +15,14 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.hybrid import site_header
 from molecule.model.naming import http_path
-from molecule.model.operations.base import SUBMIT
+from molecule.model.operations.declaration.base import SUBMIT
 from molecule.model.operations.deployments import GET_OPENAPI, GET_VERSION
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.request_guard import current_caller
 from molecule.node.access.roles import site_grants
 from molecule.node.operation_handlers import View, handles_read
-from molecule.node.queries.source_files import SourceQueries
-from molecule.node.queries.version_cache import VersionCache
+from molecule.node.queries.deployed.source_files import SourceQueries
+from molecule.node.queries.deployed.version_cache import VersionCache
 
 
 class OpenApiQueries:

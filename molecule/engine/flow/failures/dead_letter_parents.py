@@ -3,7 +3,8 @@
 from collections.abc import Iterable
 from typing import Final
 
-from molecule.engine.flow import redriven_variables, step_contexts
+from molecule.engine.flow import step_contexts
+from molecule.engine.flow.failures import redriven_variables
 from molecule.engine.state.execution_variables import DEAD_LETTER_PROPERTY
 from molecule.engine.state.frames import Sequence
 from molecule.engine.state.run_state import Run

@@ -10,7 +10,8 @@ from typing import Final
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.analysis import rereads, step_roles
 from molecule.definition.process.model import StepNode
-from molecule.engine.flow import error_catching, step_contexts
+from molecule.engine.flow import step_contexts
+from molecule.engine.flow.failures import error_catching
 from molecule.engine.flow.step_contexts import EMPTY
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import BODY, DELAY, Block, Paused, Sequence, Try

@@ -5,7 +5,7 @@ from typing import Annotated, Literal, NotRequired, TypedDict
 from pydantic import Field
 
 from molecule.model.naming.locations import DEFAULT_LOCATION
-from molecule.model.operations.base import (
+from molecule.model.operations.declaration.base import (
     PUBLIC,
     ActionOperation,
     Audited,
@@ -13,18 +13,18 @@ from molecule.model.operations.base import (
     ReadOperation,
     ReasonArguments,
 )
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.parameters import (
     FRESH,
     PAGE,
 )
-from molecule.model.operations.placement import (
+from molecule.model.operations.declaration.placement import (
     ADMINISTER,
     Local,
     Relayed,
 )
-from molecule.model.operations.routes import CustomRoute, JsonBody, Route, Segment
-from molecule.model.operations.scopes import Scope
-from molecule.model.responses.cluster import NodePage, NodeShape
+from molecule.model.operations.declaration.routes import CustomRoute, JsonBody, Route, Segment
+from molecule.model.operations.declaration.scopes import Scope
+from molecule.model.responses.administration.cluster import NodePage, NodeShape
 from molecule.model.responses.sensitivity import (
     Metadata,
 )

@@ -5,10 +5,10 @@ Invariant: they are never relayed, because a hub must not widen its own limits.
 
 from typing import Final, TypedDict
 
-from molecule.model.operations.base import ActionOperation, ReadOperation
-from molecule.model.operations.parameters import FRESH
-from molecule.model.operations.placement import Local
-from molecule.model.operations.routes import Route
+from molecule.model.operations.declaration.base import ActionOperation, ReadOperation
+from molecule.model.operations.declaration.parameters import FRESH
+from molecule.model.operations.declaration.placement import Local
+from molecule.model.operations.declaration.routes import Route
 from molecule.model.schemas.hybrid.policy import OwnPolicyShape, PolicyBody
 from molecule.model.settings.named_policies import PolicyName
 

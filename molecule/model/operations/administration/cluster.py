@@ -4,7 +4,7 @@ from typing import Annotated, Literal, NotRequired, Required, TypedDict
 
 from pydantic import Field
 
-from molecule.model.operations.base import (
+from molecule.model.operations.declaration.base import (
     SIGNED_IN,
     ActionOperation,
     Audited,
@@ -12,25 +12,25 @@ from molecule.model.operations.base import (
     ReadOperation,
     ReasonArguments,
 )
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.parameters import (
     FRESH,
     PAGE,
     Parameter,
 )
-from molecule.model.operations.placement import (
+from molecule.model.operations.declaration.placement import (
     ADMINISTER,
     Local,
     Relayed,
 )
+from molecule.model.operations.declaration.routes import CustomRoute, JsonBody, Route, Segment
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.operations.processes import ProcessArguments
-from molecule.model.operations.routes import CustomRoute, JsonBody, Route, Segment
-from molecule.model.operations.scopes import Scope
+from molecule.model.responses.administration.cluster import ClusterShape, Postmortem, PostmortemPage
+from molecule.model.responses.administration.upgrades import FinalShape, UpgradeShape
 from molecule.model.responses.bulk_actions import ChangePage
-from molecule.model.responses.cluster import ClusterShape, Postmortem, PostmortemPage
 from molecule.model.responses.sensitivity import (
     Metadata,
 )
-from molecule.model.responses.upgrades import FinalShape, UpgradeShape
 from molecule.model.schemas.cluster.backups import BackupShape, HeldShape, LetGoBody, LetGoShape
 from molecule.model.schemas.cluster.retention import PurgeAnswer, RetentionShape, ScrubShape
 from molecule.model.schemas.cluster.upgrades import (

@@ -4,12 +4,16 @@ from typing import Annotated, Literal, NotRequired
 
 from pydantic import Field
 
-from molecule.model.operations.base import ActionOperation, ReadOperation, ReasonArguments
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.base import (
+    ActionOperation,
+    ReadOperation,
+    ReasonArguments,
+)
+from molecule.model.operations.declaration.parameters import (
     FRESH,
 )
-from molecule.model.operations.placement import Local
-from molecule.model.operations.routes import JsonBody, Route
+from molecule.model.operations.declaration.placement import Local
+from molecule.model.operations.declaration.routes import JsonBody, Route
 from molecule.model.schemas.cluster.standby import (
     ProtectionBody,
     ProtectionShape,

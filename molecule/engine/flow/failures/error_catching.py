@@ -14,8 +14,9 @@ from operator import is_
 
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OnError, StepNode
-from molecule.engine.flow import compensation, in_doubt_branches, located_rows
-from molecule.engine.flow.incomplete_lists import mark_missing
+from molecule.engine.flow import located_rows
+from molecule.engine.flow.completeness.incomplete_lists import mark_missing
+from molecule.engine.flow.failures import compensation, in_doubt_branches
 from molecule.engine.flow.step_contexts import EMPTY
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure

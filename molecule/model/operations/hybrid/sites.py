@@ -6,16 +6,16 @@ from pydantic import Field
 
 from molecule.model.hybrid import deployment
 from molecule.model.hybrid.link_messages import ADDRESSES_MAX
-from molecule.model.operations.base import ActionOperation, NoArguments, ReadOperation
 from molecule.model.operations.connections import CredentialArguments
-from molecule.model.operations.parameters import (
+from molecule.model.operations.declaration.base import ActionOperation, NoArguments, ReadOperation
+from molecule.model.operations.declaration.parameters import (
     FRESH,
     PAGE,
     Parameter,
 )
-from molecule.model.operations.placement import Local
-from molecule.model.operations.routes import CustomRoute, JsonBody, Route, Segment
-from molecule.model.operations.scopes import Scope
+from molecule.model.operations.declaration.placement import Local
+from molecule.model.operations.declaration.routes import CustomRoute, JsonBody, Route, Segment
+from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.schemas.credentials import CredentialBody
 from molecule.model.schemas.hybrid.deployment import (
     WEEK_MS,

@@ -14,7 +14,7 @@ from molecule.data.lists.document_lists import DocumentList, ancestor, lineage
 from molecule.definition.process.model import StepNode
 from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.definition.process.subprocess_calls import PROCESS
-from molecule.engine.flow.incomplete_lists import mark_missing
+from molecule.engine.flow.completeness.incomplete_lists import mark_missing
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import StepNote
 from molecule.engine.state.frames import (

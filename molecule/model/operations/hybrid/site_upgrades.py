@@ -5,11 +5,11 @@ from typing import Annotated, Final, TypedDict
 from pydantic import Field
 
 from molecule.model.hybrid.upgrades import BundleSignature
-from molecule.model.operations.base import ActionOperation, NoArguments, ReadOperation
-from molecule.model.operations.placement import Local
-from molecule.model.operations.routes import CustomRoute, JsonBody, Route
-from molecule.model.operations.sites import AttachArguments
-from molecule.model.responses.upgrades import BundleUploadShape, SiteUpgradeShape
+from molecule.model.operations.declaration.base import ActionOperation, NoArguments, ReadOperation
+from molecule.model.operations.declaration.placement import Local
+from molecule.model.operations.declaration.routes import CustomRoute, JsonBody, Route
+from molecule.model.operations.hybrid.sites import AttachArguments
+from molecule.model.responses.administration.upgrades import BundleUploadShape, SiteUpgradeShape
 
 PART_FILE: Final = "part"
 

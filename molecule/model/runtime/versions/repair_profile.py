@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from molecule.model.effect import Effect, WriteKind
-from molecule.model.runtime.source_profile import SourceProfile
+from molecule.model.runtime.versions.source_profile import SourceProfile
 
 RAN_TO_END: Final = "it ran to its end, and its failed documents are dead letters: redrive those"
 """The reason why an execution has no resume point. It is stored, so it must not change."""

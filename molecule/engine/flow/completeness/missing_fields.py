@@ -12,8 +12,9 @@ from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.field_checks import FieldCheck, FieldRead, FieldSource, SourceKind
 from molecule.definition.process.model import ProcessDefinition
 from molecule.engine.accounting import entries
-from molecule.engine.flow import field_search, selection
-from molecule.engine.flow.field_search import Owners, Part
+from molecule.engine.flow import selection
+from molecule.engine.flow.completeness import field_search
+from molecule.engine.flow.completeness.field_search import Owners, Part
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Sequence, Streamed
 from molecule.engine.state.run_state import Run

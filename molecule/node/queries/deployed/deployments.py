@@ -13,8 +13,8 @@ from molecule.node.access import visibility
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.leader.trigger_health import TriggerHealthClient
 from molecule.node.operation_handlers import View, handles_read
-from molecule.node.queries import version_origin
 from molecule.node.queries.connection_sessions import SessionsClient
+from molecule.node.queries.deployed import version_origin
 from molecule.node.queries.list_pages import page_bounds
 
 

@@ -4,11 +4,15 @@ from typing import Annotated, Final
 
 from pydantic import Field
 
-from molecule.model.operations.base import ActionOperation, ReadOperation, ReasonArguments
-from molecule.model.operations.parameters import Parameter
-from molecule.model.operations.placement import ADMINISTER
-from molecule.model.operations.routes import JsonBody, Route
-from molecule.model.responses.node_administration import (
+from molecule.model.operations.declaration.base import (
+    ActionOperation,
+    ReadOperation,
+    ReasonArguments,
+)
+from molecule.model.operations.declaration.parameters import Parameter
+from molecule.model.operations.declaration.placement import ADMINISTER
+from molecule.model.operations.declaration.routes import JsonBody, Route
+from molecule.model.responses.administration.node_administration import (
     NodeDiagnosticsShape,
     NodeLogPage,
     RestartShape,

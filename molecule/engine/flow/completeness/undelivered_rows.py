@@ -14,12 +14,9 @@ from molecule.data.lists import packed_lists
 from molecule.data.lists.document_lists import DocumentList, lineage
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OnError, StepNode
-from molecule.engine.flow import (
-    dead_letter_parents,
-    record_marks,
-    set_aside_rows,
-    step_contexts,
-)
+from molecule.engine.flow import record_marks, step_contexts
+from molecule.engine.flow.completeness import set_aside_rows
+from molecule.engine.flow.failures import dead_letter_parents
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import StepNote

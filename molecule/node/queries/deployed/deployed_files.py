@@ -20,10 +20,10 @@ from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.definition.imported import packaging
 from molecule.definition.resources import stored_connections
-from molecule.model.operations.base import USE_CONNECTION
+from molecule.model.operations.declaration.base import USE_CONNECTION
 from molecule.model.operations.deployments import GET_VERSION
-from molecule.node.queries.source_files import SourceQueries
-from molecule.node.queries.version_cache import VersionCache
+from molecule.node.queries.deployed.source_files import SourceQueries
+from molecule.node.queries.deployed.version_cache import VersionCache
 from molecule.wire.v1 import worker_pb2 as w
 
 _PROCESS_NAME: Final = re.compile(rb"""^process:[ \t]*["']?([a-z0-9-]+)""", re.MULTILINE)

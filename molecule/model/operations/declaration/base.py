@@ -6,11 +6,11 @@ from typing import Annotated, Final, Generic, TypedDict, TypeVar
 
 from pydantic import Field
 
-from molecule.model.operations.parameters import Parameter
-from molecule.model.operations.placement import Local, Relayed
-from molecule.model.operations.routes import BaseRoute
-from molecule.model.operations.scopes import Scope
-from molecule.model.operations.tools import Tool
+from molecule.model.operations.declaration.parameters import Parameter
+from molecule.model.operations.declaration.placement import Local, Relayed
+from molecule.model.operations.declaration.routes import BaseRoute
+from molecule.model.operations.declaration.scopes import Scope
+from molecule.model.operations.declaration.tools import Tool
 from molecule.model.responses.sensitivity import Metadata
 
 ArgumentsT = TypeVar("ArgumentsT")

@@ -1,0 +1,1 @@
+"""What follows a failure: catching, retrying, compensating and detaching."""

@@ -1,0 +1,1 @@
+"""Operations on the cluster itself, its nodes and its standby location."""

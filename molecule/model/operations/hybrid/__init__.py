@@ -1,0 +1,1 @@
+"""Operations between a hub and its sites."""

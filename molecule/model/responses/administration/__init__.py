@@ -1,0 +1,1 @@
+"""The responses about the cluster itself, its nodes and its upgrades."""

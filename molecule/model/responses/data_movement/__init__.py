@@ -1,0 +1,1 @@
+"""The responses about business records: their search, balance, sync and replication."""

@@ -1,0 +1,1 @@
+"""The codes, causes and details with which a failure is described."""

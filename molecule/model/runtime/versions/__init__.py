@@ -1,0 +1,1 @@
+"""The properties of a process version that the cluster stores with it."""

@@ -1,0 +1,1 @@
+"""Queries on deployed processes: their versions, source files and listeners."""

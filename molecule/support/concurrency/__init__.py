@@ -1,0 +1,1 @@
+"""Helpers for tasks and threads that run at the same time."""
