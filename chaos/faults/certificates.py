@@ -21,8 +21,8 @@ from chaos.runner import tls_probes
 from chaos.runner.cluster_under_test import READY_WITHIN_S, ClusterUnderTest
 from molecule.cli.client.polling import PollTimeout, poll_until
 from molecule.cli.local import ca_files, cluster_folder
-from molecule.rpc import certificate_authorities, certificate_renewal, certificates
-from molecule.rpc.certificate_renewal import LeafCertificate
+from molecule.rpc.pki import certificate_authorities, certificate_renewal, certificates
+from molecule.rpc.pki.certificate_renewal import LeafCertificate
 
 EXPIRES: Final = "certificate_expired"
 _OLD_LASTS: Final = timedelta(days=20)

@@ -30,7 +30,7 @@ from molecule.cli.local.cluster_folder import HOST, ClusterFolder, Layout, Local
 from molecule.cli.local.local_cluster import LocalCluster
 from molecule.cli.local.node_processes import ProcessIdentity
 from molecule.client import context_file
-from molecule.rpc.certificates import KeyPair
+from molecule.rpc.pki.certificates import KeyPair
 from tests.cluster.members import ResizableCluster
 
 PRIMARY: Final = "primary"

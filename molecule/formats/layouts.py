@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from molecule.component.sql_columns import read_types
+from molecule.component.conversions.sql_columns import read_types
 from molecule.formats.binary.layout import BINARY_FORMATS, BinaryLayout, binary_layout
 from molecule.formats.column_kinds import (
     FIXED_CELL_KINDS,

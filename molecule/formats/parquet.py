@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from io import BytesIO
 from typing import Any, Final
 
-from molecule.component.sql_cells import CellReader, UnsupportedValue, cell_readers
+from molecule.component.conversions.sql_cells import CellReader, UnsupportedValue, cell_readers
 from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows

@@ -7,7 +7,7 @@ from typing import IO, Any, Final
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from molecule.component.sql_cells import UnsupportedValue
+from molecule.component.conversions.sql_cells import UnsupportedValue
 
 _BATCH_ROWS: Final = 1_000
 

@@ -3,7 +3,7 @@
 from dataclasses import replace
 from typing import Any
 
-from molecule.component.sql_columns import json_text
+from molecule.component.conversions.sql_columns import json_text
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.model.codec.lossless_json import as_base64

@@ -7,8 +7,9 @@ from pathlib import Path
 from typing import Final
 
 from molecule.config import NodeConfig
-from molecule.rpc import certificates, errors
+from molecule.rpc import errors
 from molecule.rpc.peer_channels import PeerChannels
+from molecule.rpc.pki import certificates
 from molecule.rpc.tls import LiveCredentials
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import peer_pb2_grpc

@@ -20,8 +20,8 @@ from cryptography import x509
 
 from molecule.model.errors import Forbidden, InvalidConfig, Unavailable
 from molecule.rpc import identity as identities
-from molecule.rpc.certificates import Credentials
 from molecule.rpc.identity import Identity
+from molecule.rpc.pki.certificates import Credentials
 
 _PROBE_S: Final = 5.0
 _VERSION: Final = b"TLSv1.3"

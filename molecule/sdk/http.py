@@ -12,7 +12,6 @@ from molecule.connectors.http.api_operations import (
 )
 from molecule.connectors.http.api_paging import PagedRead, Paging
 from molecule.connectors.http.api_requests import api_request
-from molecule.connectors.http.error_responses import check_not_web_page
 from molecule.connectors.http.json_api import (
     JsonApi,
     Response,
@@ -24,7 +23,8 @@ from molecule.connectors.http.json_api import (
 from molecule.connectors.http.messages import sanitize_path, with_query
 from molecule.connectors.http.oauth2.service_accounts import service_account_signer
 from molecule.connectors.http.paginate import relative_path
-from molecule.connectors.http.response_bodies import parse_body, parse_body_async
+from molecule.connectors.http.responses.error_responses import check_not_web_page
+from molecule.connectors.http.responses.response_bodies import parse_body, parse_body_async
 from molecule.connectors.http.simple_requests import SAFE_METHODS
 from molecule.connectors.support.proxies import check as check_proxy
 from molecule.connectors.support.proxies import is_loopback

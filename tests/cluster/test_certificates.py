@@ -18,7 +18,7 @@ from molecule.cli.install import ca, certificate_status
 from molecule.cli.install.certificate_status import CertificateReports
 from molecule.cli.local import ca_files
 from molecule.client import context_file
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 from tests.cluster.cluster import NODES, Cluster
 from tests.cluster.polling import wait_for
 

@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from molecule.client import context_file
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 from tests.cluster.cluster import Cluster
 from tests.cluster.polling import retry_until_success, wait_for
 from tests.connectors import oidc_server

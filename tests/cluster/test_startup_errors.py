@@ -18,7 +18,7 @@ import yaml
 from molecule.cli.client.polling import poll_until
 from molecule.cli.local import cluster_folder, node_processes
 from molecule.cli.local.cluster_folder import LocalNode
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 from tests.cluster.cluster import NODES, Cluster
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")

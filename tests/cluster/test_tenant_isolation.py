@@ -13,9 +13,10 @@ import pytest_asyncio
 from molecule.cli.local.serve import load_config
 from molecule.model.errors import Forbidden, StaleToken
 from molecule.node.certificates import node_certificate
-from molecule.rpc import certificate_signing, errors
+from molecule.rpc import errors
 from molecule.rpc.document_service import DocumentsClient
 from molecule.rpc.peer_channels import PeerChannels
+from molecule.rpc.pki import certificate_signing
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.peer_link_pb2_grpc import PeerLinkStub

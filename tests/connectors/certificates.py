@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from pathlib import Path
 
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 
 
 @dataclass(frozen=True)

@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 
 from molecule.cli.client.polling import poll_until
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 from tests.connectors import programs
 from tests.tidy.source import ROOT
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 from tests.connectors import programs
 
 _CONFIG = """

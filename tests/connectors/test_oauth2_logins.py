@@ -10,7 +10,7 @@ from functools import partial
 import pytest
 
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 from tests.components.builders import a_client, performed
 from tests.components.fake_server import serving
 from tests.connectors import kafka_cluster, mail_servers, tcp_proxy

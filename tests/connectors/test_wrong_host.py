@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from molecule.model.errors import StepError
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 from tests.components.builders import a_client
 
 SECRETS = {"env:WORD": "s3cret-word"}

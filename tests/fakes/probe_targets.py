@@ -6,7 +6,7 @@ import socket
 import ssl
 from datetime import UTC, datetime, timedelta
 
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 
 
 class PrivateCa:

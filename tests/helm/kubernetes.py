@@ -20,7 +20,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
 from molecule.cli.local import cluster_folder
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 from tests.helm.chart import program
 
 WITHIN_S: Final = 300.0

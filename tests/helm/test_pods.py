@@ -10,7 +10,7 @@ import pytest
 from molecule.cli.client.polling import poll_until
 from molecule.cli.local import ca_files, node_processes
 from molecule.model.runtime.execution_states import PARKED, TERMINAL
-from molecule.rpc import certificate_authorities
+from molecule.rpc.pki import certificate_authorities
 from tests.helm.chart import render
 from tests.helm.pods import Pod, Pods
 

@@ -74,7 +74,7 @@ def test_only_the_test_kit_of_the_sdk_imports_an_adapter() -> None:
 def test_clients_use_rpc_only_for_certificates_and_to_probe_peers() -> None:
     files = sources("molecule/client", "molecule/cli", "molecule/demo", "molecule/chaos")
     names = {item.name for one in files for item in imports(one)}
-    other = re.compile(r"molecule\.rpc\b(?!\.(certificate|identity|peer_probe))")
+    other = re.compile(r"molecule\.rpc\b(?!\.(pki|identity|peer_probe))")
     assert set(filter(other.match, names)) == set()
 
 

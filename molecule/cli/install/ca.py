@@ -15,7 +15,7 @@ from molecule.cli.install import certificate_status
 from molecule.cli.local import ca_files, serve
 from molecule.cli.local.ca_files import CertificateSubject
 from molecule.cli.local.up_down import FOLDER
-from molecule.rpc import certificate_authorities
+from molecule.rpc.pki import certificate_authorities
 
 app = App(name="ca", help="Manage the certificate authority (CA) and node certificates.")
 

@@ -17,7 +17,7 @@ import httpx2
 from molecule.cli.client.failures import Failure
 from molecule.cli.local import cluster_folder
 from molecule.model import error_text
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 from molecule.support import tls_client
 
 ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")

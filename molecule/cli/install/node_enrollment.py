@@ -27,7 +27,7 @@ from molecule.config import NODE_NAME
 from molecule.model import error_text
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming.locations import DEFAULT_LOCATION
-from molecule.rpc import certificate_authorities, certificate_signing
+from molecule.rpc.pki import certificate_authorities, certificate_signing
 
 _TIMEOUT_S: Final = 10.0
 _FETCH_ERRORS: Final = (

@@ -12,16 +12,16 @@ from typing import Any
 
 from molecule.config import NodeConfig, TlsFiles
 from molecule.model.errors import InvalidConfig
-from molecule.rpc import (
+from molecule.rpc.identity import GATEWAY, NODE, Identity
+from molecule.rpc.pki import (
     certificate_authorities,
     certificate_renewal,
     certificate_signing,
     certificate_status,
     certificates,
 )
-from molecule.rpc.certificate_authorities import RotationStep
-from molecule.rpc.certificates import KeyPair
-from molecule.rpc.identity import GATEWAY, NODE, Identity
+from molecule.rpc.pki.certificate_authorities import RotationStep
+from molecule.rpc.pki.certificates import KeyPair
 
 
 @dataclass(frozen=True, slots=True)

@@ -26,8 +26,8 @@ import yaml
 from molecule.cli.local import ca_files
 from molecule.cli.local.ca_files import CertificateSubject
 from molecule.model.naming.locations import DEFAULT_LOCATION
-from molecule.rpc import certificates
-from molecule.rpc.certificates import KeyPair
+from molecule.rpc.pki import certificates
+from molecule.rpc.pki.certificates import KeyPair
 
 HOST: Final = "127.0.0.1"
 _LOOPBACK: Final = frozenset({HOST, "localhost", "[::1]"})

@@ -13,10 +13,10 @@ from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import SENDS, Writes
 from molecule.connectors.file.read import PART_BYTES, group_into_parts, store_parts
-from molecule.connectors.http.body_errors import BodyCheck
-from molecule.connectors.http.item_results import unconfirmed
 from molecule.connectors.http.json_api import JsonApi, Response
-from molecule.connectors.http.response_bodies import parse_body
+from molecule.connectors.http.responses.body_errors import BodyCheck
+from molecule.connectors.http.responses.item_results import unconfirmed
+from molecule.connectors.http.responses.response_bodies import parse_body
 from molecule.connectors.support import record_batches
 from molecule.connectors.support.target_errors import no_answer
 from molecule.model.document import Document, Stored

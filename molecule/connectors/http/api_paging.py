@@ -10,11 +10,11 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request
 from molecule.component.registry import spec_of
 from molecule.config import Limits
-from molecule.connectors.http import body_errors
 from molecule.connectors.http.api_operations import READ_SPEC, ApiStep
 from molecule.connectors.http.json_api import JsonApi
 from molecule.connectors.http.paginate import HttpPaginate
-from molecule.connectors.http.response_bodies import parse_body
+from molecule.connectors.http.responses import body_errors
+from molecule.connectors.http.responses.response_bodies import parse_body
 from molecule.expression.backend import ExpressionError
 from molecule.expression.engine import Engine
 from molecule.expression.engine_factory import create_engine

@@ -26,9 +26,13 @@ from molecule.connectors.file.connector import File, as_step_error, check_name
 from molecule.connectors.file.partial_download import PartialFile
 from molecule.connectors.http import foreign_urls
 from molecule.connectors.http.connector import Http, read_at_most
-from molecule.connectors.http.error_responses import ERROR_BYTES_MAX, rejects_password, status_error
 from molecule.connectors.http.json_api import reclassified
 from molecule.connectors.http.messages import REQUEST_HEAD_FIELDS, RequestHead
+from molecule.connectors.http.responses.error_responses import (
+    ERROR_BYTES_MAX,
+    rejects_password,
+    status_error,
+)
 from molecule.expression.expression import data_error
 from molecule.model.codec.payload import encode_value
 from molecule.model.document import Document

@@ -12,8 +12,8 @@ from urllib.parse import urlsplit
 from molecule.component.contract import CallContext, Request
 from molecule.component.spec import ConnectorSpec, Example, Field, FieldKind
 from molecule.connectors.http.connector import SPEC, Http, read_at_most
-from molecule.connectors.http.error_responses import ERROR_BYTES_MAX, client_status_error
-from molecule.connectors.http.response_bodies import parse_body_async
+from molecule.connectors.http.responses.error_responses import ERROR_BYTES_MAX, client_status_error
+from molecule.connectors.http.responses.response_bodies import parse_body_async
 from molecule.connectors.support.target_errors import refused
 from molecule.connectors.support.unreachable import unreachable
 from molecule.expression.expression import data_error

@@ -24,8 +24,7 @@ from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.failed_records import BAD_RECORD
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.connectors.http import body_errors, incremental, web_pages
-from molecule.connectors.http.error_responses import BODY_ERROR, client_status_error, summarize
+from molecule.connectors.http import incremental
 from molecule.connectors.http.foreign_urls import origin
 from molecule.connectors.http.messages import (
     REQUEST_HEAD_FIELDS,
@@ -34,9 +33,15 @@ from molecule.connectors.http.messages import (
     sanitize_path,
     with_query,
 )
-from molecule.connectors.http.protocol_errors import Refusal
 from molecule.connectors.http.request_bodies import BodyEncoder
-from molecule.connectors.http.response_bodies import parse_body_async
+from molecule.connectors.http.responses import body_errors, web_pages
+from molecule.connectors.http.responses.error_responses import (
+    BODY_ERROR,
+    client_status_error,
+    summarize,
+)
+from molecule.connectors.http.responses.protocol_errors import Refusal
+from molecule.connectors.http.responses.response_bodies import parse_body_async
 from molecule.connectors.support import saved_cursors
 from molecule.connectors.support.cursor_values import NUMBER
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value

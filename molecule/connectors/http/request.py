@@ -15,13 +15,14 @@ from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
-from molecule.connectors.http import body_errors, declared_writes, item_results, request_bodies
+from molecule.connectors.http import declared_writes, request_bodies
 from molecule.connectors.http.connector import SAFE_METHODS, Http
 from molecule.connectors.http.content_types import ContentType
-from molecule.connectors.http.error_responses import client_status_error
 from molecule.connectors.http.messages import REQUEST_HEAD_FIELDS, RequestHead
 from molecule.connectors.http.request_bodies import body_value
-from molecule.connectors.http.response_bodies import (
+from molecule.connectors.http.responses import body_errors, item_results
+from molecule.connectors.http.responses.error_responses import client_status_error
+from molecule.connectors.http.responses.response_bodies import (
     FORMATS,
     conform_body,
     parse_body,

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any, Final
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
 from molecule.connectors.http.connector import SAFE_METHODS, Http
-from molecule.connectors.http.error_responses import rejects_password
 from molecule.connectors.http.json_api import standalone_call
-from molecule.connectors.http.response_bodies import parse_body_async
+from molecule.connectors.http.responses.error_responses import rejects_password
+from molecule.connectors.http.responses.response_bodies import parse_body_async
 from molecule.connectors.odata.responses import (
     Response,
     is_interrupted_page,

@@ -7,7 +7,7 @@ import re
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final, Protocol
 
-from molecule.component.exact_numbers import decimal_of
+from molecule.component.conversions.exact_numbers import decimal_of
 from molecule.expression.expression import data_error, format_value
 from molecule.expression.template import format_scalar
 from molecule.model.codec import lossless_json

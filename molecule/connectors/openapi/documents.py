@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import unquote, urljoin
 
-from molecule.component import plain_yaml
+from molecule.component.conversions import plain_yaml
 from molecule.component.imported_api import Description, Unsupported
 from molecule.model.errors import InvalidConfig
 

@@ -7,7 +7,7 @@ from typing import Any, ClassVar, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
-from molecule.component.exact_numbers import decimal_of
+from molecule.component.conversions.exact_numbers import decimal_of
 from molecule.component.spec import Field
 from molecule.component.sync.sides import (
     SideFields,

@@ -16,7 +16,7 @@ from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.bulk.reading import read_all
 from molecule.connectors.sql.bulk.result_sink import PAGE_ROWS, too_many_rows
 from molecule.connectors.sql.connector import Sql
-from molecule.connectors.sql.incremental import FIELDS, Cursor, IncrementalLoad
+from molecule.connectors.sql.polling.incremental import FIELDS, Cursor, IncrementalLoad
 from molecule.connectors.sql.prepared.statements import prepare_ahead, read_at_most
 from molecule.connectors.sql.rows import ROWS, shape_output
 from molecule.connectors.sql.statement import Statement

@@ -20,10 +20,10 @@ from molecule.component.triggering import (
     TriggerContext,
     TriggerSubmission,
 )
-from molecule.connectors.sql import whole_polls
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import check_column_name, check_table_name
-from molecule.connectors.sql.watched_rows import (
+from molecule.connectors.sql.polling import whole_polls
+from molecule.connectors.sql.polling.watched_rows import (
     ChangeTableSource,
     Row,
     RowSource,

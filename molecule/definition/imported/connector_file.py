@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.component import plain_yaml
+from molecule.component.conversions import plain_yaml
 from molecule.component.imported_api import SCHEMA_PREFIX, Api, ApiOperation, Input, operation_name
 from molecule.definition.syntax.findings import did_you_mean
 from molecule.model.effect import Effect

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from molecule.component.sql_columns import DUCKDB_NAMES
+from molecule.component.conversions.sql_columns import DUCKDB_NAMES
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.formats.column_kinds import CELL_KINDS, FIXED_CELL_KINDS
 from molecule.model.types import field_types, type_names

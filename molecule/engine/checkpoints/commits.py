@@ -22,13 +22,13 @@ from molecule.engine.flow.failures import compensation
 from molecule.engine.operations import (
     child_executions,
     effects,
-    intent_groups,
     outages,
     record_keys,
     request_deadlines,
     signal_checks,
     waits,
 )
+from molecule.engine.operations.batching import intent_groups
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import (
     Checkpoint,

@@ -28,14 +28,8 @@ from molecule.engine.flow import (
     whole_list_operations,
 )
 from molecule.engine.flow.failures import error_catching
-from molecule.engine.operations import (
-    batch_writes,
-    effects,
-    joint_writes,
-    request_accounting,
-    restored_writes,
-    waits,
-)
+from molecule.engine.operations import effects, request_accounting, restored_writes, waits
+from molecule.engine.operations.batching import batch_writes, joint_writes
 from molecule.engine.protocol.events import SELECTED, BatchesRan, StepOutcome, StepRan
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.recovery import repeated_changes

@@ -7,7 +7,8 @@ from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OutputMode, StepNode, WhenEmpty
 from molecule.engine.control import streaming
 from molecule.engine.flow import selection
-from molecule.engine.operations import batch_writes, dispatch_results
+from molecule.engine.operations import dispatch_results
+from molecule.engine.operations.batching import batch_writes
 from molecule.engine.state.frames import Scope, Sequence
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, is_batch

@@ -6,7 +6,7 @@ When a request may be sent depends on its effect:
 * `idempotent`: after every external result it may depend on is committed, so that a repeat sends
   the same bytes. Up to `effects_per_checkpoint_max` requests are sent between two checkpoints.
 * `once`: after its own intent is committed, together with all of the above. In a long list, one
-  commit may hold several intents; see `intent_groups.py`.
+  commit may hold several intents; see `batching/intent_groups.py`.
 
 Invariant: a `once` request is sent again only if it is known not to have happened.
 """
@@ -26,27 +26,29 @@ from molecule.engine.accounting import timeline
 from molecule.engine.flow import record_marks, selection, step_contexts, step_outcomes
 from molecule.engine.flow.failures import compensation, dead_letter_parents, error_catching
 from molecule.engine.operations import (
-    batch_lookups,
-    batch_writes,
     dispatch_results,
     file_path_conflicts,
     in_doubt,
-    intent_groups,
-    joint_rows,
-    joint_writes,
     operation_progress,
     outages,
     record_keys,
     refused_records,
-    rejected_rows,
     request_accounting,
     request_deadlines,
     restored_writes,
     retries,
     shared_effect_keys,
-    table_writes,
     waits,
     write_facts,
+)
+from molecule.engine.operations.batching import (
+    batch_lookups,
+    batch_writes,
+    intent_groups,
+    joint_rows,
+    joint_writes,
+    rejected_rows,
+    table_writes,
 )
 from molecule.engine.operations.in_doubt import EffectOutcome
 from molecule.engine.protocol.events import (

@@ -12,7 +12,8 @@ from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OutputMode
 from molecule.engine.accounting import timeline
 from molecule.engine.flow.failures import error_catching
-from molecule.engine.operations import batch_writes, dispatch_results, table_writes, waits
+from molecule.engine.operations import dispatch_results, waits
+from molecule.engine.operations.batching import batch_writes, table_writes
 from molecule.engine.state.frames import (
     NO_DOCUMENT,
     NO_KEY,

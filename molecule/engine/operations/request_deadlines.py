@@ -9,7 +9,7 @@ because the worker sends it only within `leaves_within_ms`.
 from typing import Final
 
 from molecule.component.contract import Request
-from molecule.engine.operations import joint_writes
+from molecule.engine.operations.batching import joint_writes
 from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Stored

@@ -185,7 +185,7 @@ class Pages:
 
 @dataclass(slots=True)
 class Batching:
-    """The state of an operation that writes several documents at once; see `batch_writes.py`."""
+    """The state of a write of several documents at once; see `batching/batch_writes.py`."""
 
     size: int = 1_024
     """The number of documents for the next request."""
@@ -291,9 +291,9 @@ class Effects:
     unchanged: int = 0
     """The number of last outputs that are the inputs before `next`."""
     joint: Joint | Failure | None = None
-    """Set if the documents share one request; see `operations/joint_writes.py`."""
+    """Set if the documents share one request; see `operations/batching/joint_writes.py`."""
     intended: dict[EffectKey, tuple[Request, EncodedBlock]] = field(default_factory=dict)
-    """The requests of later documents that have an intent; see `operations/intent_groups.py`."""
+    """The later requests that have an intent; see `operations/batching/intent_groups.py`."""
     batch_changes: int = field(default=0, kw_only=True)
     """The changes in the current batch, if known; see `recovery/repeated_changes.py`."""
     record: RecordKey | None = field(default=None, kw_only=True)

@@ -7,7 +7,7 @@ from decimal import Decimal
 from functools import lru_cache
 from typing import Any, Final
 
-from molecule.component.exact_numbers import decimal_of, document_value
+from molecule.component.conversions.exact_numbers import decimal_of, document_value
 from molecule.formats.column_kinds import (
     CELL_KINDS,
     converted,

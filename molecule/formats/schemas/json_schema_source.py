@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from molecule.component import plain_yaml
+from molecule.component.conversions import plain_yaml
 from molecule.formats.schemas import shape_limits
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.json_schema_reader import from_json_schema

@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import cached_property, lru_cache
 from typing import Any, Final
 
-from molecule.component import plain_yaml
+from molecule.component.conversions import plain_yaml
 from molecule.formats.schemas import field_lists, shape_limits
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.json_schema_writer import to_json_schema

@@ -6,7 +6,7 @@ Invariant: a conversion is exact, or it returns None.
 from decimal import Decimal
 from typing import Any, Final
 
-from molecule.component.sql_columns import json_text
+from molecule.component.conversions.sql_columns import json_text
 from molecule.data.rows import json_nulls
 from molecule.data.rows.arrow_arrays import characters, pa, pc
 from molecule.data.rows.columns import Column, Kind

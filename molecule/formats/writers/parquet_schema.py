@@ -7,7 +7,7 @@ it. If no such type holds all values exactly, the type follows from their JSON t
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
-from molecule.component import sql_columns
+from molecule.component.conversions import sql_columns
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error

@@ -14,7 +14,7 @@ from typing import IO, Any, Final
 from molecule.config import NodeConfig
 from molecule.node.backup import file_format
 from molecule.node.backup.ledger import Origin
-from molecule.rpc import certificate_signing
+from molecule.rpc.pki import certificate_signing
 from molecule.support import shared_config
 from molecule.vault import backup_encryption
 from molecule.vault.master_keys import MasterKey

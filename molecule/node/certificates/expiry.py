@@ -8,7 +8,7 @@ Invariant: a node whose expiry is unknown is listed with None, not omitted.
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import dataclass
 
-from molecule.rpc.certificate_status import InstalledCertificate
+from molecule.rpc.pki.certificate_status import InstalledCertificate
 from molecule.wire.v1 import certificates_pb2 as k
 
 

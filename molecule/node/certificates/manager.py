@@ -23,17 +23,17 @@ from molecule.node.certificates.expiry import CertificateExpiry, ExpiryByNode
 from molecule.node.certificates.signer import CertificateService, CertificateSigner
 from molecule.node.clocks import aligned_timers
 from molecule.node.replication.member_addresses import MemberAddresses
-from molecule.rpc import (
+from molecule.rpc import errors
+from molecule.rpc.identity import Identity
+from molecule.rpc.peer_channels import PeerChannels
+from molecule.rpc.pki import (
     certificate_authorities,
     certificate_renewal,
     certificate_status,
     certificates,
-    errors,
 )
-from molecule.rpc.certificate_renewal import LeafCertificate
-from molecule.rpc.certificate_status import InstalledCertificate
-from molecule.rpc.identity import Identity
-from molecule.rpc.peer_channels import PeerChannels
+from molecule.rpc.pki.certificate_renewal import LeafCertificate
+from molecule.rpc.pki.certificate_status import InstalledCertificate
 from molecule.rpc.server import PeerServer
 from molecule.telemetry.metrics.certificate_metrics import CertificateMetrics
 from molecule.telemetry.metrics.node_metrics import NodeMetrics

@@ -3,8 +3,8 @@
 from pathlib import Path
 
 from molecule.config import NodeConfig
-from molecule.rpc import certificates
-from molecule.rpc.certificates import Credentials
+from molecule.rpc.pki import certificates
+from molecule.rpc.pki.certificates import Credentials
 from molecule.rpc.tls import LiveCredentials
 
 

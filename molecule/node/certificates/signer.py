@@ -12,8 +12,8 @@ from typing import Any
 
 from molecule.config import NodeConfig
 from molecule.model.errors import Conflict, Forbidden
-from molecule.rpc import certificate_authorities, certificate_renewal, certificate_signing
 from molecule.rpc.identity import Identity, caller
+from molecule.rpc.pki import certificate_authorities, certificate_renewal, certificate_signing
 from molecule.wire.v1 import certificates_pb2 as k
 from molecule.wire.v1 import certificates_pb2_grpc
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from textwrap import dedent
 from typing import Any, Final
 
-from molecule.component import plain_yaml
+from molecule.component.conversions import plain_yaml
 from molecule.component.paging import perform_all
 from molecule.component.registry import Component
 from molecule.component.spec import Example, Spec

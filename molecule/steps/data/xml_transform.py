@@ -8,8 +8,8 @@ from typing import Any, Final
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
+from molecule.component.conversions.exact_numbers import decimal_of
 from molecule.component.data_flow import CONVERTS
-from molecule.component.exact_numbers import decimal_of
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec

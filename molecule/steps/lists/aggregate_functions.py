@@ -10,7 +10,7 @@ from decimal import Decimal
 from functools import partial
 from typing import Any, Final, Protocol
 
-from molecule.component.exact_numbers import (
+from molecule.component.conversions.exact_numbers import (
     document_value,
     exact_sum,
     is_number,

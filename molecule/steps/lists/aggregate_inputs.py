@@ -9,7 +9,7 @@ import orjson
 from molecule.component.batches.contract import LongList
 from molecule.component.batches.list_step import reject_rows
 from molecule.component.batches.mapping import evaluate_columns, without_failed
-from molecule.component.exact_numbers import is_number
+from molecule.component.conversions.exact_numbers import is_number
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import NOTHING, Expressions, data_error, format_value

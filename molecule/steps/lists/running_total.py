@@ -10,8 +10,8 @@ from molecule.component.batches.list_step import BatchListStep
 from molecule.component.batches.mapping import evaluate_column, keys_and_errors
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.conversions.exact_numbers import decimal_of, document_value, exact_sum
 from molecule.component.data_flow import DataFlow, Extent, Records
-from molecule.component.exact_numbers import decimal_of, document_value, exact_sum
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec

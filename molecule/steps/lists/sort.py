@@ -13,8 +13,8 @@ from molecule.component.batches.list_step import BatchListStep, reject_rows
 from molecule.component.batches.mapping import evaluate_column
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
+from molecule.component.conversions.exact_numbers import decimal_of
 from molecule.component.data_flow import PASSES
-from molecule.component.exact_numbers import decimal_of
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.sort_key import SortKey

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.component.exact_numbers import decimal_of
+from molecule.component.conversions.exact_numbers import decimal_of
 from molecule.model.sync.links import Values
 
 _STORED_LENGTH_MAX: Final = 200

@@ -18,7 +18,7 @@ from typing import IO, TYPE_CHECKING, Any, Final
 
 import orjson
 
-from molecule.component.sql_cells import UnsupportedValue, cell_readers
+from molecule.component.conversions.sql_cells import UnsupportedValue, cell_readers
 from molecule.model.codec import lossless_json
 from molecule.model.codec.payload import decode_value
 from molecule.model.errors import InvalidConfig

@@ -8,8 +8,8 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from decimal import Decimal
 from typing import Any, Final, NamedTuple
 
-from molecule.component import sql_columns
 from molecule.component.batches.binary_fields import with_bytes
+from molecule.component.conversions import sql_columns
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error

@@ -19,11 +19,7 @@ from molecule.component.batches.mapping import without_failed
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
-from molecule.component.data_flow import MERGES
-from molecule.component.purposes import Purpose
-from molecule.component.registry import step
-from molecule.component.spec import Example, Field, FieldKind, Spec
-from molecule.component.sql_columns import (
+from molecule.component.conversions.sql_columns import (
     Column,
     columns_of_types,
     json_text,
@@ -32,6 +28,10 @@ from molecule.component.sql_columns import (
     text_columns,
     with_scales,
 )
+from molecule.component.data_flow import MERGES
+from molecule.component.purposes import Purpose
+from molecule.component.registry import step
+from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.data.lists.list_builder import Spilled
 from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Kind

@@ -18,7 +18,7 @@ from typing import Final
 from molecule.component.batches.contract import NO_BATCHES
 from molecule.component.batches.ordered_writes import Change, OrderedReply, OrderedRequest
 from molecule.component.contract import Receipt, Reply
-from molecule.engine.operations import batch_writes
+from molecule.engine.operations.batching import batch_writes
 from molecule.engine.protocol.events import Event, RequestDelayed, RequestFailed, RequestPerformed
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest

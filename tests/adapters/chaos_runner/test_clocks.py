@@ -15,7 +15,7 @@ from chaos.faults.clock import ClockSkew
 from chaos.runner import clocks
 from chaos.runner.clocks import Clock
 from chaos.runner.cluster_under_test import ClusterUnderTest
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 
 _REFUSAL = clocks.unavailable_reason()
 pytestmark = pytest.mark.skipif(bool(_REFUSAL), reason=_REFUSAL or "-")
@@ -145,7 +145,7 @@ def test_a_node_is_started_under_its_clock_and_nothing_else_is(
 _HANDSHAKE = """
 import socket, sys, threading
 from molecule.node.hybrid.link import tls
-from molecule.rpc.certificates import KeyPair
+from molecule.rpc.pki.certificates import KeyPair
 
 authority = KeyPair(*(part.encode() for part in sys.argv[1:]))
 near, far = socket.socketpair()

@@ -12,7 +12,7 @@ import pytest
 from chaos.runner import tls_probes
 from molecule.cli.local import cluster_folder
 from molecule.cli.local.cluster_folder import HOST
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 
 AUTHORITY = certificates.create_authority("local")
 

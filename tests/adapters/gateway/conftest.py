@@ -13,7 +13,7 @@ from molecule.api import server as api_server
 from molecule.api.application import build
 from molecule.cli.local import cluster_folder
 from molecule.config import Limits, TlsFiles
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 from tests.fakes.gateway_service import TOKEN, FakeGatewayService
 
 

@@ -14,8 +14,8 @@ from molecule.api import server as api_server
 from molecule.api.application import build
 from molecule.api.certificate_reloader import CertificateReloader
 from molecule.config import Limits, TlsFiles
-from molecule.rpc import certificates
-from molecule.rpc.certificates import KeyPair
+from molecule.rpc.pki import certificates
+from molecule.rpc.pki.certificates import KeyPair
 from tests.fakes.gateway_service import FakeGatewayService
 
 CA = certificates.create_authority("test")

@@ -9,7 +9,7 @@ import pytest
 from molecule.cli.client.api_client import ApiRequest, ClusterClient
 from molecule.cli.client.failures import Failure
 from molecule.client import context_file
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 from tests.adapters.gateway.conftest import Authority
 from tests.fakes.gateway_service import TOKEN, FakeGatewayService
 

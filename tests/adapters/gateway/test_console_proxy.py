@@ -12,7 +12,7 @@ from aiohttp import web
 
 from molecule.cli.console import proxy, upstream
 from molecule.client.context_file import Context
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 from tests.adapters.gateway.conftest import Authority
 
 TOKEN = "mol_the-credential"

@@ -43,8 +43,8 @@ from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.node.services.gateway_service import GatewayService
 from molecule.node.services.submission_pipeline import SubmissionPipeline
 from molecule.node.submission.submitter import Speculate, Submitter
-from molecule.rpc.certificates import KeyPair
 from molecule.rpc.document_service import MissingDocuments
+from molecule.rpc.pki.certificates import KeyPair
 from molecule.vault.vault import Vault
 from molecule.wire.v1 import door_pb2 as d
 from molecule.wire.v1 import peer_pb2 as p

@@ -10,9 +10,9 @@ from typing import Any
 import grpc
 
 from molecule.config import Limits
-from molecule.rpc import certificates
-from molecule.rpc.certificates import Credentials, KeyPair
 from molecule.rpc.identity import Identity, caller
+from molecule.rpc.pki import certificates
+from molecule.rpc.pki.certificates import Credentials, KeyPair
 from molecule.rpc.server import PeerServer
 from molecule.rpc.tls import Admit, LiveCredentials, admit_all
 

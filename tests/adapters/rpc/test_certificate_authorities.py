@@ -6,8 +6,8 @@ from itertools import pairwise
 import pytest
 
 from molecule.model.errors import InvalidConfig
-from molecule.rpc import certificate_authorities, certificates
-from molecule.rpc.certificate_authorities import RotationStep
+from molecule.rpc.pki import certificate_authorities, certificates
+from molecule.rpc.pki.certificate_authorities import RotationStep
 
 NOW = datetime(2030, 1, 1, tzinfo=UTC)
 

@@ -5,13 +5,13 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from molecule.model.errors import Forbidden, InvalidInput
-from molecule.rpc import (
+from molecule.rpc.identity import Identity
+from molecule.rpc.pki import (
     certificate_authorities,
     certificate_renewal,
     certificate_signing,
     certificates,
 )
-from molecule.rpc.identity import Identity
 
 NOW = datetime(2030, 1, 1, tzinfo=UTC)
 CA = certificates.create_authority("local", now=NOW)

@@ -5,9 +5,10 @@ from pathlib import Path
 import pytest
 
 from molecule.model.errors import InvalidConfig, InvalidInput
-from molecule.rpc import certificate_signing, certificates, identity
-from molecule.rpc.certificates import KeyPair
+from molecule.rpc import identity
 from molecule.rpc.identity import Identity
+from molecule.rpc.pki import certificate_signing, certificates
+from molecule.rpc.pki.certificates import KeyPair
 
 CA = certificates.create_authority("local")
 

@@ -11,8 +11,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from molecule.model.errors import InvalidConfig
-from molecule.rpc import certificates
-from molecule.rpc.certificates import Credentials, KeyPair
+from molecule.rpc.pki import certificates
+from molecule.rpc.pki.certificates import Credentials, KeyPair
 from tests.adapters.rpc.cluster_of_two import CLUSTER, Files, authority, node_pair, write_files
 
 NOW = datetime(2030, 1, 1, tzinfo=UTC)

@@ -13,9 +13,10 @@ import pytest
 
 from molecule.model.errors import InvalidConfig, Unavailable
 from molecule.model.runtime import resource_shortages
-from molecule.rpc import certificates, tls
-from molecule.rpc.certificates import Credentials
+from molecule.rpc import tls
 from molecule.rpc.peer_channels import PeerChannels
+from molecule.rpc.pki import certificates
+from molecule.rpc.pki.certificates import Credentials
 from molecule.rpc.server import PeerServer
 from molecule.rpc.tls import LiveCredentials, probe
 from tests.adapters.rpc.cluster_of_two import (

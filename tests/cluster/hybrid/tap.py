@@ -10,7 +10,7 @@ from typing import Self
 from molecule.cli.local.serve import load_config
 from molecule.node.hybrid.link import key_store, tls
 from molecule.node.hybrid.link.records import ONLY, UPLINK_DETAILS
-from molecule.rpc.certificates import KeyPair
+from molecule.rpc.pki.certificates import KeyPair
 from molecule.vault.vault import Vault
 from molecule.wire.v1 import commands_pb2, state_pb2
 from tests.cluster.hybrid.harness import Hybrid, Member

@@ -16,7 +16,7 @@ import pytest
 import yaml
 
 from chaos.namespaces import ROUTER
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 from tests.cluster.servers.hosts import Hosts, empty_hosts, wait_until
 from tests.tidy.source import ROOT
 

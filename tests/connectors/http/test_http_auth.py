@@ -18,7 +18,7 @@ from molecule.component.listener_protocols import RawRequest
 from molecule.connectors.http.connector import Http
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError, Unauthenticated
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 from tests.components.builders import Fence, a_client, performed
 
 SECRETS = {"env:WORD": "a/secret+word"}

@@ -7,7 +7,7 @@ import pytest
 from molecule.connectors.support.outbound_guard import OutboundGuard
 from molecule.model.errors import StepError
 from molecule.model.settings.outbound_list import OutboundList
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 from tests.components.builders import a_client, a_context, a_document, a_step
 from tests.fakes.scripted_http import run, serving
 

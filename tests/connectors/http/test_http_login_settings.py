@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.serialization import pkcs12
 from molecule.cli.commands.credential import _read_value
 from molecule.connectors.http.authentication import challenges
 from molecule.model.errors import InvalidConfig
-from molecule.rpc import certificates as issuing
+from molecule.rpc.pki import certificates as issuing
 from tests.connectors import certificates
 from tests.fakes.scripted_http import run, serving
 

@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from molecule.model.errors import InvalidConfig
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 from tests.components.builders import a_client, performed
 from tests.fakes import token_server
 

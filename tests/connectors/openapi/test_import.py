@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from molecule.cli import main
-from molecule.component import plain_yaml
+from molecule.component.conversions import plain_yaml
 from molecule.definition.imported import connector_file, file_writer
 from molecule.model.errors import InvalidConfig
 from tests.components.fake_server import serving

@@ -55,7 +55,7 @@ async def link(server, monkeypatch):
     # A busy machine must not change the counts.
     monkeypatch.setattr("molecule.connectors.sql.prepared.statements._QUICK_S", 60)
     monkeypatch.setattr("molecule.connectors.sql.prepared.table_writes._DELAY_S_MAX", 60)
-    monkeypatch.setattr("molecule.engine.operations.batch_writes._WORK_US", 10**9)
+    monkeypatch.setattr("molecule.engine.operations.batching.batch_writes._WORK_US", 10**9)
     await server.run(
         "TRUNCATE t, molecule_effects", "INSERT INTO t SELECT generate_series(1, 2000), 0"
     )

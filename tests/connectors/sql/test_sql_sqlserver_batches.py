@@ -7,7 +7,7 @@ import json
 import pytest
 
 from molecule.component.contract import Receipt
-from molecule.connectors.sql.watched_rows import ChangeTableSource, WatermarkSource
+from molecule.connectors.sql.polling.watched_rows import ChangeTableSource, WatermarkSource
 from molecule.model.effect import Blame, ErrorClass
 from molecule.model.errors import StepError
 from tests.components import tsql_parser

@@ -12,7 +12,7 @@ import pytest
 from molecule.connectors.sql.dialects.document_values import to_document_value
 from molecule.connectors.sql.dialects.oracle import values as oracle_values
 from molecule.connectors.sql.dialects.sqlserver import values as sqlserver_values
-from molecule.connectors.sql.watched_rows import ChangeTableSource, WatermarkSource
+from molecule.connectors.sql.polling.watched_rows import ChangeTableSource, WatermarkSource
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.types.exact_number import ExactNumber

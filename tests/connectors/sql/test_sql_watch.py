@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
-from molecule.connectors.sql import watched_rows as row_sources
 from molecule.connectors.sql.connector import Sql
+from molecule.connectors.sql.polling import watched_rows as row_sources
 from molecule.model.errors import StepError
 from molecule.model.runtime import trigger_offsets
 from molecule.model.types.field_types import nest

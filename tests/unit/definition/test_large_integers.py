@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from molecule.component import plain_yaml
+from molecule.component.conversions import plain_yaml
 from molecule.component.registry import discover
 from molecule.config import Limits
 from molecule.definition.resources import environment_codec

@@ -5,7 +5,7 @@ from functools import cache
 
 import pytest
 
-from molecule.component import plain_yaml
+from molecule.component.conversions import plain_yaml
 from molecule.formats import reading, writing
 from molecule.formats.edi.messages.parsing import parse_message_schema
 from molecule.formats.edi.messages.reader import read_message

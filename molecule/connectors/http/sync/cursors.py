@@ -8,7 +8,7 @@ from typing import Any
 
 from molecule.component.config import Config
 from molecule.component.sync.sides import SyncRecord
-from molecule.connectors.http.body_errors import evaluate
+from molecule.connectors.http.responses.body_errors import evaluate
 from molecule.connectors.http.sync.endpoint import Response
 from molecule.connectors.http.sync.records import value_at
 

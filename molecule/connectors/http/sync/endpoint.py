@@ -10,13 +10,17 @@ from typing import Any, Final
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Request
 from molecule.component.sync.sides import SyncSide
-from molecule.connectors.http import body_errors, web_pages
-from molecule.connectors.http.error_responses import BODY_ERROR, client_status_error, summarize
 from molecule.connectors.http.messages import HttpSender, RequestHead
 from molecule.connectors.http.paginate import holds_only_error
-from molecule.connectors.http.protocol_errors import Refusal
 from molecule.connectors.http.request_bodies import BodyEncoder
-from molecule.connectors.http.response_bodies import parse_body, parse_body_async
+from molecule.connectors.http.responses import body_errors, web_pages
+from molecule.connectors.http.responses.error_responses import (
+    BODY_ERROR,
+    client_status_error,
+    summarize,
+)
+from molecule.connectors.http.responses.protocol_errors import Refusal
+from molecule.connectors.http.responses.response_bodies import parse_body, parse_body_async
 from molecule.connectors.http.sync.records import as_list, record_of, value_at
 from molecule.connectors.http.sync.settings import address_of, request_config
 from molecule.expression.names import Names

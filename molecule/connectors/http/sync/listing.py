@@ -10,8 +10,8 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.sync.sides import SyncRecord, SyncSide
-from molecule.connectors.http import body_errors
 from molecule.connectors.http.paginate import PageRules
+from molecule.connectors.http.responses import body_errors
 from molecule.connectors.http.sync.endpoint import Endpoint, Message, Response
 from molecule.connectors.http.sync.records import record_of, value_at
 from molecule.model.sync.links import RecordId

@@ -6,9 +6,9 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.spec import Field
-from molecule.connectors.http import body_errors
 from molecule.connectors.http.messages import REQUEST_HEAD_FIELDS
 from molecule.connectors.http.paginate import PAGING_FIELDS
+from molecule.connectors.http.responses import body_errors
 from molecule.expression.expression import Expression
 from molecule.expression.template import StringTemplate, Template
 from molecule.model.errors import InvalidConfig

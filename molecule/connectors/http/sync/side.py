@@ -14,7 +14,7 @@ from molecule.component.sync.sides import (
     WriteResult,
     Written,
 )
-from molecule.connectors.http.body_errors import evaluate
+from molecule.connectors.http.responses.body_errors import evaluate
 from molecule.connectors.http.sync.cursors import ChangeCursor
 from molecule.connectors.http.sync.endpoint import Endpoint, Response, is_outage
 from molecule.connectors.http.sync.listing import ListEndpoint, Listing

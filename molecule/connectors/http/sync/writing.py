@@ -14,8 +14,8 @@ from molecule.component.sync.sides import (
     WriteResult,
     Written,
 )
-from molecule.connectors.http import body_errors
-from molecule.connectors.http.error_responses import summarize
+from molecule.connectors.http.responses import body_errors
+from molecule.connectors.http.responses.error_responses import summarize
 from molecule.connectors.http.sync.endpoint import Endpoint, Message, Response, is_outage
 from molecule.connectors.http.sync.records import (
     as_list,

@@ -15,7 +15,7 @@ from molecule.component.spec import Example, Spec
 from molecule.connectors.sql.bulk.reading import read_all
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import statement_error
-from molecule.connectors.sql.incremental import Cursor, IncrementalLoad
+from molecule.connectors.sql.polling.incremental import Cursor, IncrementalLoad
 from molecule.connectors.sql.prepared.statements import read_at_most
 from molecule.connectors.sql.replication import changed_rows
 from molecule.connectors.sql.replication.hashing import Hasher

@@ -7,7 +7,7 @@ from importlib import resources
 from itertools import count
 from typing import Any, Final, NamedTuple
 
-from molecule.component import plain_yaml
+from molecule.component.conversions import plain_yaml
 from molecule.formats.edi.messages.model import join
 from molecule.formats.schemas.sources import BUILT_IN
 from molecule.model.errors import InvalidConfig

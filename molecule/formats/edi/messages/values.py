@@ -5,7 +5,7 @@ import re
 from decimal import Decimal
 from typing import Any, Final
 
-from molecule.component.exact_numbers import decimal_of, document_value
+from molecule.component.conversions.exact_numbers import decimal_of, document_value
 from molecule.formats import decimal_strings
 from molecule.formats.edi.messages.model import ElementRule, Problem
 

@@ -51,7 +51,8 @@ from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_
 from molecule.node.replication import protobuf_conversion, rejections, upgrade_guard
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
-from molecule.rpc import certificate_authorities, certificate_signing, identity, tls
+from molecule.rpc import identity, tls
+from molecule.rpc.pki import certificate_authorities, certificate_signing
 from molecule.scheduler import succession
 from molecule.support import shared_config
 from molecule.wire.v1 import commands_pb2 as c

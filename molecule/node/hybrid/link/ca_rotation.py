@@ -25,7 +25,7 @@ from molecule.node.hybrid.link.records import (
     Authority,
 )
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 
 _RULES: Final = 8
 """An older leader would refuse the certificates of the new CA."""

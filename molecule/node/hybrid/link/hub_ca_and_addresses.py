@@ -19,7 +19,7 @@ from molecule.node.hybrid.link.records import (
     Authority,
     VoterAddress,
 )
-from molecule.rpc.certificates import KeyPair
+from molecule.rpc.pki.certificates import KeyPair
 
 _POLL_S: Final = 1.0
 

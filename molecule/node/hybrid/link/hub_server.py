@@ -27,9 +27,9 @@ from molecule.node.hybrid.link.hub_session import HubSession
 from molecule.node.hybrid.link.record_commits import commit
 from molecule.node.hybrid.link.records import AUTHORITY, INVITATIONS, ONLY
 from molecule.node.hybrid.records import SITES
-from molecule.rpc.certificates import KeyPair
 from molecule.rpc.link_connection import LinkConnection
 from molecule.rpc.link_methods import MethodTable
+from molecule.rpc.pki.certificates import KeyPair
 
 _log = structlog.get_logger()
 

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from molecule.node.access.record_store import RecordKind
-from molecule.rpc.certificates import fingerprint
+from molecule.rpc.pki.certificates import fingerprint
 
 ONLY: Final = "only"
 """The name of the record of a kind that has just one."""

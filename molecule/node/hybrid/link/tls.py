@@ -17,8 +17,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 
 from molecule.model.errors import InvalidInput
-from molecule.rpc import certificates, identity
-from molecule.rpc.certificates import KeyPair
+from molecule.rpc import identity
+from molecule.rpc.pki import certificates
+from molecule.rpc.pki.certificates import KeyPair
 from molecule.support import kernel_calls
 
 HUB_HOST: Final = identity.Identity("link", identity.GATEWAY, "hub").host

@@ -17,9 +17,9 @@ from molecule.config import Limits, NodeConfig, TlsFiles
 from molecule.model.errors import Forbidden
 from molecule.node.certificates import manager, node_certificate
 from molecule.node.certificates.manager import CertificateManager, VoterCertificateClient
-from molecule.rpc import certificate_authorities, certificate_renewal, certificates
-from molecule.rpc.certificates import KeyPair
 from molecule.rpc.peer_channels import PeerChannels
+from molecule.rpc.pki import certificate_authorities, certificate_renewal, certificates
+from molecule.rpc.pki.certificates import KeyPair
 from molecule.rpc.server import PeerServer
 from molecule.telemetry.metrics.certificate_metrics import CertificateMetrics
 from molecule.wire.v1 import certificates_pb2 as k

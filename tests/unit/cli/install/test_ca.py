@@ -12,7 +12,7 @@ import yaml
 
 from molecule.cli.local import ca_files, cluster_folder, serve
 from molecule.cli.local.cluster_folder import Layout
-from molecule.rpc import (
+from molecule.rpc.pki import (
     certificate_authorities,
     certificate_renewal,
     certificate_signing,

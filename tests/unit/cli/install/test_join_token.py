@@ -17,7 +17,7 @@ from molecule.cli.install.node_enrollment import JoinToken
 from molecule.cli.local import cluster_folder
 from molecule.cli.local.cluster_folder import LocalNode
 from molecule.client.context_file import Context
-from molecule.rpc import certificate_authorities, certificates
+from molecule.rpc.pki import certificate_authorities, certificates
 from tests.unit.cli.conftest import Shell
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.engine.operations.batch_writes import resize
+from molecule.engine.operations.batching.batch_writes import resize
 from molecule.engine.state.frames import Batching
 
 TIMEOUT_US = 30_000_000

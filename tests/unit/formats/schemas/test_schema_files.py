@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from molecule.component import plain_yaml
+from molecule.component.conversions import plain_yaml
 from molecule.component.registry import discover
 from molecule.definition import package
 from molecule.definition.authoring import schema_file_schema

@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.component.sql_columns import columns_of_types
+from molecule.component.conversions.sql_columns import columns_of_types
 from molecule.connectors.sql.schema.column_types import guess
 from molecule.connectors.support.warehouses._column_types import TypeChoice, sql_type
 from molecule.connectors.support.warehouses.target import TypeTable

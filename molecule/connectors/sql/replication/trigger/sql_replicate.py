@@ -6,7 +6,7 @@ from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import TriggerContext
-from molecule.connectors.sql import incremental
+from molecule.connectors.sql.polling import incremental
 from molecule.connectors.sql.replication.trigger.replicator import Replicator
 from molecule.connectors.sql.replication.trigger.settings import Settings
 from molecule.model.runtime.replicated_tables import SQL_REPLICATE

@@ -14,7 +14,7 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.ids import NodeId
 from molecule.node.actions.administration import membership
-from molecule.rpc import certificates
+from molecule.rpc.pki import certificates
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.gateway_fixture import GatewayFixture
 

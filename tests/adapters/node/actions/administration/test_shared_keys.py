@@ -10,7 +10,7 @@ from molecule.cli.server import node_files
 from molecule.model.errors import Conflict, MoleculeError
 from molecule.node.actions.administration import membership
 from molecule.node.replication.member_addresses import MemberAddresses
-from molecule.rpc import certificate_signing
+from molecule.rpc.pki import certificate_signing
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.one_node import OneNode
 

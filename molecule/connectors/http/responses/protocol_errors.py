@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from typing import Any, Final
 from urllib.parse import parse_qsl
 
-from molecule.connectors.http.error_responses import summarize
-from molecule.connectors.http.response_bodies import parse_body
+from molecule.connectors.http.responses.error_responses import summarize
+from molecule.connectors.http.responses.response_bodies import parse_body
 
 _GRAPHQL_DOCUMENT: Final = re.compile(
     r"(?:\s|#[^\n]*+)*+(?:(?:query|mutation|subscription|fragment)\b[^{]*+)?\{\s*+[A-Za-z_.#}]"

@@ -6,8 +6,8 @@ from datetime import datetime
 from typing import Any
 
 from molecule.model.errors import InvalidConfig
-from molecule.rpc import certificate_authorities, certificate_renewal, certificates
-from molecule.rpc.certificate_renewal import LeafCertificate
+from molecule.rpc.pki import certificate_authorities, certificate_renewal, certificates
+from molecule.rpc.pki.certificate_renewal import LeafCertificate
 
 EXPIRED = "certificates_expired"
 """The prefix of the expiry message in logs, probes and `molecule ca status`."""

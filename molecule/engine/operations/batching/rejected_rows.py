@@ -14,7 +14,8 @@ from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import OnError
 from molecule.engine.flow import step_outcomes
 from molecule.engine.flow.failures import error_catching
-from molecule.engine.operations import batch_writes, retries
+from molecule.engine.operations import retries
+from molecule.engine.operations.batching import batch_writes
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Batching, Effects
 from molecule.engine.state.run_state import Run

@@ -11,7 +11,7 @@ from molecule.component.contract import Request
 from molecule.connectors.http.authentication import challenges
 from molecule.connectors.http.content_types import ContentType
 from molecule.connectors.http.messages import HttpSender
-from molecule.connectors.http.response_bodies import decode_text, parse_body
+from molecule.connectors.http.responses.response_bodies import decode_text, parse_body
 from molecule.connectors.http.simple_requests import SAFE_METHODS
 from molecule.model.codec import payload
 from molecule.model.effect import ErrorClass

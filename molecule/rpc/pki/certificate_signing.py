@@ -15,9 +15,10 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from molecule.model.errors import InvalidConfig, InvalidInput
-from molecule.rpc import certificate_authorities, certificates, identity
-from molecule.rpc.certificates import KeyPair
+from molecule.rpc import identity
 from molecule.rpc.identity import Identity
+from molecule.rpc.pki import certificate_authorities, certificates
+from molecule.rpc.pki.certificates import KeyPair
 
 
 @dataclass(frozen=True, slots=True)

@@ -21,8 +21,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from molecule.model.errors import InvalidConfig
-from molecule.rpc import certificates
-from molecule.rpc.certificates import KeyPair
+from molecule.rpc.pki import certificates
+from molecule.rpc.pki.certificates import KeyPair
 
 _SIGNED_PREFIX: Final = b"molecule: these are the authorities\n"
 """A domain separation prefix, so that the signature is valid for no other purpose."""

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any, Final
 
-from molecule.component.exact_numbers import decimal_of
+from molecule.component.conversions.exact_numbers import decimal_of
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error, format_value
 from molecule.model.codec import lossless_json

@@ -5,8 +5,8 @@ import codecs
 from collections.abc import Mapping
 from typing import Any, Final
 
-from molecule.connectors.http import web_pages
 from molecule.connectors.http.content_types import ContentType
+from molecule.connectors.http.responses import web_pages
 from molecule.expression.expression import data_error
 from molecule.formats.bodies import decode_body, format_of
 from molecule.formats.reading import parse_json

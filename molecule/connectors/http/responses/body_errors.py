@@ -10,11 +10,19 @@ from typing import Any, Final, Self
 from molecule.component.config import Config
 from molecule.component.contract import Request
 from molecule.component.spec import Field
-from molecule.connectors.http import bulk_responses
-from molecule.connectors.http.error_responses import BODY_ERROR, client_status_error, summarize
 from molecule.connectors.http.messages import HttpSender
-from molecule.connectors.http.protocol_errors import Refusal, find_refusal, may_report_error
-from molecule.connectors.http.response_bodies import parse_body
+from molecule.connectors.http.responses import bulk_responses
+from molecule.connectors.http.responses.error_responses import (
+    BODY_ERROR,
+    client_status_error,
+    summarize,
+)
+from molecule.connectors.http.responses.protocol_errors import (
+    Refusal,
+    find_refusal,
+    may_report_error,
+)
+from molecule.connectors.http.responses.response_bodies import parse_body
 from molecule.connectors.http.simple_requests import SAFE_METHODS
 from molecule.expression.expression import NOTHING, Expression
 from molecule.expression.names import Names

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from molecule.component.data_flow import Extent
-from molecule.connectors.sql.watched_rows import Row, RowSource
+from molecule.connectors.sql.polling.watched_rows import Row, RowSource
 from molecule.model.codec.payload import encode_value
 from molecule.triggers.batching import BYTES_MAX
 from molecule.triggers.progress_store import ProgressStore

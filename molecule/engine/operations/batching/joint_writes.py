@@ -14,7 +14,8 @@ from molecule.component.contract import Request
 from molecule.definition.process.model import OnError, StepNode
 from molecule.engine.flow import step_contexts
 from molecule.engine.flow.failures import error_catching
-from molecule.engine.operations import file_path_conflicts, joint_rows
+from molecule.engine.operations import file_path_conflicts
+from molecule.engine.operations.batching import joint_rows
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import JointWrite
 from molecule.engine.state.frames import Effects, Joint

@@ -11,9 +11,9 @@ from typing import Any, Final
 from molecule.component.config import Config
 from molecule.component.contract import FailedRecord, Receipt, Reply, Request, StepContext
 from molecule.component.spec import Field
-from molecule.connectors.http.body_errors import body_expression, evaluate
-from molecule.connectors.http.bulk_responses import count_items
-from molecule.connectors.http.error_responses import summarize
+from molecule.connectors.http.responses.body_errors import body_expression, evaluate
+from molecule.connectors.http.responses.bulk_responses import count_items
+from molecule.connectors.http.responses.error_responses import summarize
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig

@@ -16,10 +16,10 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from molecule.model.errors import Forbidden, InvalidConfig, InvalidInput
-from molecule.rpc import certificate_authorities, certificate_signing
 from molecule.rpc import identity as identities
-from molecule.rpc.certificates import KeyPair
 from molecule.rpc.identity import Identity
+from molecule.rpc.pki import certificate_authorities, certificate_signing
+from molecule.rpc.pki.certificates import KeyPair
 
 _RENEWAL_FRACTION: Final = 2 / 3
 _SPREAD: Final = 1 / 20

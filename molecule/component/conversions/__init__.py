@@ -1,0 +1,1 @@
+"""Convert between document values and decimals, SQL cells and YAML."""

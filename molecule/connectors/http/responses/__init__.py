@@ -1,0 +1,1 @@
+"""Parse a response, and recognize the failures that it reports."""

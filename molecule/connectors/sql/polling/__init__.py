@@ -1,0 +1,1 @@
+"""Find the new and changed rows of a table by querying it."""

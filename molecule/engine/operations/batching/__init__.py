@@ -1,0 +1,1 @@
+"""Send the requests of several documents together, and handle their shared replies."""

@@ -1,0 +1,1 @@
+"""Create, sign, renew and describe the certificates of a cluster."""
