@@ -104,7 +104,7 @@ class Cluster:
 
     async def get(self, path: str, *, at: str = "", **query: str) -> httpx2.Response:
         """Send a GET request to node `at`, or to the first available node."""
-        return await self._at(at, lambda url: self._client.get(f"{url}{path}", params=query))
+        return await self._at(at, lambda url: self._client.get(_with_query(url + path, query)))
 
     async def post(
         self, path: str, body: object, *, at: str = "", key: str = "", **query: str
@@ -114,7 +114,7 @@ class Cluster:
         sent: dict[str, Any] = {"content" if isinstance(body, bytes) else "json": body}
         return await self._at(
             at,
-            lambda url: self._client.post(f"{url}{path}", headers=headers, params=query, **sent),
+            lambda url: self._client.post(_with_query(url + path, query), headers=headers, **sent),
         )
 
     async def put(self, path: str, body: object, *, at: str = "") -> httpx2.Response:
@@ -404,3 +404,8 @@ class Cluster:
         for role in roles:
             for member in self.members(node, role):
                 os.kill(member.pid, number)
+
+
+def _with_query(url: str, query: Mapping[str, str]) -> httpx2.URL:
+    """Add to the URL's own query, which the client's `params` would replace."""
+    return httpx2.URL(url).copy_merge_params(query)
