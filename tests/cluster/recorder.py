@@ -16,7 +16,8 @@ from typing import Any
 from aiohttp import web
 
 from molecule.cli.client.polling import poll_until
-from molecule.cli.local.cluster_folder import HOST, free_ports
+from molecule.cli.local.cluster_folder import HOST
+from tests.ports import free_port
 
 
 @dataclass
@@ -70,7 +71,7 @@ class Recorder:
     async def start(self, *, port: int = 0) -> None:
         """Listen on `port`, or on a free port, and set `url`."""
         # Choose a port that is not given to another process while the target is down.
-        port = port or free_ports(1, first=None)[0]
+        port = port or free_port()
         app = web.Application()
         app.add_routes(
             [

@@ -9,16 +9,16 @@ from aiohttp import web
 from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import NODES
 from tests.cluster.polling import retry_until_success
-from tests.connectors import programs
 from tests.connectors.as2 import repository
 from tests.connectors.as2.repository import ENVIRONMENT
 from tests.connectors.as2.stations import recording, url_of
+from tests.ports import free_ports
 
 
 async def test_a_send_whose_node_dies_is_resent_under_its_id_and_runs_once(cluster, tmp_path):
     content = b"a large order\n" * 650_000
     (tmp_path / "order").write_bytes(content)
-    ports = dict(zip(("shop", "peer"), programs.free_ports(2), strict=True))
+    ports = dict(zip(("shop", "peer"), free_ports(2), strict=True))
     delivered, killed, accepted_ids = asyncio.Event(), asyncio.Event(), []
 
     async def relay(headers, body):

@@ -11,7 +11,7 @@ from tests.cluster.cluster import Cluster
 from tests.cluster.members import drain, drained, wait_until_draining
 from tests.cluster.placement import several_held_at
 from tests.cluster.polling import retry_until_final, retry_until_success
-from tests.connectors import programs
+from tests.ports import free_port
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -91,7 +91,7 @@ async def test_a_node_that_is_stopped_hands_its_work_back(cluster: Cluster) -> N
 async def test_a_node_that_is_stopped_acknowledges_its_mllp_message_in_flight(
     own_cluster: Cluster,
 ) -> None:
-    port = programs.free_port()
+    port = free_port()
     files = {
         "processes/admit.yaml": "molecule: 2\nprocess: admit\nowner: me\n"
         "trigger: {type: mllp.listen, connection: ward}\nsteps: [{id: end, type: stop}]",

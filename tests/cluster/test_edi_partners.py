@@ -6,10 +6,10 @@ from functools import partial
 from molecule.cli.client.polling import poll_until
 from molecule.model.errors import StepError
 from tests.cluster.polling import retry_until_success
-from tests.connectors import programs
 from tests.connectors.as2.identities import make_identity
 from tests.connectors.as2.stations import station, url_of
 from tests.connectors.edi.test_edi_schemas import ORDER, orders
+from tests.ports import free_ports
 
 ENVIRONMENT = "partners"
 PROCESSES = {
@@ -51,7 +51,7 @@ def files(port, urls, trigger):
 
 
 async def test_each_partner_gets_its_own_replies_although_others_are_misconfigured(cluster):
-    port, closed = programs.free_ports(2)
+    port, closed = free_ports(2)
     secrets = {name: make_identity(name.upper()).certificate for name in ("acme", "bolt")}
     secrets |= {"shop": make_identity("SHOP").pem, "idle": secrets["acme"], "bad": "not a PEM file"}
     for name, value in secrets.items():

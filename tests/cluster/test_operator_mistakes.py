@@ -10,9 +10,9 @@ import sys
 import pytest
 import yaml
 
-from molecule.cli.local import cluster_folder
 from tests.cluster.cluster import Cluster
 from tests.cluster.polling import retry_until_success, wait_for
+from tests.ports import free_ports
 
 HEAD = "molecule: 1\nprocess: "
 LOG = "steps: [{id: note, type: log, message: ran}]\n"
@@ -58,7 +58,7 @@ async def assert_copy_is_shut_out(cluster, node):
     shutil.copytree(original.folder, copy)
     cluster.thaw(node)
     settings = yaml.safe_load(original.config.read_text())
-    rpc, http = (f"127.0.0.1:{port}" for port in cluster_folder.free_ports(2, first=None))
+    rpc, http = (f"127.0.0.1:{port}" for port in free_ports(2))
     settings |= {"rpc_listen": rpc, "http": http}
     write(copy, {"config.yaml": yaml.safe_dump(settings)})
 

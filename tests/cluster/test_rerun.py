@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from molecule.cli.client.polling import poll_until
-from molecule.cli.local import cluster_folder
 from tests.cluster.cluster import Cluster
+from tests.ports import free_port
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -34,7 +34,7 @@ steps:
 
 
 async def deploy(cluster: Cluster, folder: Path, expression: str, *, trigger: str = "on") -> None:
-    closed_port = cluster_folder.free_ports(1, first=None)[0]
+    closed_port = free_port()
     environment = {
         "environment": ENVIRONMENT,
         "connections": {

@@ -16,10 +16,11 @@ import pytest_asyncio
 import yaml
 
 from molecule.cli.client.polling import poll_until
-from molecule.cli.local import cluster_folder, node_processes
+from molecule.cli.local import node_processes
 from molecule.cli.local.cluster_folder import LocalNode
 from molecule.rpc.pki import certificates
 from tests.cluster.cluster import NODES, Cluster
+from tests.ports import free_ports
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
@@ -128,7 +129,7 @@ async def test_a_second_node_with_the_same_identity_and_another_folder_is_refuse
     cluster: Cluster, tmp_path: Path
 ) -> None:
     first = cluster.place(await cluster.follower())
-    ports = cluster_folder.free_ports(2, first=None)
+    ports = free_ports(2)
     double = with_settings(
         first,
         tmp_path,

@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from tests.connectors.programs import free_port
+from tests.ports import free_port
 from tests.tidy.source import ROOT
 
 PAGE: Final = ROOT / "docs" / "tutorial.md"

@@ -21,6 +21,7 @@ import pytest
 from molecule.cli.client.polling import poll_until
 from tests.connectors import programs as servers
 from tests.connectors.programs import require_account
+from tests.ports import free_port
 
 PASSWORD = "a-test-only-word"
 _NEWEST = Path(__file__).parents[2] / ".servers/postgresql/bin"
@@ -150,7 +151,7 @@ async def running(
     )
     output, _ = await initdb.communicate()
     assert initdb.returncode == 0, output.decode()
-    server = Server(folder, servers.free_port(), programs, wal_level=wal_level, options=options)
+    server = Server(folder, free_port(), programs, wal_level=wal_level, options=options)
     try:
         await server.start()
         yield server
@@ -174,7 +175,7 @@ async def standby_of(primary: Server) -> AsyncIterator[Server]:
     )
     assert await copy.wait() == 0
     options = ("hot_standby_feedback=on",)
-    standby = Server(folder, servers.free_port(), primary.programs, None, "logical", options)
+    standby = Server(folder, free_port(), primary.programs, None, "logical", options)
     try:
         await standby.start()
         yield standby

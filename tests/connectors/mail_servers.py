@@ -22,6 +22,7 @@ from imapclient import IMAPClient
 from tests.connectors import certificates, programs
 from tests.connectors.certificates import CertificateFiles
 from tests.connectors.programs import Program
+from tests.ports import free_port
 
 USER, PASSWORD = "shop@example.com", "a-test-only-word"
 
@@ -82,7 +83,7 @@ def an_smtp_server(folder: Path, *, wrapped: bool = False) -> Iterator[SmtpServe
     files = certificates.create_files(folder)
     trust = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     trust.load_cert_chain(files.certificate, files.key)
-    post = SmtpServer(files, programs.free_port())
+    post = SmtpServer(files, free_port())
     tls: dict[str, Any] = {"ssl_context": trust} if wrapped else {"tls_context": trust}
     controller = Controller(
         post,

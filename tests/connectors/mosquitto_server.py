@@ -16,6 +16,7 @@ import pytest
 from molecule.cli.client.polling import poll_until
 from tests.connectors import programs
 from tests.connectors.rabbitmq_server import write_certificates
+from tests.ports import free_ports
 
 PASSWORD = "a-test-only-word"
 _PROGRAM = shutil.which("mosquitto", path="/usr/sbin:/usr/local/sbin:/usr/bin:/usr/local/bin")
@@ -76,7 +77,7 @@ async def running() -> AsyncIterator[Server]:
     if _PROGRAM is None:
         pytest.skip("Mosquitto is not installed (Debian: mosquitto)")
     folder = Path(tempfile.mkdtemp(prefix="molecule-mosquitto-"))
-    port, tls_port = programs.free_ports(2)
+    port, tls_port = free_ports(2)
     server = Server(folder, port, tls_port)
     write_certificates(folder)
     made = await asyncio.create_subprocess_exec(

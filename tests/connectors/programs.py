@@ -14,7 +14,7 @@ import psutil
 import pytest
 
 from molecule.cli.client.polling import poll_until
-from molecule.cli.local import cluster_folder
+from tests.ports import free_port
 
 DIE_WITH_PARENT: Final = ("setpriv", "--pdeathsig", "KILL") if shutil.which("setpriv") else ()
 """A command prefix that makes the kernel kill the server when the test process dies."""
@@ -135,14 +135,3 @@ def require_account(name: str, package: str) -> None:
 def path_of(name: str) -> str | None:
     """Return the path of a program, or None if it is not installed."""
     return shutil.which(name) or shutil.which(name, path="/usr/sbin")
-
-
-def free_port() -> int:
-    """Return a free port that the kernel will not hand out while the server is down."""
-    (port,) = free_ports(1)
-    return port
-
-
-def free_ports(count: int) -> list[int]:
-    """Return distinct free ports. Separate calls of `free_port` could return the same one."""
-    return cluster_folder.free_ports(count, first=None)

@@ -20,6 +20,7 @@ import pytest
 from molecule.cli.client.polling import poll_until
 from molecule.rpc.pki import certificates
 from tests.connectors import programs
+from tests.ports import free_ports
 from tests.tidy.source import ROOT
 
 PASSWORD = "a-test-only-word"
@@ -48,7 +49,7 @@ class Server:
 
     async def start(self) -> None:
         """Start the server and wait until it responds."""
-        mapper_port, own_port = programs.free_ports(2)
+        mapper_port, own_port = free_ports(2)
         path = os.pathsep.join((str(_CONDA_PREFIX / "bin"), os.environ["PATH"]))
         self.environment = {
             "PATH": path,
@@ -115,7 +116,7 @@ async def running() -> AsyncIterator[Server]:
     if not _PROGRAM.exists():
         pytest.skip("RabbitMQ is not installed (conda-forge or Debian: rabbitmq-server)")
     folder = Path(tempfile.mkdtemp(prefix="molecule-rabbitmq-"))
-    port, tls_port = programs.free_ports(2)
+    port, tls_port = free_ports(2)
     server = Server(folder, port, tls_port)
     write_certificates(folder)
     settings = {

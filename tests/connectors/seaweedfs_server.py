@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from tests.connectors.programs import Program, free_ports
+from tests.connectors.programs import Program
+from tests.ports import free_ports
 
 if TYPE_CHECKING:
     from obstore.store import S3Store

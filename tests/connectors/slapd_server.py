@@ -6,6 +6,7 @@ from contextlib import asynccontextmanager
 from molecule.model.settings.ldap_settings import LdapSettings
 from tests.connectors import programs
 from tests.connectors.rabbitmq_server import write_certificates
+from tests.ports import free_ports
 
 PASSWORD = "directory pässword"
 BASE = "dc=example,dc=test"
@@ -63,7 +64,7 @@ async def running():
         (folder / "password").write_text(f"{PASSWORD}\n", "utf-8")
         load = (programs.path_of("slapd"), "-T", "add", "-f", "slapd.conf")
         subprocess.run(load, input=("\n\n".join(_ENTRIES) + "\n").encode(), cwd=folder, check=True)
-        tls_port = next(other for other in programs.free_ports(2) if other != port)
+        tls_port = next(other for other in free_ports(2) if other != port)
         urls.extend([f"ldaps://127.0.0.1:{tls_port}", f"ldap://127.0.0.1:{port}"])
         return "-f", "slapd.conf", "-d", "none", "-h", " ".join(urls)
 

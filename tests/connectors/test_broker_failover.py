@@ -9,7 +9,7 @@ from molecule.model.errors import InvalidConfig, StepError
 from molecule.sdk.testing import make_client
 from tests.connectors.amqp1.clients import connected, publish
 from tests.connectors.amqp1.fake_broker import fake_broker
-from tests.connectors.programs import free_port, free_ports
+from tests.ports import free_port, free_ports
 
 
 async def test_a_message_goes_to_the_standby():

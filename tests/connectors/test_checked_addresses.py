@@ -14,8 +14,8 @@ from molecule.connectors.support.outbound_guard import OutboundGuard
 from molecule.model.errors import StepError
 from molecule.model.settings.outbound_list import OutboundList
 from tests.connectors import certificates, file_servers, mail_servers, redis_server
-from tests.connectors.programs import free_port
 from tests.connectors.test_outbound_guard import connection
+from tests.ports import free_port
 
 pytestmark = pytest.mark.server
 

@@ -16,11 +16,11 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from molecule.cli.local import cluster_folder
 from molecule.connectors.support.unreachable import unreachable
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from tests.components.builders import a_client, performed
+from tests.ports import free_port
 
 SECRETS = {"env:KEY": "hunter2-hunter2", "env:BAD": "hunter2-hunter2"}
 
@@ -83,7 +83,7 @@ async def test_a_service_says_that_it_is_not_ready_or_does_not_know_the_credenti
 
 
 async def test_each_reason_not_to_reach_a_service_is_told_apart() -> None:
-    (port,) = cluster_folder.free_ports(1, first=None)
+    port = free_port()
     for host in ("127.0.0.1", "localhost"):
         code, result = await refusal("http", f'{{base_url: "http://{host}:{port}"}}')
         assert (code, f"{host}:{port}" in result) == ("refused", True)

@@ -19,9 +19,9 @@ import yaml
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-from molecule.cli.local import cluster_folder
 from molecule.rpc.pki import certificates
 from tests.helm.chart import program
+from tests.ports import free_ports
 
 WITHIN_S: Final = 300.0
 _PAUSE_S: Final = 0.1
@@ -160,7 +160,7 @@ class Kubernetes:
 @contextmanager
 def running(folder: Path, environ: Mapping[str, str]) -> Iterator[Kubernetes]:
     """Run etcd, the API server and the controller manager."""
-    port, etcd, etcd_peers, manager = cluster_folder.free_ports(4, first=None)
+    port, etcd, etcd_peers, manager = free_ports(4)
     kubernetes = Kubernetes(folder, port)
     kubernetes.write()
     processes = []

@@ -21,9 +21,10 @@ from typing import Any, Final
 import httpx2
 
 from molecule.cli.install import kubernetes_secrets
-from molecule.cli.local import cluster_folder, node_processes
+from molecule.cli.local import node_processes
 from molecule.cli.local.node_processes import ProcessIdentity
 from tests.helm.chart import Manifest, one
+from tests.ports import free_ports
 from tests.tidy.source import ROOT
 
 _OURS: Final = re.compile(r"/(etc|run|var/lib)/molecule")
@@ -63,7 +64,7 @@ class Pods:
         name = voters["metadata"]["name"]
         count = voters["spec"]["replicas"]
         # Request all ports at once, because separate calls could return the same one.
-        found = iter(cluster_folder.free_ports(count * len(_PORTS) + 1, first=None))
+        found = iter(free_ports(count * len(_PORTS) + 1))
         pods.health_address = f"127.0.0.1:{next(found)}"
         for ordinal in range(count):
             pods.ports[f"{name}-{ordinal}"] = {port: next(found) for port in _PORTS.values()}

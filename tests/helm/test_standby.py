@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 import yaml
 
-from molecule.cli.local import cluster_folder
 from tests.helm.chart import render
 from tests.helm.pods import Pod, Pods
 from tests.helm.test_pods import ready
+from tests.ports import free_ports
 from tests.tidy.source import ROOT
 
 pytestmark = [pytest.mark.server, pytest.mark.cluster]
@@ -25,7 +25,7 @@ def single_pods(folder: Path) -> tuple[Pod, Pod]:
         values["voters"]["replicas"] = values["standby"]["remote"]["replicas"] = 1
         values["settings"] = {"timing_profile": "relaxed"}
     first = Pods.of(folder, render(primary))
-    ports = iter(cluster_folder.free_ports(4, first=None))
+    ports = iter(free_ports(4))
     for name in ("molecule-0", "molecule-dc2-0"):
         first.ports[name] = {7400: next(ports), 7443: next(ports)}
     second = replace(first, manifests=render(standby, release="molecule-dc2"), state={})

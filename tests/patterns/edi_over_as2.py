@@ -12,9 +12,9 @@ from typing import Any, Final
 from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import Cluster
 from tests.cluster.polling import retry_until_success
-from tests.connectors import programs
 from tests.connectors.as2.identities import make_identity
 from tests.patterns import folders
+from tests.ports import free_port
 
 PATTERN: Final = "edi-over-as2"
 SERVERS: Final = ()
@@ -59,7 +59,7 @@ async def external_systems() -> AsyncIterator[Companies]:
             (folder / f"{side}.crt").write_text(identity.certificate)
         with closing(sqlite3.connect(folder / "books.db")) as database:
             database.executescript(folders.text(PATTERN, "databases/books.sql"))
-        yield Companies(folder, {side: programs.free_port() for side in _SIDES})
+        yield Companies(folder, {side: free_port() for side in _SIDES})
 
 
 async def _place(cluster: Cluster, number: str) -> None:

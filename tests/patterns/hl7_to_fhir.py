@@ -13,8 +13,9 @@ from hl7.mllp import open_hl7_connection
 
 from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import Cluster
-from tests.connectors import medplum_server, programs
+from tests.connectors import medplum_server
 from tests.patterns import folders
+from tests.ports import free_port
 
 PATTERN: Final = "hl7-to-fhir"
 SERVERS: Final = ("medplum",)
@@ -80,7 +81,7 @@ def _admission(number: int) -> hl7.Message:
 async def external_systems() -> AsyncIterator[Hospital]:
     """Start an empty FHIR server."""
     async with medplum_server.running("fhir") as server:
-        yield Hospital(f"http://127.0.0.1:{server.port}/fhir", programs.free_port())
+        yield Hospital(f"http://127.0.0.1:{server.port}/fhir", free_port())
 
 
 async def _listening_node(cluster: Cluster) -> str:

@@ -15,6 +15,7 @@ from molecule.cli.client.polling import poll_until
 from tests.cluster.cluster import Cluster
 from tests.connectors import programs
 from tests.patterns import folders, tryton
+from tests.ports import free_port
 from tests.tidy.source import ROOT
 
 PATTERN: Final = "order-to-invoice"
@@ -78,14 +79,14 @@ async def external_systems() -> AsyncIterator[Companies]:
         erp = await stack.enter_async_context(tryton.running(folder))
         await erp.set_up("MOCKEDI", list(_PRICES))
         (folder / "key").write_text(erp.key)
-        port, program = programs.free_port(), str(ROOT / ".servers/mock-edi/bin/mock-edi")
+        port, program = free_port(), str(ROOT / ".servers/mock-edi/bin/mock-edi")
         command = [program, "--host", "127.0.0.1", "--port", str(port), "--deliver-to", "127.0.0.1"]
         buyer = programs.Program(command, folder, port, programs.accepts)
         stack.push_async_callback(buyer.kill)
         await buyer.start()
         session = await stack.enter_async_context(aiohttp.ClientSession())
         url = f"http://127.0.0.1:{port}"
-        companies = Companies(erp, session, url, programs.free_port(), folder / "key")
+        companies = Companies(erp, session, url, free_port(), folder / "key")
         address = {"as2_url": f"http://127.0.0.1:{companies.port}/"}
         await companies.buyer(f"partners/{_SUPPLIER}", address, "PATCH")
         yield companies

@@ -13,6 +13,7 @@ import aiohttp
 from aiohttp import web
 
 from tests.connectors import programs
+from tests.ports import free_port
 from tests.tidy.source import ROOT
 
 Handler = Callable[[web.BaseRequest], Awaitable[web.Response]]
@@ -86,7 +87,7 @@ async def _create_instance(folder: Path) -> list[str]:
 async def running(folder: Path) -> AsyncIterator[Redmine]:
     """Run a Redmine without projects, whose issues have the custom field `ERP number`."""
     command = await _create_instance(folder)
-    port, key = programs.free_port(), secrets.token_hex(20)
+    port, key = free_port(), secrets.token_hex(20)
     server = programs.Program([*command, str(port), key], folder, port, programs.accepts)
     async with AsyncExitStack() as stack:
         stack.push_async_callback(server.kill)

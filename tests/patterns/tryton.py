@@ -14,6 +14,7 @@ from typing import Any, Final
 import aiohttp
 
 from tests.connectors import programs
+from tests.ports import free_port
 from tests.tidy.source import ROOT
 
 _HOME: Final = ROOT / ".servers" / "trytond-sale"
@@ -146,7 +147,7 @@ async def _create_database(folder: Path, configuration: Path) -> None:
 @asynccontextmanager
 async def running(folder: Path) -> AsyncIterator[Tryton]:
     """Run a server with an empty database in the folder."""
-    port, configuration = programs.free_port(), folder / "trytond.conf"
+    port, configuration = free_port(), folder / "trytond.conf"
     configuration.write_text(
         f"[database]\nuri = sqlite://\npath = {folder}\n[web]\nlisten = 127.0.0.1:{port}\n"
     )

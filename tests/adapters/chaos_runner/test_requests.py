@@ -12,7 +12,8 @@ from chaos.runner.requests import record_request
 from molecule.chaos.history.header import Bounds, Header
 from molecule.chaos.history.recorder import HistoryRecorder
 from molecule.chaos.history.records import Answered, Outcome, Submit
-from molecule.cli.local.cluster_folder import HOST, free_ports
+from molecule.cli.local.cluster_folder import HOST
+from tests.ports import free_port
 
 ASK = Submit(process="p", idempotency_key="k", digest="d")
 
@@ -74,7 +75,7 @@ async def test_only_a_definite_refusal_says_that_nothing_happened(
 
 
 async def test_a_request_to_a_closed_port_is_recorded_as_refused() -> None:
-    answered = await asked(HistoryRecorder(), f"http://{HOST}:{free_ports(1, first=None)[0]}/")
+    answered = await asked(HistoryRecorder(), f"http://{HOST}:{free_port()}/")
 
     assert (answered.outcome, answered.code) == (Outcome.REFUSED, "ConnectError")
 

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from chaos.runner import tls_probes
-from molecule.cli.local import cluster_folder
 from molecule.cli.local.cluster_folder import HOST
 from molecule.rpc.pki import certificates
+from tests.ports import free_port
 
 AUTHORITY = certificates.create_authority("local")
 
@@ -71,7 +71,7 @@ async def test_a_port_lets_in_only_whose_certificate_is_good(
 
 
 async def test_probes_of_a_closed_port_return_no_result(tmp_path: Path) -> None:
-    address = f"{HOST}:{cluster_folder.free_ports(1, first=None)[0]}"
+    address = f"{HOST}:{free_port()}"
 
     assert await tls_probes.presented_certificate(address) is None
     assert await tls_probes.verification_error(address, trust()) is None

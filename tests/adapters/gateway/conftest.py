@@ -11,10 +11,10 @@ import pytest
 
 from molecule.api import server as api_server
 from molecule.api.application import build
-from molecule.cli.local import cluster_folder
 from molecule.config import Limits, TlsFiles
 from molecule.rpc.pki import certificates
 from tests.fakes.gateway_service import TOKEN, FakeGatewayService
+from tests.ports import free_ports
 
 
 @dataclass(frozen=True)
@@ -83,5 +83,4 @@ async def http(port: int, authority: Authority) -> AsyncIterator[httpx2.AsyncCli
 
 @pytest.fixture
 def free_port() -> int:
-    (port,) = cluster_folder.free_ports(1, first=None)
-    return port
+    return free_ports(1)[0]

@@ -7,7 +7,6 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from molecule.cli.local import cluster_folder
 from molecule.config import Limits
 from molecule.config import Timing as LinkTiming
 from molecule.model.errors import MoleculeError
@@ -22,6 +21,7 @@ from molecule.rpc.raft_link import RaftLinks
 from molecule.rpc.server import PeerServer
 from tests.adapters.raft.cluster import Recorder, until
 from tests.adapters.rpc.cluster_of_two import live
+from tests.ports import free_ports
 
 SMALL = RaftLimits(
     entry_bytes_max=16_384,
@@ -156,7 +156,7 @@ class Site:
 
     def __init__(self, path: Path, names: tuple[str, ...], founders: tuple[str, ...]) -> None:
         self.path, self.founders = path, founders
-        ports = cluster_folder.free_ports(len(names), first=None)
+        ports = free_ports(len(names))
         self.addresses = {
             name: f"127.0.0.1:{port}" for name, port in zip(names, ports, strict=True)
         }

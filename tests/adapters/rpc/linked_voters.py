@@ -6,7 +6,6 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from typing import Any
 
-from molecule.cli.local import cluster_folder
 from molecule.config import Limits, Timing
 from molecule.raft.model.configuration import Configuration, decode_with_index
 from molecule.rpc.peer_channels import PeerChannels
@@ -14,6 +13,7 @@ from molecule.rpc.raft_link import RaftLinks
 from molecule.rpc.server import PeerServer
 from molecule.wire.v1 import peer_link_pb2
 from tests.adapters.rpc.cluster_of_two import live
+from tests.ports import free_ports
 
 WAIT_S = 60
 
@@ -79,8 +79,8 @@ class Voter:
     run: asyncio.Task[None] | None = None
 
 
-def free_ports() -> dict[str, int]:
-    return dict(zip(("n1", "n2", "n3"), cluster_folder.free_ports(3, first=None), strict=True))
+def voter_ports() -> dict[str, int]:
+    return dict(zip(("n1", "n2", "n3"), free_ports(3), strict=True))
 
 
 class World:
@@ -89,7 +89,7 @@ class World:
     def __init__(self, limits: Limits, silence_ms: int) -> None:
         self.limits = limits
         self.timing = Timing(link_ping_ms=50, link_silence_ms=silence_ms, link_redial_max_ms=50)
-        self.addresses = {name: f"127.0.0.1:{port}" for name, port in free_ports().items()}
+        self.addresses = {name: f"127.0.0.1:{port}" for name, port in voter_ports().items()}
         self.voters: dict[str, Voter] = {}
 
     async def start(self, name: str, *, peers: tuple[str, ...] = ("n1", "n2", "n3")) -> Voter:

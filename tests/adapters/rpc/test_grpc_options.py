@@ -6,9 +6,9 @@ from typing import Any
 
 import grpc
 
-from molecule.cli.local import cluster_folder
 from molecule.config import Limits
 from molecule.rpc import grpc_options
+from tests.ports import free_port
 
 _DEFAULT_RESOLUTION_INTERVAL_S = 30
 
@@ -30,7 +30,7 @@ class NameServer(asyncio.DatagramProtocol):
 
 
 async def test_a_channel_resolves_the_name_again_when_its_peer_moves() -> None:
-    (port,) = cluster_folder.free_ports(1, first=None)
+    port = free_port()
     transport, names = await asyncio.get_running_loop().create_datagram_endpoint(
         NameServer, local_addr=("127.0.0.1", 0)
     )

@@ -6,7 +6,8 @@ from contextlib import asynccontextmanager
 import httpx2
 import pytest
 
-from tests.connectors.programs import Program, free_ports
+from tests.connectors.programs import Program
+from tests.ports import free_ports
 
 ROOT_TOKEN = "root-for-tests"
 POLICY = """

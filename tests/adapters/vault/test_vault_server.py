@@ -14,7 +14,7 @@ from molecule.vault.kv_secrets import KvSecrets
 from molecule.vault.vault_client import VaultClient
 from molecule.worker.security.credential_store import Credentials
 from tests.adapters.vault.server import ROOT_TOKEN, running_vault
-from tests.connectors.programs import free_ports
+from tests.ports import free_ports
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 

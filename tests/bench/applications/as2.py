@@ -10,9 +10,9 @@ from molecule.cli.client.polling import poll_until
 from tests.bench import machine
 from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.figures import Figures, Goal, Scale
-from tests.connectors import programs
 from tests.connectors.as2 import repository
 from tests.connectors.as2.repository import ENVIRONMENT
+from tests.ports import free_ports
 
 MEMORY: Final = Goal("as2", "100 MB over AS2, peak memory of any process", "MB", 500)
 SECONDS: Final = Goal("as2", "100 MB over AS2, from file to file", "s")
@@ -24,7 +24,7 @@ async def measure(site: BenchCluster, figures: Figures, _scale: Scale) -> None:
     await asyncio.to_thread(source.write_bytes, os.urandom(100 * 1024 * 1024))
     for name, value in repository.credentials().items():
         await site.send("PUT", node, f"/credentials/{ENVIRONMENT}/{name}", {"value": value})
-    ports = dict(zip(("shop", "peer"), programs.free_ports(2), strict=True))
+    ports = dict(zip(("shop", "peer"), free_ports(2), strict=True))
     files = repository.files(site.folder, ports, compress=True)
     await site.post(node, "/apply", {"files": files}, environment=ENVIRONMENT)
 

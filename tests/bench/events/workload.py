@@ -15,7 +15,8 @@ from tests.bench.events.driver import CUSTOMERS, Contender, Cost, Driver
 from tests.bench.events.systems import SHAPE, Systems, consumer, upsert
 from tests.bench.figures import Figures, Goal, Scale
 from tests.bench.peer import installer
-from tests.connectors import certificates, programs
+from tests.connectors import certificates
+from tests.ports import free_port
 from tests.tidy.source import ROOT
 
 NAME: Final = "events"
@@ -79,7 +80,7 @@ def _start_scripts(stack, outside: Systems, folder: Path) -> dict[str, Contender
     if not bridge_python.exists():
         installer.run(sys.executable, "-m", "venv", _BRIDGE)
     installer.run(bridge_python, "-m", "pip", "install", "mq-bridge~=1.2.0")
-    tls, port = certificates.create_files(folder), programs.free_port()
+    tls, port = certificates.create_files(folder), free_port()
     listener = json.dumps([port, str(tls.certificate), str(tls.key)])
     contenders = {}
     for name in ("script", "script_batched", "script_http", "script_web", "bridge"):

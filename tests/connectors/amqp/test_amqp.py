@@ -22,8 +22,9 @@ from tests.connectors import rabbitmq_server, tcp_proxy
 from tests.connectors.amqp1 import clients as amqp1
 from tests.connectors.broker_conformance import WRONG_PASSWORD, BrokerConformance
 from tests.connectors.consuming import a_trigger, run_until_crash, running_trigger
-from tests.connectors.programs import WITHIN_S, free_port
+from tests.connectors.programs import WITHIN_S
 from tests.connectors.rabbitmq_server import PASSWORD, Server
+from tests.ports import free_port
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 

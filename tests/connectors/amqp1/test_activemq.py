@@ -19,6 +19,7 @@ from tests.components.trigger_fakes import Cluster
 from tests.connectors import programs
 from tests.connectors.amqp1.clients import PASSWORD, connected, facts, failure, publish, trigger
 from tests.connectors.consuming import run_until_crash, running_trigger
+from tests.ports import free_port
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
@@ -39,7 +40,7 @@ class Broker:
 async def broker(tmp_path_factory):
     if not (class_path := os.environ.get("MOLECULE_TEST_ACTIVEMQ")):
         pytest.skip("no ActiveMQ with AMQP is configured (MOLECULE_TEST_ACTIVEMQ)")
-    port = programs.free_port()
+    port = free_port()
     process = await asyncio.create_subprocess_exec(
         *("java", "-XX:TieredStopAtLevel=1", "-Dfile.encoding=UTF-8", "-cp", class_path),
         # Otherwise ActiveMQ briefly listens on all interfaces, to derive unique IDs.

@@ -10,6 +10,7 @@ import pytest
 from molecule.cli.client.polling import poll_until
 from tests.connectors import programs
 from tests.connectors.as2.identities import make_identity
+from tests.ports import free_port
 
 _SERVERS = Path(__file__).parents[3] / ".servers"
 _PYTHON = _SERVERS / "pyas2lib" / "bin" / "python"
@@ -44,7 +45,7 @@ async def running(folder):
         pytest.skip("pyas2lib is not installed (./dev servers pyas2lib openssl)")
     (folder / "own.pem").write_text(make_identity("PEER").pem)
     (folder / "partner.pem").write_text(make_identity("SHOP").certificate)
-    port, script = programs.free_port(), Path(__file__).with_name("pyas2lib_program.py")
+    port, script = free_port(), Path(__file__).with_name("pyas2lib_program.py")
     command = [str(each) for each in (_PYTHON, "-I", script, port, folder, OPENSSL / "lib")]
     program = programs.Program(command, folder, port, programs.accepts)
     try:

@@ -11,8 +11,8 @@ from aiohttp import web
 from molecule.component.paging import perform_all
 from molecule.sdk import SubmissionRefused, testing
 from molecule.sdk.listeners import shared_group
-from tests.connectors import programs
 from tests.connectors.as2.identities import make_identity
+from tests.ports import free_port, free_ports
 
 OPEN = {"require_signature": False, "require_encryption": False}
 BINARY = b"\nISA*00~\nGS\r\n--\r\0\xff\r"
@@ -75,7 +75,7 @@ def url_of(port):
 async def station(
     name="SHOP", *, port=0, own="", trusted="", cluster=None, process="p", secrets=(), **settings
 ):
-    other, port = "PEER" if name == "SHOP" else "SHOP", port or programs.free_port()
+    other, port = "PEER" if name == "SHOP" else "SHOP", port or free_port()
     secrets = {
         "env:OWN": own or make_identity(name).pem,
         "env:OTHER": trusted or make_identity(other).certificate,
@@ -104,7 +104,7 @@ async def station(
 @asynccontextmanager
 async def pair(shop=(), *, is_async=False, **peer):
     """Yield SHOP and PEER, which know each other's URLs."""
-    first, second = programs.free_ports(2)
+    first, second = free_ports(2)
     peer |= {"receipt_url": url_of(second)} if is_async else {}
     async with (
         station(port=first, **{"base_url": url_of(second), **dict(shop)}) as receiver,
@@ -116,7 +116,7 @@ async def pair(shop=(), *, is_async=False, **peer):
 @asynccontextmanager
 async def recording(respond=None, port=0):
     """Yield the URL of a server, and a list of the headers and bodies that it receives."""
-    requests, port = [], port or programs.free_port()
+    requests, port = [], port or free_port()
 
     async def handle(request):
         requests.append((dict(request.headers), await request.read()))

@@ -16,9 +16,10 @@ from molecule.sdk_connectors.as2 import _mime, _outbox, _receipts, _smime
 from molecule.sdk_connectors.as2._blobs import CHUNK_BYTES, Blob
 from molecule.sdk_connectors.as2._keys import Keys
 from molecule.sdk_connectors.as2._refusals import Refusal
-from tests.connectors import certificates, programs
+from tests.connectors import certificates
 from tests.connectors.as2.identities import make_identity
 from tests.connectors.as2.stations import BINARY, OPEN, captured, pair, recording, station, url_of
+from tests.ports import free_port
 
 
 async def until(condition):
@@ -144,7 +145,7 @@ async def test_receipts_go_only_to_configured_servers():
 
 
 async def test_a_receipt_may_go_to_the_next_port_without_the_password():
-    (headers, body), port = await captured(), programs.free_port()
+    (headers, body), port = await captured(), free_port()
     login = {"auth": {"type": "basic", "user": "shop"}, "credential": "env:P"}
     async with (
         recording(port=port) as (url, delivered),
@@ -339,7 +340,7 @@ def test_unusable_keys_name_their_setting():
 
 
 async def test_https_and_the_connection_test(tmp_path):
-    files, port = certificates.create_files(tmp_path), programs.free_port()
+    files, port = certificates.create_files(tmp_path), free_port()
     secrets = {"env:TLS": files.certificate.read_text() + files.key.read_text()}
     url = url_of(port).replace("http:", "https:")
     async with (

@@ -10,10 +10,10 @@ import pytest
 import pytest_asyncio
 
 from molecule.sdk import StepError
-from tests.connectors import programs
 from tests.connectors.as2 import pyas2lib_peer
 from tests.connectors.as2.identities import make_identity
 from tests.connectors.as2.stations import BINARY, OPEN, captured, station, url_of
+from tests.ports import free_port
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
@@ -30,7 +30,7 @@ async def peer(tmp_path_factory):
 @pytest.mark.parametrize("is_async", [False, True])
 @pytest.mark.parametrize(("sign", "encrypt", "compress"), LAYERS)
 async def test_pyas2lib_receives(peer, sign, encrypt, compress, is_async):
-    port = programs.free_port()
+    port = free_port()
     settings = {"sign": "sha256" if sign else "none", "encrypt": "aes256" if encrypt else "none"}
     settings |= {"receipt_url": url_of(port)} if is_async else {}
     async with station(

@@ -14,6 +14,7 @@ from tests.connectors.as2.stations import OPEN, station
 from tests.connectors.as2.test_exchange import until
 from tests.connectors.edi.test_edi import Shop, isa
 from tests.connectors.edi.test_edi_schemas import edifact_order, orders
+from tests.ports import free_port
 
 pytestmark = [pytest.mark.server, pytest.mark.slow]
 
@@ -105,7 +106,7 @@ async def test_an_imported_map_reads_rejects_and_writes_claims(tmp_path, monkeyp
 
 @pytest.fixture
 async def mock_edi(tmp_path):
-    port = programs.free_port()
+    port = free_port()
     command = [installed("mock-edi", "mock-edi"), "--port", str(port), "--deliver-to", "127.0.0.1"]
     program = programs.Program(command, tmp_path, port, programs.accepts)
     try:

@@ -14,7 +14,8 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.sdk.testing import make_client, run_operation
 from tests.connectors import certificates
-from tests.connectors.programs import free_port, running
+from tests.connectors.programs import running
+from tests.ports import free_port
 
 pytestmark = pytest.mark.server
 PASSWORD = "proxy-secret-1"

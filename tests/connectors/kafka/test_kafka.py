@@ -16,7 +16,7 @@ from molecule.model.errors import StaleToken, StepError
 from tests.components.builders import Fence, let_pass, performed
 from tests.connectors import certificates, kafka_cluster, tcp_proxy
 from tests.connectors.kafka_cluster import Cluster, opened
-from tests.connectors.programs import free_port
+from tests.ports import free_port
 
 pytestmark = [pytest.mark.xdist_group("kafka"), pytest.mark.asyncio(loop_scope="module")]
 

@@ -12,7 +12,8 @@ import pytest
 from molecule.connectors.object import azure_delete
 from molecule.connectors.object.connector import stat_object
 from molecule.sdk import testing
-from tests.connectors.programs import Program, accepts, free_port
+from tests.connectors.programs import Program, accepts
+from tests.ports import free_port
 
 pytestmark = pytest.mark.server
 

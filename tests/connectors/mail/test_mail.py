@@ -21,10 +21,11 @@ from molecule.model.errors import StaleToken, StepError
 from molecule.sdk import testing as kit
 from tests.components.builders import Fence, a_client, performed
 from tests.components.trigger_fakes import Cluster, Context
-from tests.connectors import mail_servers, programs
+from tests.connectors import mail_servers
 from tests.connectors.consuming import a_trigger, run_until_crash, running_trigger
 from tests.connectors.mail_servers import PASSWORD, ImapServer, SmtpServer
 from tests.connectors.tcp_proxy import proxy_to
+from tests.ports import free_port
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 
@@ -121,7 +122,7 @@ async def test_a_refused_recipient_or_message_is_delivered_to_no_recipient(
 async def test_a_wrong_certificate_fails_for_good(post: SmtpServer) -> None:
     error = await refusal(post.settings(ca=str(post.files.other_ca)))
     assert (error.error_class, error.error_code) == (PERMANENT, "certificate")
-    error = await refusal(post.settings(port=str(programs.free_port())))
+    error = await refusal(post.settings(port=str(free_port())))
     assert (error.error_class, error.error_code) == (DEFINITE, "unreachable")
 
 

@@ -16,7 +16,8 @@ from molecule.model.errors import StaleToken, StepError
 from molecule.model.settings.outbound_list import OutboundList
 from molecule.sdk import testing
 from molecule.worker.node_client.kernel_lease import Fenced
-from tests.connectors import certificates, medplum_server, programs
+from tests.connectors import certificates, medplum_server
+from tests.ports import free_port
 
 SEND = "{type: mllp.send, connection: lab}"
 
@@ -55,7 +56,7 @@ async def opened(secrets=None, **settings):
 
 @asynccontextmanager
 async def listening(fields="", cluster=None, **settings):
-    port = programs.free_port()
+    port = free_port()
     client = await opened(listen=f"127.0.0.1:{port}", **settings)
     context = Context(cluster or testing.FakeCluster(), client)
     context.port, context.started, context.polls = port, asyncio.Event(), asyncio.Queue()

@@ -23,7 +23,7 @@ from tests.connectors import mosquitto_server, tcp_proxy
 from tests.connectors.broker_conformance import WRONG_PASSWORD, BrokerConformance
 from tests.connectors.consuming import a_trigger, run_until_crash, running_trigger
 from tests.connectors.mosquitto_server import PASSWORD, Server
-from tests.connectors.programs import free_port
+from tests.ports import free_port
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 

@@ -14,7 +14,8 @@ from molecule.model.errors import StaleToken, StepError
 from tests.components.builders import Fence, a_client, performed
 from tests.connectors import nats_server, tcp_proxy
 from tests.connectors.nats_server import PASSWORD, settings, streams
-from tests.connectors.programs import Program, free_port
+from tests.connectors.programs import Program
+from tests.ports import free_port
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 

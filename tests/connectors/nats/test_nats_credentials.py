@@ -14,6 +14,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from molecule.model.errors import InvalidConfig, StepError
 from tests.components.builders import a_client
 from tests.connectors import programs
+from tests.ports import free_port
 
 OPERATOR, ACCOUNT, USER = 14 << 3, 0, 20 << 3
 
@@ -113,5 +114,5 @@ async def test_unusable_credentials_are_explained_but_not_shown(
     secret: str, more: dict[str, str], message: str
 ) -> None:
     with pytest.raises(InvalidConfig, match=message) as raised:
-        await log_in(programs.free_port(), secret, **more)
+        await log_in(free_port(), secret, **more)
     assert secret not in str(raised.value)

@@ -16,8 +16,9 @@ from tests.components.builders import Fence, a_client, performed
 from tests.components.trigger_fakes import Cluster
 from tests.connectors import certificates, redis_server, tcp_proxy
 from tests.connectors.consuming import a_trigger, running_trigger
-from tests.connectors.programs import Program, free_port
+from tests.connectors.programs import Program
 from tests.connectors.redis_server import PASSWORD, entries, execute, settings
+from tests.ports import free_port
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 

@@ -13,9 +13,10 @@ from tests.components.builders import performed
 from tests.components.trigger_fakes import Cluster
 from tests.connectors import programs, redis_server, tcp_proxy
 from tests.connectors.consuming import a_trigger, running_trigger
-from tests.connectors.programs import Program, free_port
+from tests.connectors.programs import Program
 from tests.connectors.redis.test_redis import ADD, ONCE, ROW, error_of, opened
 from tests.connectors.redis_server import PASSWORD, entries, execute
+from tests.ports import free_port
 
 pytestmark = pytest.mark.server
 

@@ -13,7 +13,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
 from tests.components.builders import a_client, performed
 from tests.connectors.file_servers import WORD, FileServer, openssh, vsftpd
-from tests.connectors.programs import free_port
+from tests.ports import free_port
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
 

@@ -14,7 +14,7 @@ from pymysqlreplication.constants import FIELD_TYPE
 
 from molecule.connectors.sql.cdc._binlog import events, server, values
 from molecule.connectors.sql.dialects.mysql import driver
-from tests.connectors.programs import free_port
+from tests.ports import free_port
 
 CALLERS = (events.library, events.row_event, aiomysql.connection, aiomysql.cursors)
 

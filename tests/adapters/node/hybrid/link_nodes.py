@@ -6,7 +6,7 @@ import socket
 from types import SimpleNamespace
 
 from molecule.access.policy import ADMIN
-from molecule.cli.local.cluster_folder import free_ports, new_master_key
+from molecule.cli.local.cluster_folder import new_master_key
 from molecule.config import Limits
 from molecule.model.hybrid.link_call_types import HUB, LinkMessage, LinkMethod
 from molecule.model.operations.declaration.base import ActionOperation
@@ -22,6 +22,7 @@ from molecule.node.hybrid.routing import CallRouter
 from molecule.node.operation_handlers import find_handlers
 from molecule.node.wiring import hybrid
 from molecule.vault.vault import Vault
+from tests.ports import free_port
 from tests.unit.node.hybrid.events.replicas import EventReplica
 
 
@@ -58,7 +59,7 @@ class LinkNode:
     def __init__(self, name, key_file, *, is_hub=False):
         if not key_file.exists():
             key_file.write_text(new_master_key())
-        hub = HubSettings(address=f"127.0.0.1:{free_ports(1, first=None)[0]}") if is_hub else None
+        hub = HubSettings(address=f"127.0.0.1:{free_port()}") if is_hub else None
         self.config = SimpleNamespace(
             id=name,
             cluster=name,

@@ -29,7 +29,8 @@ from molecule.node.hybrid.link.records import ACCEPTED_HELLOS, ONLY, UPLINK_DETA
 from molecule.node.hybrid.records import SITES
 from molecule.vault.vault import Vault
 from tests.adapters.node.hybrid.link_nodes import WHO, details, listening, until
-from tests.connectors.programs import free_port, running
+from tests.connectors.programs import running
+from tests.ports import free_port
 
 
 async def replace_certificate(hub, site, *, issued_days_ago):
