@@ -8,8 +8,10 @@ import argparse
 import os
 import shlex
 import shutil
+import stat
 import subprocess
 import sys
+import tempfile
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
@@ -42,6 +44,8 @@ class Conda:
     program: str
     folder: str = ""
     """A prefix of its own keeps the package off the tests' path, which includes `.servers/bin`."""
+    refuses_root: bool = False
+    """Root's tests run the program as another user, who must be able to read its prefix."""
 
     def is_installed(self, servers: Path) -> bool:
         is_on_path = not self.folder and shutil.which(self.program) is not None
@@ -55,11 +59,29 @@ class Conda:
                 f"{self.package} comes from conda-forge, which needs micromamba, mamba or conda. "
                 'Install micromamba with:\n  "${SHELL}" <(curl -L https://micro.mamba.pm/install.sh)'
             )
+        if self.refuses_root and os.geteuid() == 0:
+            prefix = _readable_by_others(prefix)
         # `create` refuses a folder that has other content, but `install` accepts this marker.
         (prefix / "conda-meta").mkdir(parents=True, exist_ok=True)
         (prefix / "conda-meta" / "history").touch()
         channel = ["--override-channels", "-c", "conda-forge"]
         _run([client, "install", "-y", "-q", "-p", str(prefix), *channel, self.package])
+
+
+def _readable_by_others(prefix: Path) -> Path:
+    """Return the prefix or, if it is in a private folder, a public one to which it then links.
+
+    Programs have their prefix compiled in, so they cannot be copied after the installation.
+    """
+    parents = prefix.parent.resolve().parents
+    if prefix.is_dir() or all(parent.stat().st_mode & stat.S_IXOTH for parent in parents):
+        return prefix.resolve()
+    public = Path(tempfile.mkdtemp(prefix=f"molecule-{prefix.name}-programs-"))
+    public.chmod(0o755)
+    prefix.parent.mkdir(exist_ok=True)
+    prefix.unlink(missing_ok=True)  # A link remains when the temporary folder has been emptied.
+    prefix.symlink_to(public)
+    return public
 
 
 @dataclass(frozen=True, slots=True)
@@ -201,7 +223,7 @@ SERVERS: Final[dict[str, Debian | Conda | Npm | Pypi | Singer | Wheel]] = {
     "pyx12": Pypi("pyx12", "4.0.0"),
     "gnupg-2.5": Conda("gnupg>=2.5", "gpg", "gnupg"),
     "mysql": Conda("mysql-server=9", "mysqld", "mysql"),
-    "postgresql-newest": Conda("postgresql>=17", "initdb", "postgresql"),
+    "postgresql-newest": Conda("postgresql>=17", "initdb", "postgresql", refuses_root=True),
     "rabbitmq": Conda("rabbitmq-server>=4", "rabbitmq-server", "rabbitmq"),
     "tap-jsonl": Singer("tap-jsonl", "tap-jsonl==0.3.1", "0.53.7"),
     "tap-postgres": Singer("tap-postgres", "meltanolabs-tap-postgres==0.10.0", "0.54.9"),

@@ -1,5 +1,6 @@
 """Missing servers are installed into `.servers`, or reported with the command to install them."""
 
+import shutil
 from pathlib import Path
 
 import pytest
@@ -63,3 +64,21 @@ def test_a_missing_conda_client_is_named(micromamba, tmp_path):
     with pytest.raises(InstallError, match="Install micromamba with:"):
         install_servers.install(["queue"], servers=tmp_path / "servers")
     assert not (tmp_path / "servers").exists()
+
+
+def test_a_server_that_refuses_root_is_installed_outside_a_private_checkout(
+    micromamba, tmp_path, monkeypatch
+):
+    private, public = tmp_path / "private", tmp_path / "public"
+    private.mkdir(mode=0o700)
+    public.mkdir()
+    monkeypatch.setattr(install_servers.os, "geteuid", lambda: 0)
+    monkeypatch.setattr(install_servers.tempfile, "tempdir", str(public))
+    queue, servers = Conda("queue=2", "queued", "queue", refuses_root=True), private / "servers"
+    for _ in range(2):
+        queue.install(servers)
+        prefix = (servers / "queue").resolve()
+        assert queue.is_installed(servers)
+        assert (prefix.parent, prefix.stat().st_mode & 0o777) == (public.resolve(), 0o755)
+        shutil.rmtree(prefix)
+        assert not queue.is_installed(servers)
