@@ -11,7 +11,6 @@ import json
 import os
 import signal
 import sys
-import tempfile
 import time
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
@@ -38,6 +37,7 @@ from tests.bench import (
     rates,
     regulated,
     replay,
+    scratch,
     servers,
     singer,
     standby,
@@ -262,8 +262,8 @@ async def measure(names: list[str], *, runs: int, scale: Scale, figures: Figures
                 await _measure_standalone(run, scale, figures)
                 continue
             if name in _SELF_CONTAINED:
-                with tempfile.TemporaryDirectory(prefix="molecule-bench-") as folder:
-                    await _SELF_CONTAINED[name](figures, scale, Path(folder))
+                with scratch.folder() as folder:
+                    await _SELF_CONTAINED[name](figures, scale, folder)
                 continue
             if name == growth.NAME:
                 _log(f"{name}, run {run} of {runs}, load average {machine.load_average()}")
@@ -274,17 +274,17 @@ async def measure(names: list[str], *, runs: int, scale: Scale, figures: Figures
                 continue
             _log(f"{name}, run {run} of {runs}, load average {machine.load_average()}")
             with (
-                tempfile.TemporaryDirectory(prefix="molecule-bench-") as folder,
+                scratch.folder() as folder,
                 mock.patch.dict(os.environ, workload.settings),
             ):
-                async with BenchCluster(Path(folder)) as site:
+                async with BenchCluster(folder) as site:
                     await _measure(site, workload, scale, figures)
 
 
 async def _measure_standalone(run: int, scale: Scale, figures: Figures) -> None:
     _log(f"{STANDALONE}, run {run}, load average {machine.load_average()}")
-    with tempfile.TemporaryDirectory(prefix="molecule-bench-") as folder:
-        await documents.measure(figures, scale, Path(folder), is_first=run == 1)
+    with scratch.folder() as folder:
+        await documents.measure(figures, scale, folder, is_first=run == 1)
 
 
 async def _measure(site: BenchCluster, workload: Workload, scale: Scale, figures: Figures) -> None:
@@ -573,7 +573,8 @@ def main() -> int:
     try:
         _run(sys.argv[1:])
     except (Disturbed, installer.InstallFailed) as error:
-        sys.stderr.write(f"benchmark failed: {error}\n")
+        lines = [f"benchmark failed: {error}", *getattr(error, "__notes__", ())]
+        sys.stderr.write("\n".join(lines) + "\n")
         return 1
     except KeyboardInterrupt:
         return 130

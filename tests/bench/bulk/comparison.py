@@ -3,16 +3,14 @@
 Invariant: a time counts only if the output has the correct row count and checksum.
 """
 
-import tempfile
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import dataclass
-from pathlib import Path
 from statistics import median
 from typing import Any, Final
 
 from molecule.cli.local.cluster_folder import Layout
-from tests.bench import machine
+from tests.bench import machine, scratch
 from tests.bench.bench_cluster import BenchCluster
 from tests.bench.bulk import testbed as testbeds
 from tests.bench.bulk.jobs import Job
@@ -57,8 +55,8 @@ class Comparison:
         """Measure everything, and yield after each pair so that the caller can save the results."""
         plan = self._plan
         async with AsyncExitStack() as stack:
-            folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="molecule-bench-"))
-            testbed = await stack.enter_async_context(testbeds.running(Path(folder)))
+            folder = stack.enter_context(scratch.folder())
+            testbed = await stack.enter_async_context(testbeds.running(folder))
             if plan.round_trip_ms:
                 testbed.port = stack.enter_context(link_to(testbed.port, plan.round_trip_ms)).port
             systems = await self._start_systems(stack, testbed)

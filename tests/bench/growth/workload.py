@@ -2,14 +2,12 @@
 
 import contextlib
 import secrets
-import tempfile
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
-from pathlib import Path
 from typing import Final
 
 from molecule.cli.local.cluster_folder import Layout
-from tests.bench import machine, processes
+from tests.bench import machine, processes, scratch
 from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.figures import Figures, Goal, Scale
 from tests.bench.peer.client import Call
@@ -96,6 +94,6 @@ async def _vary_worker_nodes(record: _Recorder) -> None:
 
 @contextlib.asynccontextmanager
 async def _cluster(layout: Layout) -> AsyncIterator[BenchCluster]:
-    with tempfile.TemporaryDirectory(prefix="molecule-bench-") as folder:
-        async with BenchCluster(Path(folder), layout) as site:
+    with scratch.folder() as folder:
+        async with BenchCluster(folder, layout) as site:
             yield site

@@ -5,7 +5,6 @@ Invariant: a run counts only if every target is correct and the execution needed
 
 import asyncio
 import json
-import tempfile
 import time
 from collections.abc import Sequence
 from pathlib import Path
@@ -14,7 +13,7 @@ from typing import Any, Final, NamedTuple
 from molecule.cli.client.polling import poll_until
 from molecule.cli.local.cluster_folder import Layout
 from molecule.model.runtime.execution_states import PARKED, TERMINAL
-from tests.bench import machine, servers
+from tests.bench import machine, scratch, servers
 from tests.bench.bench_cluster import BenchCluster, Disturbed
 from tests.bench.bulk.testbed import database_cpu_s
 from tests.bench.figures import Figures, Goal
@@ -42,8 +41,8 @@ async def measure(
     figures: Figures, names: Sequence[str], sizes: Sequence[int], *, runs: int, layout: Layout
 ) -> None:
     """Measure the jobs `runs` times at each size."""
-    with tempfile.TemporaryDirectory(prefix="molecule-bench-") as folder:
-        async with running(Path(folder)) as targets, BenchCluster(Path(folder), layout) as site:
+    with scratch.folder() as folder:
+        async with running(folder) as targets, BenchCluster(folder, layout) as site:
             loads = LoadRunner(site, targets)
             await loads.deploy()
             loads.use_new_input(_WARM_UP_ROWS)

@@ -4,13 +4,12 @@ The speed of a shared machine drifts, so each ratio is taken within a pair, and 
 median of those ratios. The systems take turns at going first.
 """
 
-import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from statistics import median
 from typing import Any, Final
 
-from tests.bench import machine
+from tests.bench import machine, scratch
 from tests.bench.bench_cluster import BenchCluster
 from tests.bench.figures import Figure, Figures, Goal, Scale
 from tests.bench.peer import executions, failover, idle_usage, restate_system
@@ -49,8 +48,8 @@ class Comparison:
         self._log(f"pair {number}, load average {machine.load_average()}")
         order = [self._measure_molecule, self._measure_restate]
         for measure in order if number % 2 else reversed(order):
-            with tempfile.TemporaryDirectory(prefix="molecule-bench-") as folder:
-                await measure(Path(folder), scale)
+            with scratch.folder() as folder:
+                await measure(folder, scale)
 
     async def _measure_molecule(self, folder: Path, scale: Scale) -> None:
         async with BenchCluster(folder) as site:

@@ -1,5 +1,7 @@
 """An unexpected leader change or process exit invalidates a benchmark run."""
 
+import sys
+import tempfile
 from collections.abc import Mapping
 from pathlib import Path
 from typing import cast
@@ -73,3 +75,26 @@ async def test_a_process_that_died_fails_the_run(name: str) -> None:
     after = {11: "n1 node", 20: "n1 worker"}
     with pytest.raises(Disturbed, match="exited although no fault was injected: n1 worker"):
         await measured(Seen(epochs=[3, 3], after=after), name)
+
+
+@pytest.mark.parametrize("fails", [False, True])
+def test_only_a_failed_run_leaves_its_logs(tmp_path, monkeypatch, capsys, fails):
+    async def workload(_figures, _scale, folder):
+        for node in ("n1", "n2"):
+            (folder / node).mkdir()
+            (folder / node / "log.jsonl").write_text(f"log of {node}")
+            (folder / node / "state.db").write_text("data")
+        if fails:
+            raise Disturbed("the leader changed")
+
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    monkeypatch.setattr(sys, "argv", ["bench", "--only", "company", "--runs", "1"])
+    monkeypatch.setattr(bench.signal, "signal", lambda *_: None)
+    monkeypatch.setitem(bench._SELF_CONTAINED, "company", workload)
+
+    assert bench.main() == int(fails)
+
+    left = {file.name: file.read_text() for file in tmp_path.glob("*/*")}
+    assert left == ({"n1-log.jsonl": "log of n1", "n2-log.jsonl": "log of n2"} if fails else {})
+    for kept in tmp_path.iterdir():
+        assert f"the leader changed\nThe nodes' logs are in {kept}." in capsys.readouterr().err
