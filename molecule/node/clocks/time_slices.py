@@ -1,7 +1,7 @@
 """Iterate over a long collection without blocking the event loop."""
 
 import asyncio
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Iterable, Sized
 from typing import Final, TypeVar
 
 _T = TypeVar("_T")
@@ -14,3 +14,9 @@ async def in_slices(items: Iterable[_T]) -> AsyncIterator[_T]:
         yield item
         if count % _SLICE == 0:
             await asyncio.sleep(0)
+
+
+async def pause_after(items: Sized) -> None:
+    """Let other tasks run between two passes over a long collection. The state may change."""
+    if len(items) >= _SLICE:
+        await asyncio.sleep(0)

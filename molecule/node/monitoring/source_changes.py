@@ -17,6 +17,7 @@ from molecule.model.alerting.field_history import FieldHistory
 from molecule.model.errors import MoleculeError
 from molecule.model.records import tally
 from molecule.node.clocks import aligned_timers
+from molecule.node.clocks.time_slices import in_slices
 from molecule.storage.row_types import HistoryQuery
 from molecule.storage.state_store import StateStore
 from molecule.telemetry.metrics.node_metrics import NodeMetrics
@@ -50,11 +51,11 @@ async def run(
     except MoleculeError as error:
         _log.warning("source_changes_not_loaded", reason=error.message)
     while True:
-        publish(metrics, state())
+        await publish(metrics, state())
         await aligned_timers.sleep(_EVERY_S)
 
 
-def publish(metrics: NodeMetrics, state: ClusterState) -> None:
+async def publish(metrics: NodeMetrics, state: ClusterState) -> None:
     """Publish the lost fields of the processes that are still deployed."""
     histories = metrics.field_histories
     for removed in histories.keys() - state.deployments.keys():
@@ -66,7 +67,8 @@ def publish(metrics: NodeMetrics, state: ClusterState) -> None:
     ]
     series += [
         (*deployment, column, new_name or "unknown")
-        for deployment in state.deployments
+        async for deployment in in_slices(list(state.deployments))
+        if deployment in state.deployments
         for column, new_name in replication_views.missing_columns(state, deployment).items()
     ]
     metrics.source_field_missing.replace(dict.fromkeys(sorted(series)[:_SERIES_MAX], 1))

@@ -49,8 +49,8 @@ def check_build(
     prune: bool,
 ) -> None:
     """Raise `LimitExceeded` if these versions cannot be deployed."""
-    after = _with_build(state, environment, versions, prune=prune)
-    _check(limits, _deployed(state), after, files)
+    before = _deployed(state)
+    _check(limits, before, _with_build(state, before, environment, versions, prune=prune), files)
 
 
 def warnings(
@@ -62,7 +62,7 @@ def warnings(
     prune: bool = False,
 ) -> list[str]:
     """Return a warning for each default limit that the cluster exceeds with these versions."""
-    after = _with_build(state, environment, versions, prune=prune)
+    after = _with_build(state, _deployed(state), environment, versions, prune=prune)
     counts = (
         ("deployed_processes", limits.deployed_processes_max, _PROCESSES_DEFAULT, len(after)),
         ("enabled_triggers", limits.enabled_triggers_max, _TRIGGERS_DEFAULT, sum(after.values())),
@@ -76,9 +76,13 @@ def warnings(
 
 
 def _with_build(
-    state: ClusterState, environment: str, versions: Iterable[w.BuiltVersion], *, prune: bool
+    state: ClusterState,
+    before: _Deployed,
+    environment: str,
+    versions: Iterable[w.BuiltVersion],
+    *,
+    prune: bool,
 ) -> _Deployed:
-    before = _deployed(state)
     after = {name: runs for name, runs in before.items() if not prune or name[0] != environment}
     for built in versions:
         after.pop((environment, built.process), None)

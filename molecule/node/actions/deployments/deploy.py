@@ -60,7 +60,7 @@ from molecule.node.actions.deployments import (
 from molecule.node.actions.deployments.incremental_builds import IncrementalBuilds
 from molecule.node.actions.deployments.merging import bases, edits, process_tests, repositories
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge
-from molecule.node.clocks.time_slices import in_slices
+from molecule.node.clocks.time_slices import in_slices, pause_after
 from molecule.node.documents.payload_store import PayloadStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action
 from molecule.node.queries.deployed import setting_origin, version_origin
@@ -156,7 +156,7 @@ class Deployer:
             merge=merge,
         )
         await call.wait_until_visible()
-        for each in result["processes"]:
+        async for each in in_slices(result["processes"]):
             each["version_number"] = version_numbers.find(
                 self._state(), each["process"], each["version"]
             )
@@ -233,14 +233,16 @@ class Deployer:
             commands = commands[1:]
         self._expect_merged_versions(merge, commands)
         versions = {} if settings_only else {each.process: each.version for each in reply.versions}
+        await pause_after(commands)
         self._require_current(merge, reply, single)
         await self._record_bases(
             merge, reply, is_edit=is_edit, settings_only=settings_only, within_s=within_s
         )
         # Deletions precede activations, because they may release a listener's path.
         commands[1:1] = [undeploy.delete_command(actor, deployment) for deployment in pruned]
+        await pause_after(commands)
         entries = deploy_batches.split(self._state(), commands, self._limits)
-        packages = {built.process: built.package for built in reply.versions}
+        packages = {built.process: built.package async for built in in_slices(reply.versions)}
         unchecked: list[str] = []
 
         async def commit() -> GroupResult:
@@ -269,6 +271,8 @@ class Deployer:
                 _require_applied(result, environment, single, settings_only=settings_only)
         except ApprovalRequired as pending:
             raise drift.added_to_request(pending, replaced) from None
+        await pause_after(commands)
+        warnings = self.warnings(environment, reply, prune=prune)
         rolls_out = site_attachment_records.has_sites(self._state(), environment)
         stored = orjson.loads(reply.environment_settings) if rolls_out else {}
         return {
@@ -282,13 +286,13 @@ class Deployer:
                     "on_at_sites": site_overrides.sites_with_trigger_on(stored, built.process),
                     "has_trigger": built.options.has_trigger or built.options.HasField("listener"),
                 }
-                for built in reply.versions
+                async for built in in_slices(reply.versions)
             ],
             "deleted": deleted,
             "rolls_out": rolls_out,
             "drift": replaced,
             **merge.view(),
-            "warnings": self.warnings(environment, reply, prune=prune)
+            "warnings": warnings
             + merge.warnings()
             + defaults
             + moves
@@ -412,10 +416,13 @@ class Deployer:
             repositories.keep_triggers(merge, reply)
         if single is not None:
             reply = single.narrow(self._state(), reply)
+        await pause_after(reply.versions)
         cluster_capacity.check_build(
             self._state(), self._limits, environment, reply.versions, files, prune=prune
         )
+        await pause_after(reply.versions)
         upgrade_guard.check_components(self._state(), reply.versions)
+        await pause_after(reply.versions)
         await upgrade_guard.check_fields(self._state(), files, self._limits)
         self._check_paths(environment, reply.versions, prune=prune)
         if self._state().runs_here(environment):

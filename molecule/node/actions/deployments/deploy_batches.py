@@ -62,11 +62,13 @@ def _is_active(state: ClusterState, command: c.ActivateVersion) -> bool:
 
 
 def _fits(commands: Sequence[c.Command], count_max: int, limits: Limits) -> bool:
+    if len(commands) > count_max:
+        return False
     try:
         check_size(commands, limits)
     except LimitExceeded:
         return False
-    return len(commands) <= count_max
+    return True
 
 
 def _batches(commands: Sequence[c.Command], limits: Limits) -> Iterator[Sequence[c.Command]]:

@@ -18,6 +18,7 @@ from molecule.node.actions.repair.planning import Planning, Repairs
 from molecule.node.actions.repair.replaced_failures import ReplacedFailures
 from molecule.node.actions.repair.sources import Owner, letter_id, letter_of
 from molecule.node.clocks import aligned_timers
+from molecule.node.clocks.time_slices import in_slices
 from molecule.node.documents.dead_letter_reader import DeadLetterReader
 from molecule.node.operation_handlers import View
 from molecule.repair import shared_source
@@ -63,7 +64,7 @@ class CoveredFailures:
         if self._epoch() is None or not is_enabled or state.index == self._seen_index:
             return
         self._seen_index = state.index
-        for owner, deployment in list(state.deployments.items()):
+        async for owner, deployment in in_slices(list(state.deployments.items())):
             version = state.versions.get((deployment.process, deployment.version))
             reads_again = version is not None and version_traits.READS_AGAIN in version.traits
             log = state.write_logs.get(owner)
