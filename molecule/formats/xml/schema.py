@@ -28,6 +28,9 @@ _URL_PREFIX: Final = "repository:/"
 _VIOLATIONS_MAX: Final = 20
 _MESSAGE_LENGTH_MAX: Final = 400
 _NAMESPACE: Final = re.compile(r"\{[^{}\s]*:[^{}\s]*\}")
+# libxml2 creates its built-in types in the first compilation, without a lock of its own.
+_COMPILE_LOCK: Final = Lock()
+_COMPILE_ATTEMPTS_MAX: Final = 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +60,7 @@ class XmlSchema:
         base_url = _URL_PREFIX + quote(main)
         root = parse_xml(texts[main], base_url=base_url, resolver=Resolver(), is_schema=True)
         try:
-            self._schema = etree.XMLSchema(root)
+            self._schema = _compile_element(root)
         except etree.XMLSchemaParseError as error:
             first = next(iter(error.error_log.filter_from_errors()), None)
             if first is None or not first.line:
@@ -131,6 +134,26 @@ def load_schema(source: str, files: Mapping[str, bytes] | None) -> XmlSchema:
 @lru_cache(maxsize=16)
 def _compile(main: str, texts: tuple[tuple[str, str], ...]) -> XmlSchema:
     return XmlSchema(main, dict(texts))
+
+
+def _compile_element(root: Any) -> Any:
+    """Compile again after an I/O error, which shows that the resolver was not asked for a file.
+
+    A parse that ends in another thread resets lxml's global loader. An include then fails, and an
+    import is skipped with only a warning.
+    """
+    etree = import_etree()
+    for _ in range(_COMPILE_ATTEMPTS_MAX):
+        try:
+            with _COMPILE_LOCK:
+                schema = etree.XMLSchema(root)
+        except etree.XMLSchemaParseError as error:
+            if not error.error_log.filter_domains(etree.ErrorDomains.IO):
+                raise
+        else:
+            if not schema.error_log.filter_domains(etree.ErrorDomains.IO):
+                return schema
+    raise InvalidConfig(f"{root.base}: its includes and imports could not be loaded; try again")
 
 
 def _without_doctype(text: str) -> str:
