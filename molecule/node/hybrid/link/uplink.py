@@ -9,7 +9,14 @@ from typing import Final
 
 import structlog
 
-from molecule.model.errors import HubUnreachable, LinkDown, LinkRefused, MoleculeError, NoLeader
+from molecule.model.errors import (
+    Conflict,
+    HubUnreachable,
+    LinkDown,
+    LinkRefused,
+    MoleculeError,
+    NoLeader,
+)
 from molecule.model.hybrid.link_call_types import HUB, LinkMessage, LinkMethod
 from molecule.model.hybrid.link_messages import CONFIRM, HELLO, Hello, Welcome
 from molecule.node.hybrid.feature_interface import HybridContext
@@ -67,7 +74,10 @@ class UplinkKeeper:
                     await self._connect(waiting)
                 except MoleculeError as error:
                     self._report(error)
-                    _resolve(waiting, error)
+                    # An attempt that a new enrolment or leader has cancelled may still complete
+                    # its commit. The resulting conflict is over by the next attempt.
+                    if error.code != Conflict.code:
+                        _resolve(waiting, error)
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(self._pause_s * random.uniform(0.5, 1)):  # noqa: S311
                         await self._redial.wait()
@@ -146,7 +156,7 @@ class UplinkKeeper:
     async def _accept_welcome(self, hello: Hello, welcome: Welcome) -> None:
         details = self._details()
         if details.nonce != hello.nonce:
-            raise NoLeader("another node has taken over the link")
+            raise Conflict("another attempt has completed this handshake")
         if _is_renewal(welcome.certificate, details.certificate):
             details = replace(details, certificate=welcome.certificate)
         certificate = tls.SiteCertificate.from_pem(details.certificate)
