@@ -225,8 +225,13 @@ steps:
   await page.goto(`/tables?environment=${environment}`);
   await row(page, "at plant-lyon").getByRole("link").click();
   await button(page, "Reveal rows").click();
+  // The table disappears with its last row, so the page's refresh does not find it.
+  expectedErrors.push(/404.*\/tables\/prod-stock\/counts$/);
   await button(page, "Delete").click();
   await confirm(page, "Delete");
+  await expect(page.getByText("This table has no rows")).toBeVisible();
+  await expect(row(page, "last")).toHaveCount(0);
+  await expect(page.getByRole("alert")).toHaveCount(0);
   await expect.poll(async () => (await atSite(page, "/tables")).items).toEqual([]);
   await atSite(page, "/uplink/policy", { reset: true });
 });

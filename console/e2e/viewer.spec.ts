@@ -74,3 +74,28 @@ test("an operator reveals and edits a row, and the audit log records the view", 
   await expect(page.getByRole("cell", { name: '{"id":12345678901234567890}' })).toBeVisible();
   await api("DELETE", path);
 });
+
+test("a table whose last row is deleted is empty, and takes a new row", async ({
+  page,
+  open,
+  api,
+  expectedErrors,
+}) => {
+  const table = unique("notes");
+  const click = (name: string) => page.getByRole("button", { name, exact: true }).last().click();
+  await api("PUT", `/tables/dev/${table}/first`, { value: 1 });
+  await open("admin", `/tables/keys/dev/${table}`);
+  await click("Reveal rows");
+  expectedErrors.push(new RegExp(`404.*/tables/dev/${table}$`));
+  await click("Delete");
+  await page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
+  await expect(page.getByText("This table has no rows")).toBeVisible();
+  await expect(page.getByRole("alert")).toHaveCount(0);
+
+  await click("Add row");
+  await page.getByLabel("Key").fill("second");
+  await page.getByLabel("Value (JSON)").fill("2");
+  await click("Save");
+  await expect(page.locator("tbody tr")).toHaveText([/^second2/]);
+  await api("DELETE", `/tables/dev/${table}/second`);
+});

@@ -1,7 +1,7 @@
 import { Plus, RefreshCw, Table2 } from "lucide-react";
 import { useState } from "react";
 import { useParams } from "wouter";
-import { request } from "@/api/client";
+import { ApiError, request } from "@/api/client";
 import type { Schema } from "@/api/client";
 import { parseJson } from "@/api/json";
 import { usePages } from "@/api/paging";
@@ -18,6 +18,11 @@ type Table = { environment: string; table: string };
 
 const ROW = "/tables/{environment}/{table}/{key}";
 const PREVIEW_LENGTH = 200;
+const NO_ROWS = (
+  <EmptyState icon={Table2} title="This table has no rows">
+    Add one here, or write one with a <code>table.put</code> step.
+  </EmptyState>
+);
 
 export default function KeyTablePage() {
   const { environment, table } = useParams<Table>();
@@ -79,6 +84,14 @@ function Rows({ path, site }: { path: Table; site: string }) {
       {edit()}
     </>
   );
+  // A table disappears with its last row. The failed refresh still holds the rows it had before.
+  if (query.data && query.error instanceof ApiError && query.error.status === 404) {
+    return (
+      <Card title="Rows" actions={actions} flush>
+        {NO_ROWS}
+      </Card>
+    );
+  }
   return (
     <Card title="Rows" actions={actions} flush>
       <Paged query={query}>
@@ -102,11 +115,7 @@ function Rows({ path, site }: { path: Table; site: string }) {
                 ),
               },
             ]}
-            empty={
-              <EmptyState icon={Table2} title="This table has no rows">
-                Add one here, or write one with a <code>table.put</code> step.
-              </EmptyState>
-            }
+            empty={NO_ROWS}
           />
         )}
       </Paged>
