@@ -34,6 +34,9 @@ REPLICATED_ROWS: Final = 10
 RECORD_GUARANTEES: Final = 11
 """The rules version from which the cluster records and enforces facts about single records."""
 
+RELEASE_0_8: Final = 12
+"""The rules version of 0.8.0, for the rules that it changes."""
+
 FINALIZING_COMMANDS: Final = frozenset({"finalize_upgrade", "activate_rules"})
 """The commands that may enter the log before their rules version is active, to activate it."""
 

@@ -79,7 +79,7 @@ from molecule.model.runtime.retention_classes import DOCUMENT_CLASSES, Retention
 from molecule.model.runtime.versions import process_sites
 from molecule.model.settings.connection_gate_policy import GatePolicy
 
-RULES_VERSION: Final = 11
+RULES_VERSION: Final = 12
 """The newest rules version that this software supports.
 
 When a rule changes, the code for its old behaviour is kept. A state follows the rules version
