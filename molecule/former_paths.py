@@ -55,6 +55,7 @@ MOVED: dict[str, str] = {
     "model.operations.roles": "model.operations.access.roles",
     "model.operations.scim": "model.operations.access.scim",
     "model.operations.audit": "model.operations.access.audit",
+    "definition.analysis.shared_baselines": "definition.analysis.turns",
     "definition.process.loads": "definition.analysis",
     "definition.process.record_flow": "definition.analysis.record_flow",
     "definition.process.step_roles": "definition.analysis.step_roles",

@@ -44,6 +44,10 @@ class Capabilities:
     """The rows of one batch of a `LongList` may have different properties."""
     carries_state: bool = False
     """The result for a document depends on the earlier ones, so a redrive needs their state."""
+    names_its_inputs: bool = False
+    """Only the expressions in the step's settings read single fields, properties, `$parent` and
+    variables such as `$trigger`. Its code reads nothing but their results and the whole document.
+    """
 
     # Operations that read
     reads_batches: bool = False

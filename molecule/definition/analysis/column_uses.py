@@ -82,7 +82,7 @@ def _tested(settings: object) -> Iterator[str]:
 def _guessed(step: StepNode, settings: Sequence[object], *, takes_row: bool) -> Iterator[str]:
     """Yield every name in the settings of a step whose expressions do not show what it reads."""
     is_opaque = step.capabilities.purpose in (Purpose.CONVERT, Purpose.CHECK)
-    if step.data_flow.reads_document and (is_opaque or not step.built_in_type):
+    if step.data_flow.reads_document and (is_opaque or not step.names_its_inputs):
         yield from _names(settings)
     for expression in expressions_in((step.when, settings)) if takes_row else ():
         yield from _names(expression.source)

@@ -42,7 +42,11 @@ class _Documents(NamedTuple):
 class Lineage:
     """The origins of the values in one process."""
 
-    def __init__(self, definition: ProcessDefinition) -> None:
+    def __init__(
+        self, definition: ProcessDefinition, *, follows_only_settings: bool = False
+    ) -> None:
+        """With `follows_only_settings`, origins omit what a step's code may read unannounced."""
+        self._follows_only_settings = follows_only_settings
         self._inputs: dict[str, _Documents] = {}
         self._returned: list[_Documents] = []
         self._reads: set[str] = set()
@@ -94,11 +98,15 @@ class Lineage:
     def _evaluate(self, setting: object, at: _Documents) -> Value:
         return origins.evaluate(setting, self._scope(at))
 
+    def _names_its_inputs(self, step: StepNode) -> bool:
+        return step.names_its_inputs or self._follows_only_settings
+
     def _used(self, step: StepNode, at: _Documents) -> Value:
         """Return everything that a step reads, other than by `when`."""
         flow, declared = step.data_flow, step.capabilities
         is_free = flow.records is Records.UNKNOWN and step.kind == "step"
-        if declared.reads_context or is_free or (flow.reads_document and not step.built_in_type):
+        is_free |= flow.reads_document and not self._names_its_inputs(step)
+        if declared.reads_context or is_free:
             return computed(self._scope(at).values())
         own = [*map(step.config.anything, step_roles.input_settings(step)), step.config.named]
         # The other settings read a row or a response, but may also read variables.
@@ -186,7 +194,7 @@ class Lineage:
         is_list = step.spec.per == "list"
         if flow.records is Records.MERGES or (is_list and flow.records is Records.UNKNOWN):
             mixed = at.mixed(used | at.condition)
-            if not step.built_in_type:
+            if not self._names_its_inputs(step):
                 return mixed
             # A parent or a property gets into the value only through the step's expressions.
             return mixed._replace(value=computed([at.value], used | at.condition))

@@ -7,7 +7,6 @@ from molecule.definition.analysis import decided_writes, rereads, step_roles
 from molecule.definition.process import state_usage
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.model.effect import Effect, WriteKind
-from molecule.model.runtime.versions import version_traits
 from molecule.model.runtime.versions.source_profile import SourceProfile
 
 _ADDING: Final = (WriteKind.APPEND, WriteKind.SEND)
@@ -52,7 +51,7 @@ def find(definition: ProcessDefinition) -> SourceProfile | None:
         is_shared=is_shared,
         is_polled=is_shared or has_progress or definition.trigger.capabilities.is_schedule,
         is_worklist=is_worklist,
-        uses_trigger=any(one.variables_read is None or _reads_trigger(one) for one in users),
+        uses_trigger=any(map(_may_read_trigger, users)),
         offers_again=has_progress
         or (not any(map(_reads_clock, leading)) and (bool(mark) or (is_state and is_shared))),
         is_certain=has_progress or (not plan.refreshed and all(map(_replaces_all, writes))),
@@ -89,47 +88,10 @@ def _has_own_key(write: StepNode) -> bool:
     return write.effect is Effect.IDEMPOTENT and write.effect_key is not None
 
 
-def traits(definition: ProcessDefinition) -> dict[str, bool]:
-    """Return the traits with which the cluster schedules runs and closes their failures."""
-    source = find(definition) if definition.options.durability == "durable" else None
-    if source is None:
-        return {}
-    reads_again = source.offers_again and source.is_polled
-    return {version_traits.READS_AGAIN: reads_again, **_turns(definition, source)}
-
-
-def _turns(definition: ProcessDefinition, source: SourceProfile) -> dict[str, bool]:
-    options, trigger = definition.options, definition.trigger
-    if options.overlap or options.concurrency_by is not None or options.fast_failover:
-        return {}
-    if any(_waits_for_own_run(definition, one) for one in definition.all_steps()):
-        return {}
-    later = step_roles.after(definition.steps, source.step)
-    writes = [one for one in later if step_roles.delivers(one) and not one.writes.is_private]
-    # A request that only looks something up in a fixed list has a record of its own.
-    earlier = [one.config for one in step_roles.before(definition.steps, source.step)]
-    uses_input = source.uses_trigger or source.has_other_work or definition.reads_parent
-    uses_input |= not all(one.is_constant for one in state_usage.expressions_in(earlier))
-    is_same_job = source.is_worklist or not uses_input
-    if not writes or not (trigger.capabilities.is_schedule or (source.is_shared and is_same_job)):
-        return {}
-    is_keyed = (
-        one.path == source.mark or one.writes.records is not None or is_guarded(definition, one)
-        for one in writes
-    )
-    return {
-        version_traits.TAKES_TURNS: True,
-        version_traits.MERGES_WAITING_RUNS: trigger.capabilities.is_schedule
-        and not (source.uses_trigger or trigger.component.runs_every_time),
-        version_traits.PASSES_PARKED_RUN: not source.unrepeatable and all(is_keyed),
-    }
-
-
-def _waits_for_own_run(definition: ProcessDefinition, step: StepNode) -> bool:
-    """Return whether a step waits for a run that could get its turn only afterwards."""
-    if not (step.capabilities.starts_process and step.component.waits_for_end):
-        return False
-    return bool(step.config.template("process").shape == definition.name)
+def reads_again(definition: ProcessDefinition, source: SourceProfile | None) -> bool:
+    """Return whether a run reads the rows that earlier runs have failed to deliver."""
+    is_durable = definition.options.durability == "durable"
+    return is_durable and source is not None and source.offers_again and source.is_polled
 
 
 def _resends(definition: ProcessDefinition, tracker: StepNode) -> bool:
@@ -162,12 +124,15 @@ def _ignores_input(leading: list[StepNode], read: StepNode) -> bool:
     """Return whether every run selects its rows in the same way."""
     own = list(state_usage.expressions_in(read.config))
     # Earlier steps can pass their input on through fields and variables.
-    used = state_usage.expressions_in([one.config for one in leading]) if own else ()
+    passing = [one.config for one in leading if not one.capabilities.only_logs]
+    used = state_usage.expressions_in(passing) if own else ()
     return all(one.is_constant and _INPUT_NAMES.isdisjoint(one.program.names) for one in used)
 
 
-def _reads_trigger(step: StepNode) -> bool:
-    return "trigger" in (step.variables_read or ()) or not step.built_in_type
+def _may_read_trigger(step: StepNode) -> bool:
+    if step.variables_read is None or not step.names_its_inputs:
+        return True
+    return "trigger" in step.variables_read
 
 
 def _reads_clock(step: StepNode) -> bool:

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.data_flow import Extent, Records
 from molecule.component.purposes import Purpose, Store
 from molecule.definition.process.model import OutputMode, StepNode
@@ -12,7 +13,8 @@ from molecule.model.effect import Effect
 
 def has_cursor(step: StepNode) -> bool:
     """Return whether the step is an incremental read of a database or an API."""
-    if step.built_in_type and step.capabilities.cursor is not None:
+    # A class without this base may use the attribute's name for something else.
+    if isinstance(step.component, CoreCapabilities) and step.capabilities.cursor is not None:
         return True
     return step.spec.over_http and step.config.has("paginate_cursor")
 

@@ -181,8 +181,13 @@ class StepNode:
 
     def may_read(self, variable: str) -> bool:
         """Return whether the step's result may depend on `$variable`."""
-        uses_context = self.capabilities.reads_context or not self.built_in_type
+        uses_context = self.capabilities.reads_context or not self.names_its_inputs
         return uses_context or self.variables_read is None or variable in self.variables_read
+
+    @property
+    def names_its_inputs(self) -> bool:
+        """Whether the step has the capability `names_its_inputs`, as every built-in one has."""
+        return self.capabilities.names_its_inputs or bool(self.built_in_type)
 
     @property
     def connection(self) -> str | None:

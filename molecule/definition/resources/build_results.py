@@ -14,7 +14,7 @@ from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.component.triggering import TRIGGER_PROPERTY, DefaultOrder, Stamp
 from molecule.config import Limits
 from molecule.data.record_journal.journal import key_digest
-from molecule.definition.analysis import own_source, shared_baselines, stored_progress, write_order
+from molecule.definition.analysis import own_source, stored_progress, turns, write_order
 from molecule.definition.analysis.rereads import repeated_removals
 from molecule.definition.process.model import Options, ProcessDefinition, StepNode
 from molecule.definition.resources.listener_slashes import listener_of
@@ -118,8 +118,6 @@ def _sync_traits(definition: ProcessDefinition) -> dict[str, bool]:
         **{
             version_traits.TRACKS + k: True for x in records for k in (x.rules.name, *x.rules.match)
         },
-        version_traits.TAKES_TURNS: True,
-        version_traits.MERGES_WAITING_RUNS: definition.trigger.capabilities.is_schedule,
     }
 
 
@@ -132,7 +130,7 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
     )
     reads = rereads.reads if once or rereads.keyed else {}
     track, order = definition.options.track, definition.write_order
-    trigger = definition.trigger
+    trigger, source = definition.trigger, own_source.find(definition)
     times = trigger.component.description if trigger.capabilities.is_schedule else ""
     traits = {
         version_traits.SKIPS_SEEN_INPUT: any(
@@ -148,8 +146,8 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
         version_traits.MAY_REMOVE_OWN_ROWS: any(
             repeated_removals(definition, path) for path in rereads.unpaired
         ),
-        **own_source.traits(definition),
-        **shared_baselines.traits(definition),
+        version_traits.READS_AGAIN: own_source.reads_again(definition, source),
+        **turns.decide(definition, source).traits(),
         **_sync_traits(definition),
         **stored_progress.traits(definition, is_sync=any(_sync_traits(definition).values())),
         version_traits.ONLY_READS: _only_reads(steps),

@@ -154,7 +154,7 @@ def _local_step_problems(step: StepNode) -> _Problems:
             yield "does more than end the path of its message", "use a `filter`"
     elif spec.per in ("block:each", "block:paths") or step_roles.may_split(step):
         yield "may divide a message into parts, which would fail separately in a batch", _ACCEPT
-    elif not (keeps_rows or declared.raises_error or (spec.by_row and step.built_in_type)):
+    elif not (keeps_rows or declared.raises_error or (spec.by_row and step.names_its_inputs)):
         yield "does not declare that it outputs at most one document for each", _ACCEPT
 
 

@@ -1,0 +1,173 @@
+"""Decide whether the runs of a process take turns, whatever their input is, and why.
+
+Invariant: runs that read the same source overlap only if the file allows it, or if it shows that
+each run has work of its own. A step that declares nothing is no such evidence.
+"""
+
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import Final
+
+from molecule.definition.analysis import own_source, step_roles
+from molecule.definition.analysis.lineage import Lineage
+from molecule.definition.process import state_usage
+from molecule.definition.process.model import ProcessDefinition, StepNode
+from molecule.model.runtime.versions import version_traits
+from molecule.model.runtime.versions.source_profile import SourceProfile
+
+
+class Reason(Enum):
+    """The rule that has decided."""
+
+    # Runs take turns.
+    SYNC = auto()
+    SAME_CHANGES = auto()
+    """A write without a record key follows `diff`, and learns what a run has sent when it ends."""
+    SAME_SOURCE = auto()
+
+    # Runs may overlap.
+    NO_SOURCE = auto()
+    NO_WRITES = auto()
+    OPTION = auto()
+    """The file sets `overlap`, `concurrency` or `fast_failover`, or is volatile."""
+    WAITS_FOR_ITSELF = auto()
+    """The run that a step starts and waits for would never get its turn."""
+    OWN_SELECTION = auto()
+    """The input selects the rows."""
+    OWN_INPUT = auto()
+    """The input reaches a write or a wait, so the list may only serve to look something up."""
+    MAY_AWAIT_OWN_INPUT = auto()
+    """A plug-in may read the input, and a run that waits for a person would block the others."""
+
+
+_TAKING_TURNS: Final = (Reason.SYNC, Reason.SAME_CHANGES, Reason.SAME_SOURCE)
+
+
+@dataclass(frozen=True, slots=True)
+class Turns:
+    """How the cluster schedules the runs of a process."""
+
+    reason: Reason
+    step: str = ""
+    """The path of the step to which the reason refers, if any."""
+    merges_waiting_runs: bool = False
+    passes_parked_run: bool = False
+
+    @property
+    def takes_turns(self) -> bool:
+        """Whether the runs go one at a time."""
+        return self.reason in _TAKING_TURNS
+
+    def traits(self) -> dict[str, bool]:
+        """Return the decision as the traits that the state machine reads."""
+        return {
+            version_traits.TAKES_TURNS: self.takes_turns,
+            version_traits.MERGES_WAITING_RUNS: self.merges_waiting_runs,
+            version_traits.PASSES_PARKED_RUN: self.passes_parked_run,
+        }
+
+
+def decide(definition: ProcessDefinition, source: SourceProfile | None) -> Turns:
+    """Return how the runs are scheduled, given the result of `own_source.find`."""
+    reason, step = _by_source(definition, source) if source else (Reason.NO_SOURCE, "")
+    shared = source if reason is Reason.SAME_SOURCE else None
+    merges = shared is not None and _merges_waiting_runs(definition, shared)
+    if sync := definition.sync_step:
+        return Turns(Reason.SYNC, sync.path, definition.trigger.capabilities.is_schedule)
+    if write := _write_of_same_changes(definition):
+        return Turns(Reason.SAME_CHANGES, write, merges)
+    return Turns(reason, step, merges, shared is not None and _are_all_keyed(definition, shared))
+
+
+def _by_source(definition: ProcessDefinition, source: SourceProfile) -> tuple[Reason, str]:
+    options = definition.options
+    if not _writes(definition, source):
+        return Reason.NO_WRITES, source.step
+    if options.overlap or options.concurrency_by is not None:
+        return Reason.OPTION, source.step
+    if options.fast_failover or options.durability != "durable":
+        return Reason.OPTION, source.step
+    if waiting := _step_awaiting_own_run(definition):
+        return Reason.WAITS_FOR_ITSELF, waiting
+    if definition.trigger.capabilities.is_schedule:
+        return Reason.SAME_SOURCE, source.step
+    if not source.is_shared:
+        return Reason.OWN_SELECTION, source.step
+    if source.is_worklist:
+        return Reason.SAME_SOURCE, source.step
+    if user := _step_using_input(definition, source):
+        return Reason.OWN_INPUT, user
+    steps = list(step_roles.nested(definition.steps))
+    undeclared = next((one.path for one in steps if not one.names_its_inputs), "")
+    if undeclared and any(map(_awaits_answer, steps)):
+        return Reason.MAY_AWAIT_OWN_INPUT, undeclared
+    return Reason.SAME_SOURCE, source.step
+
+
+def _step_using_input(definition: ProcessDefinition, source: SourceProfile) -> str:
+    """Return a write or a wait that the file connects to the run's own input, if there is one."""
+    steps = list(step_roles.nested(definition.steps))
+    earlier = list(step_roles.before(definition.steps, source.step))
+    expressions = state_usage.expressions_in([one.config for one in earlier])
+    # Lineage lists everything that may reach a step, so it cannot show alone that the input does.
+    mentions = (
+        source.has_other_work,
+        definition.reads_parent,
+        any("trigger" in (one.variables_read or ()) for one in steps),
+        not all(one.is_constant for one in expressions),
+    )
+    if not any(mentions):
+        return ""
+    lineage = Lineage(definition, follows_only_settings=True)
+    for step in steps:
+        if step_roles.delivers(step) or (step.spec.waits and not step.is_block):
+            origin = lineage.of_result(step) | lineage.of_condition(step)
+            origin |= lineage.of_setting(step, (step.effect_key, step.once_key, step.record_key))
+            # An earlier step may have fetched a record for this run alone, as from a queue.
+            if origin.inputs or any(one.path in origin.reads for one in earlier):
+                return step.path
+    return ""
+
+
+def _awaits_answer(step: StepNode) -> bool:
+    return step.spec.waits and step.is_unrepeatable
+
+
+def _writes(definition: ProcessDefinition, source: SourceProfile) -> list[StepNode]:
+    later = step_roles.after(definition.steps, source.step)
+    return [one for one in later if step_roles.delivers(one) and not one.writes.is_private]
+
+
+def _merges_waiting_runs(definition: ProcessDefinition, source: SourceProfile) -> bool:
+    """Return whether one scheduled run certainly does the work of the next one too."""
+    trigger = definition.trigger
+    if not trigger.capabilities.is_schedule or trigger.component.runs_every_time:
+        return False
+    return not source.uses_trigger
+
+
+def _are_all_keyed(definition: ProcessDefinition, source: SourceProfile) -> bool:
+    """Return whether every write recognises the records that a parked run has sent."""
+    return not source.unrepeatable and all(
+        one.path == source.mark
+        or one.writes.records is not None
+        or own_source.is_guarded(definition, one)
+        for one in _writes(definition, source)
+    )
+
+
+def _write_of_same_changes(definition: ProcessDefinition) -> str:
+    """Return a write for which runs take turns even if `concurrency` would let them overlap."""
+    options, plan = definition.options, definition.progress
+    if options.fast_failover or options.overlap in ("allow", "skip", "replace"):
+        return ""
+    write = next((path for path in plan.receivers if path not in plan.inherited), "")
+    return "" if write and _step_awaiting_own_run(definition) else write
+
+
+def _step_awaiting_own_run(definition: ProcessDefinition) -> str:
+    for step in definition.all_steps():
+        waits = step.capabilities.starts_process and step.component.waits_for_end
+        if waits and step.config.template("process").shape == definition.name:
+            return step.path
+    return ""

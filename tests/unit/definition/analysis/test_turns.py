@@ -1,0 +1,120 @@
+"""Runs that read the same source take turns, unless the file shows that each has its own work."""
+
+import pytest
+
+from molecule import sdk
+from molecule.component.registry import discover, spec_of
+from molecule.config import Limits
+from molecule.definition.analysis import own_source, turns
+from molecule.definition.analysis.turns import Reason
+from molecule.definition.process.parser import parse_process
+from molecule.sdk import http
+
+REGISTRY = discover(extensions=False)
+EXAMPLE = sdk.Example("{type: desk.create, connection: desk}")
+
+
+@sdk.connector("desk", http.JsonApi.spec("A help desk.", example=sdk.Example("{}")))
+class Desk(http.JsonApi):
+    pass
+
+
+@sdk.operation(
+    "desk.create",
+    http.Write.spec("Create.", fields={"name": sdk.Field.expression("A name.")}, example=EXAMPLE),
+)
+class Create(http.Write):
+    def prepare(self, document, context):
+        return http.api_request("POST", "/customers", body=document.value)
+
+
+@sdk.operation("desk.add", spec_of(Create))
+class Add(Create, sdk.Capabilities):
+    names_its_inputs = True
+
+
+for plug_in in (Desk, Create, Add):
+    REGISTRY.add(plug_in)
+
+MANUAL, SCHEDULE = "{type: manual}", "{type: schedule, every: 1m}"
+READ = "{id: read, type: sql.query, connection: db, statement: 'SELECT id FROM t'}"
+DAY = READ.replace("t'}", "t WHERE d = :d', parameters: {d: %s}}")
+LOG = "{id: note, type: log, message: 'by ${$trigger.user} for ${$parent.id} ${id}'}"
+APPROVE = "{id: ask, type: approval, show: {id: %s}}"
+MARK = "{id: mark, type: sql.delete, connection: db, table: t, match: [id]}"
+WRITES = {
+    "built-in": "{id: create, type: http.request, connection: api, method: POST, path: '/${%s}'}",
+    "declared": "{id: create, type: desk.add, connection: desk, name: %s}",
+    "undeclared": "{id: create, type: desk.create, connection: desk, name: %s}",
+}
+NEUTRAL = [
+    LOG,
+    "{id: keep, type: set, set: {who: $trigger.user}}",
+    "{id: start, type: http.request, connection: api, method: POST, path: /start, body: '1'}",
+]
+
+
+def decide(*steps, trigger=MANUAL, options="{}"):
+    text = f"molecule: 2\nprocess: p\ntrigger: {trigger}\noptions: {options}\n"
+    text += f"steps: [{', '.join(steps)}]"
+    parsed = parse_process(text.encode(), "p.yaml", REGISTRY, Limits())
+    assert parsed.findings == ()
+    return turns.decide(parsed.definition, own_source.find(parsed.definition))
+
+
+@pytest.fixture(params=WRITES)
+def write(request):
+    return WRITES[request.param]
+
+
+@pytest.mark.parametrize("read", [READ, DAY % "'1'"])
+def test_a_log_line_in_any_position_keeps_the_turns(write, read):
+    steps = [read, write % "id"]
+    for at in range(3):
+        assert decide(*steps[:at], LOG, *steps[at:]) == decide(*steps)
+    assert decide(*steps) == turns.Turns(Reason.SAME_SOURCE, "read")
+
+
+@pytest.mark.parametrize("neutral", NEUTRAL)
+def test_a_step_that_takes_no_input_to_a_write_keeps_the_turns(write, neutral):
+    assert decide(neutral, READ, write % "id").takes_turns
+
+
+@pytest.mark.parametrize("value", ["$trigger.id", "$parent.order"])
+def test_runs_that_write_their_own_input_overlap(write, value):
+    assert decide(READ, write % value) == turns.Turns(Reason.OWN_INPUT, "create")
+    assert decide(READ, write % value, MARK).takes_turns
+
+
+def test_input_that_reaches_a_write_through_a_property_or_a_filter_counts(write):
+    assert decide(NEUTRAL[1], READ, write % "$properties.who").reason is Reason.OWN_INPUT
+    own = "{id: own, type: filter, if: id = $parent.id}"
+    assert decide(READ, own, write % "id").reason is Reason.OWN_INPUT
+
+
+@pytest.mark.parametrize(
+    ("steps", "options", "reason"),
+    [
+        ([DAY % "day"], "{}", Reason.OWN_SELECTION),
+        ([READ, APPROVE % "$parent.id"], "{}", Reason.OWN_INPUT),
+        ([READ, "{id: w, type: wait, until: $parent.due}"], "{}", Reason.OWN_INPUT),
+        ([READ, "{id: n, type: dispatch, process: p, wait: true}"], "{}", Reason.WAITS_FOR_ITSELF),
+        ([READ], "{overlap: allow}", Reason.OPTION),
+        ([READ], "{concurrency: {by: id}}", Reason.OPTION),
+        ([], "{}", Reason.NO_SOURCE),
+    ],
+)
+def test_jobs_that_need_to_overlap_do(write, steps, options, reason):
+    decided = decide(*steps, write % "id", options=options)
+    assert (decided.reason, decided.takes_turns) == (reason, False)
+
+
+def test_only_an_undeclared_plug_in_differs_from_a_built_in_step():
+    merges, waits = {}, {}
+    for name, write in WRITES.items():
+        merges[name] = decide(READ, write % "id", trigger=SCHEDULE).merges_waiting_runs
+        waits[name] = decide(READ, APPROVE % "id", write % "id").reason
+    # Its code may read the scheduled time, or a request that no other approval should hold up.
+    assert merges == {"built-in": True, "declared": True, "undeclared": False}
+    assert waits["built-in"] is waits["declared"] is Reason.SAME_SOURCE
+    assert waits["undeclared"] is Reason.MAY_AWAIT_OWN_INPUT
