@@ -3,7 +3,7 @@
 A `Spec` describes a type of component. Capabilities describe one configured instance.
 """
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.clients.queue_clients import EndSubscription
@@ -15,6 +15,8 @@ if TYPE_CHECKING:
     from molecule.component.sync.sides import SyncSide
     from molecule.component.writes import Writes
     from molecule.expression.expression import Expressions
+    from molecule.expression.names import Names
+    from molecule.model.document import Document
 
 
 class Capabilities:
@@ -196,6 +198,10 @@ class CoreCapabilities(Capabilities):
     """The step's purpose is to fail its documents."""
     awaits_signal: bool = False
     """The step waits for a signal that is addressed to its execution."""
+    due_time: "Callable[[Document, Names], int] | None" = None
+    """Computes the time until which the step holds a document, unless that is a fixed delay."""
+    waits_until_instant: bool = False
+    """That time is given as an instant, and not as a duration."""
     waits_for_end: bool = False
     """The operation waits for the executions that it starts."""
 

@@ -66,6 +66,7 @@ FIELDS: Final[dict[str, int]] = {
     "Redrive.unless_superseded": 7,
     "SubmitExecution.repair": 10,
     "Repair.age": 11,
+    "WriteEntry.due_ms": 12,
     "ImportedExecution.has_logged_writes": 11,
     "StepRecord.read_digest": 11,
     "RecordCheckpoint.writes": 11,

@@ -1,9 +1,16 @@
 """Plan how the writes of each record are kept in order, from what the steps declare."""
 
 from collections.abc import Iterable
+from dataclasses import replace
 from itertools import dropwhile
 
-from molecule.definition.analysis import block_members, origins, rereads, step_roles
+from molecule.definition.analysis import (
+    block_members,
+    origins,
+    rereads,
+    scheduling_waits,
+    step_roles,
+)
 from molecule.definition.analysis.lineage import Lineage
 from molecule.definition.analysis.origins import Origin
 from molecule.definition.process.model import (
@@ -25,8 +32,10 @@ def plan(definition: ProcessDefinition) -> WriteOrder:
     every = list(block_members.in_place_of_blocks(step_roles.nested(definition.steps)))
     ordered = (_names_records(x) or _merges_unnamed(x) or x.writes.ordering_key for x in every)
     if definition.row_shape or not any(ordered):
-        return WriteOrder()
-    return _Analysis(definition, every).plan()
+        order = WriteOrder()
+    else:
+        order = _Analysis(definition, every).plan()
+    return replace(order, scheduling_waits=scheduling_waits.find(definition, order.writes))
 
 
 def hands_over_input(definition: ProcessDefinition) -> bool:

@@ -650,6 +650,8 @@ class WriteOrder:
     writes: Mapping[str, OrderedWrite] = field(default_factory=dict)
     reads: frozenset[str] = frozenset()
     """The steps whose results make an execution's data current."""
+    scheduling_waits: frozenset[str] = frozenset()
+    """The waits after which a document is as new as the time that its data has set."""
     input_key: InputKey | None = None
     allows_overlap: bool = False
     has_messages: bool = False

@@ -18,7 +18,13 @@ from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import OutputMode
 from molecule.engine.accounting import timeline
 from molecule.engine.flow import step_outcomes
-from molecule.engine.operations import approvals, child_executions, dispatch_results, signal_checks
+from molecule.engine.operations import (
+    approvals,
+    child_executions,
+    dispatch_results,
+    signal_checks,
+    write_facts,
+)
 from molecule.engine.protocol.events import StoredSignal
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import Awaited
@@ -277,10 +283,12 @@ def _release(
 ) -> None:
     """Let a waiting document continue with the signal's values, or unchanged if there are none."""
     document = frame.sequence.documents[place]
-    outputs: list[Document] | Failure | None = [document]
-    if isinstance(values, Failure):
+    outputs: list[Document] | Failure | None
+    if values is None:
+        outputs = [write_facts.after_wait(run, frame, document)]
+    elif isinstance(values, Failure):
         outputs = values
-    elif values is not None:
+    else:
         outputs = step_outcomes.with_values(run, frame.sequence, document, values)
     if isinstance(outputs, Failure):
         frame.failed = outputs

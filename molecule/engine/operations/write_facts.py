@@ -1,11 +1,16 @@
 """Describe a keyed write, so that the worker can place it among the other writes of its records."""
 
+from dataclasses import replace
+
 from molecule.definition.analysis import step_roles
 from molecule.engine.flow import step_contexts
 from molecule.engine.protocol.instructions import BlockInput, WriteFacts
-from molecule.engine.state.frames import Effects
+from molecule.engine.state.frames import Effects, Paused
 from molecule.engine.state.run_state import Run
+from molecule.model.document import Document
 from molecule.model.effect import REWRITE_MARK
+from molecule.model.errors import StepError
+from molecule.model.records import due_times
 
 
 def block_input(run: Run, frame: Effects) -> BlockInput:
@@ -38,4 +43,20 @@ def describe(run: Run, frame: Effects) -> WriteFacts | None:
         suffix if is_repeated else "",
         run.is_redrive,
         bool(run.dead_letter_count or run.caught_errors),
+        bool(definition.write_order.scheduling_waits) or due_times.PROPERTY in document.properties,
     )
+
+
+def after_wait(run: Run, frame: Paused, document: Document) -> Document:
+    """Return a document that has waited, with its due time if its own data has set that."""
+    due_time, input_ms = frame.node.capabilities.due_time, run.facts.input_ms
+    is_scheduled = frame.node.path in run.process.definition.write_order.scheduling_waits
+    if due_time is None or not (is_scheduled and input_ms):
+        return document
+    # A repair waits again. Counting from its own start would make its old data the newest.
+    names = replace(step_contexts.names(run, frame.sequence, document), now_ms=input_ms)
+    try:
+        due_ms = due_time(document, names)
+    except StepError:
+        return document
+    return due_times.scheduled(document, due_ms) if due_ms > input_ms else document

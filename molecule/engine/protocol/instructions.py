@@ -303,6 +303,8 @@ class WriteFacts:
     is_redrive: bool
     has_failures: bool
     """Whether an earlier document was set aside."""
+    may_be_scheduled: bool = False
+    """Whether a document of the request may have a due time."""
 
 
 @dataclass(frozen=True, slots=True)

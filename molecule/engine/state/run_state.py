@@ -128,6 +128,8 @@ class ExecutionFacts:
     """Whether the cluster stores a `PartialDelivery`."""
     inherits_keys: bool = field(default=False, kw_only=True)
     """Whether steps take record keys from `dedup` and `diff`."""
+    input_ms: int = field(default=0, kw_only=True)
+    """When the original input was accepted, or 0 if writes cannot count from a due time."""
     digests_reads: bool = field(default=False, kw_only=True)
     """Whether the timeline gets a digest of the rows that a load has read."""
     marks_running: bool = False

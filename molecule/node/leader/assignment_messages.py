@@ -139,6 +139,7 @@ def run_message(
     run.writes_exclusively = writers.is_exclusive(state, execution)
     if age := child_executions.parent_or_self(state, execution).data_age:
         run.may_overwrite, run.set_aside_from = age.may_overwrite, age.set_aside_from
+        run.input_ms = age.input_ms
     input_row = rows.get((execution.id, "input"))
     if input_row is not None:
         if input_row.inline is not None:

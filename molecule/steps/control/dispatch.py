@@ -13,6 +13,7 @@ from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import DocumentId
+from molecule.model.records import due_times
 
 
 @operation(
@@ -79,13 +80,17 @@ class Dispatch(CoreCapabilities):
         if not process:
             raise data_error("process: the template produced an empty name", field="process")
         value, types = content_with_types(self._input, document, context.names)
-        return Request(f"start {process}", {"process": process, "value": value}, types=types)
+        body = {"process": process, "value": value}
+        if due_ms := due_times.due_ms(document.properties):
+            body["due_ms"] = due_ms
+        return Request(f"start {process}", body, types=types)
 
     async def perform(
         self, client: Dispatcher, request: Request, call: CallContext
     ) -> ExecutionStarted:
         """Start the execution, or return the one that a previous owner already started."""
-        inputs = [Document(DocumentId("0"), request.body["value"], types=request.types)]
+        document = Document(DocumentId("0"), request.body["value"], types=request.types)
+        inputs = [due_times.scheduled(document, request.body.get("due_ms", 0))]
         call.before_send()
         execution = await client.dispatch(
             request.body["process"],

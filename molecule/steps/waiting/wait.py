@@ -2,12 +2,14 @@
 
 from typing import Final
 
+from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Pause, StepContext
 from molecule.component.data_flow import PASSES
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error, format_value
+from molecule.expression.names import Names
 from molecule.model import instants
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
@@ -49,7 +51,7 @@ _COMPUTED_MS_MAX: Final = 10**12
         ),
     ),
 )
-class Wait:
+class Wait(CoreCapabilities):
     """Computes how long to wait. The engine does the waiting, in the worker if it is short."""
 
     data_flow = PASSES
@@ -60,18 +62,28 @@ class Wait:
         self._computed_ms = config.optional_expression("for_ms")
         if (self._for_ms, self._computed_ms, self._until).count(None) != 2:
             raise InvalidConfig("wait needs either for or until, or else for_ms")
+        self.waits_until_instant = self._until is not None
+        if self._for_ms is None:
+            self.due_time = self._due_ms
 
     def process(self, document: Document, context: StepContext) -> Pause:
         """Pause the document for the configured duration or until the configured time."""
+        return self._pause(document, context.names)
+
+    def _due_ms(self, document: Document, names: Names) -> int:
+        pause = self._pause(document, names)
+        return (pause.until_ms or 0) if pause.for_ms is None else names.now_ms + pause.for_ms
+
+    def _pause(self, document: Document, names: Names) -> Pause:
         if self._computed_ms is not None:
-            duration = self._computed_ms.value(document, context.names)
+            duration = self._computed_ms.value(document, names)
             if type(duration) not in {int, float} or not 0 <= duration <= _COMPUTED_MS_MAX:
                 reason = f"{format_value(duration)} is not a number from 0 to {_COMPUTED_MS_MAX}"
                 raise data_error(f"for_ms: {reason}", field="for_ms")
             return Pause(for_ms=round(duration))
         if self._until is None:
             return Pause(for_ms=self._for_ms)
-        timestamp = self._until.value(document, context.names)
+        timestamp = self._until.value(document, names)
         until_ms = instants.milliseconds(timestamp)
         if until_ms is None:
             raise data_error(

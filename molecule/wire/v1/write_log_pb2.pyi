@@ -56,6 +56,7 @@ class WriteEntry(_message.Message):
     GROUP_FIELD_NUMBER: _builtins.int
     IS_NEWER_FIELD_NUMBER: _builtins.int
     RANK_FIELD_NUMBER: _builtins.int
+    DUE_MS_FIELD_NUMBER: _builtins.int
     number: _builtins.int
     """Increases within an attempt."""
     records: _builtins.bytes
@@ -76,6 +77,10 @@ class WriteEntry(_message.Message):
     is_newer: _builtins.bool
     """In an answer: its data is newer than that of the claim."""
     rank: _builtins.int
+    due_ms: _builtins.int
+    """The time for which the data has scheduled the write. The state machine clears it unless it
+    has become `at_ms`.
+    """
     def __init__(
         self,
         *,
@@ -92,10 +97,11 @@ class WriteEntry(_message.Message):
         group: _builtins.str = ...,
         is_newer: _builtins.bool = ...,
         rank: _builtins.int = ...,
+        due_ms: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["at_ms", b"at_ms", "details", b"details", "follows_read", b"follows_read", "group", b"group", "is_newer", b"is_newer", "is_shared", b"is_shared", "number", b"number", "origin", b"origin", "outcome", b"outcome", "rank", b"rank", "records", b"records", "serial", b"serial", "token", b"token"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["at_ms", b"at_ms", "details", b"details", "due_ms", b"due_ms", "follows_read", b"follows_read", "group", b"group", "is_newer", b"is_newer", "is_shared", b"is_shared", "number", b"number", "origin", b"origin", "outcome", b"outcome", "rank", b"rank", "records", b"records", "serial", b"serial", "token", b"token"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

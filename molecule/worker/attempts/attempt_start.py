@@ -15,7 +15,7 @@ from molecule.model.encoding import dead_letter_batches, sent_changes
 from molecule.model.errors import MoleculeError
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import Digest, EffectKey, ExecutionId
-from molecule.model.records import record_keys, tally
+from molecule.model.records import due_times, record_keys, tally
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client import assignment_client
@@ -57,6 +57,7 @@ def execution_facts(
         batches_results=order.rules >= _BATCHED_RESULTS_RULES,
         batches_dead_letters=order.rules >= dead_letter_batches.RULES,
         has_key_sets=order.batches and order.rules >= _KEY_SET_RULES,
+        input_ms=(order.input_ms or order.submitted_at_ms) if order.rules >= due_times.RULES else 0,
         digests_reads=order.rules >= record_keys.RULES,
         keeps_failures=keeps_failures,
         keeps_journal=order.rules >= journal.RULES,

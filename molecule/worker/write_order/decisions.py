@@ -1,6 +1,6 @@
 """Decide what remains of a write, given the logged writes of its records. No I/O.
 
-Data is ordered by the acceptance of its input or by its read, and then by its row.
+Data is ordered by the acceptance of its input, its read or its due time, and then by its row.
 """
 
 from collections import defaultdict
@@ -149,6 +149,8 @@ class LateWrite:
         if not self._is_sibling(other):
             is_same_file = bool(self.set_aside_from) and other.entry.group == self.set_aside_from
             return None if is_same_file else other.entry.is_newer
+        if other.entry.due_ms and other.entry.is_newer:
+            return True
         # In a run of the whole list, each step follows all rows of the steps before it.
         is_by_step = not (plan.is_interleaved or plan.block)
         is_earlier_step = is_by_step and other.author.step_index < plan.index

@@ -42,8 +42,8 @@ class WriteLogClient:
         self._number = self._claims = 0
         self._unclaimed: dict[int, WriteEntry] = {}
         """The requests that are in flight without a claim."""
-        self._read: dict[bool, NewerEntries] = {}
-        """The entries of all records, by `follows_read`."""
+        self._read: dict[tuple[bool, int], NewerEntries] = {}
+        """The entries of all records, by `follows_read` and `due_ms`."""
         self._held: list[tuple[WriteEntry, NewerEntries]] = []
         self._answers: dict[int, NewerEntries] = {}
         self._turn = asyncio.Lock()
@@ -55,7 +55,7 @@ class WriteLogClient:
     def on_read(self) -> None:
         """Record that the attempt has current data of its source."""
         self._reports.has_read = True
-        self._read.pop(True, None)
+        self._read = {key: one for key, one in self._read.items() if not key[0]}
 
     def start_unclaimed(self, entry: WriteEntry) -> None:
         """Register a request that is sent without a claim."""
@@ -111,7 +111,7 @@ class WriteLogClient:
             is_few = 0 < len(entry.records) <= SEARCHED_MAX * DIGEST_BYTES
             wants_all, result = not is_few or self._claims >= _SEARCHES_MAX, NewerEntries()
             if wants_all:
-                result = self._read.setdefault(entry.follows_read, result)
+                result = self._read.setdefault((entry.follows_read, entry.due_ms), result)
             pages: list[WritePage] = []
             while not pages or pages[-1].next_page:
                 command = ClaimWrites(

@@ -1,6 +1,7 @@
 """List and remove the records of a request, in each form that a request can have."""
 
 from abc import ABC, abstractmethod
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -18,6 +19,7 @@ from molecule.engine.protocol.rejected_records import JointReply
 from molecule.expression.names import Names
 from molecule.model.document import Document, count_documents
 from molecule.model.errors import StepError
+from molecule.model.records import due_times
 from molecule.worker.spilling.batch_store import BatchStore
 from molecule.worker.steps import step_calls, write_preparation
 from molecule.worker.steps.extension_calls import adapted
@@ -38,6 +40,7 @@ class Part:
     records: Records
     has_distinct_keys: bool = False
     """Whether the step's own `effect_key` differs for all documents of the request."""
+    due_ms: int = 0
 
 
 class RequestForm(ABC):
@@ -45,6 +48,28 @@ class RequestForm(ABC):
 
     item: PerformRequest
     parts: list[Part]
+
+    def divide_by_due_time(self) -> None:
+        """Give the records of each due time a part of their own, because a part has one age."""
+        times = [due_times.due_ms(one) for one in self._properties()]
+        if not any(times):
+            return
+        whole, self.parts = self.parts, []
+        for part in whole:
+            if part.plan.takes_list:
+                self.parts.append(replace(part, due_ms=max(times)))
+                continue
+            indexes = defaultdict(list)
+            for at, (document, _) in enumerate(part.records.rows):
+                indexes[times[document]].append(at)
+            self.parts += [
+                replace(part, records=part.records.take(own), due_ms=due_ms)
+                for due_ms, own in indexes.items()
+            ]
+
+    def _properties(self) -> Sequence[Mapping[str, Any]]:
+        """Return the properties of each document, unless the form cannot follow a wait."""
+        return ()
 
     @abstractmethod
     def without(self, edits: Edits) -> PerformRequest | None:
@@ -77,7 +102,7 @@ class SingleRequest(RequestForm):
     def __init__(
         self, plan: OrderedWrite, item: PerformRequest, document: Document, names: Names | None
     ) -> None:
-        self.item, self._plan, self._skipped = item, plan, 0
+        self.item, self._plan, self._document, self._skipped = item, plan, document, 0
         if names is not None:
             self.item = replace(item, upcoming=(), upcoming_keys=())
             declared = [_own_key(plan, document, names)]
@@ -87,6 +112,9 @@ class SingleRequest(RequestForm):
             requests = [item.request, *item.upcoming][: len(documents)]
             records = request_records.of_requests(plan, requests, documents[: len(requests)])
         self.parts = [Part(plan, records)]
+
+    def _properties(self) -> Sequence[Mapping[str, Any]]:
+        return [self._document.properties]
 
     def without(self, edits: Edits) -> PerformRequest | None:
         """Send the first document alone. The others get requests of their own."""
@@ -126,7 +154,7 @@ class BatchRequest(RequestForm):
     ) -> None:
         rows = write_preparation.load(write, store)
         prepared = write_preparation.prepare_loaded(item.step, write, rows)
-        self._plan, self._write, self._prepared = plan, write, prepared
+        self._plan, self._write, self._prepared, self._rows = plan, write, prepared, rows
         self._kept: list[int] = []
         self._skipped = 0
         self.item = replace(item, write=write_preparation.ReadyWrite.of(write, prepared))
@@ -143,6 +171,9 @@ class BatchRequest(RequestForm):
             records = request_records.of_declared(plan, declared, documents)
         is_distinct = bool(plan.step.effect_key) and len(set(prepared.keys.all())) == len(documents)
         self.parts = [Part(plan, records, is_distinct)]
+
+    def _properties(self) -> Sequence[Mapping[str, Any]]:
+        return [one.properties for one in self._rows.take(self._prepared.indexes).documents()]
 
     def without(self, edits: Edits) -> PerformRequest | None:
         """Prepare the remaining rows."""
@@ -191,6 +222,7 @@ class JointRequest(RequestForm):
     ) -> None:
         self.item, self._plan, self._joint = item, plan, joint
         self._documents: list[str] = [first.id]
+        self._own_properties = [first.properties]
         self._positions, requests, step = [0], [item.request], item.step
         others = step_calls.expanded(joint.documents if step.writes.records else (), store)
         for position, document in enumerate(others, 1):
@@ -199,8 +231,12 @@ class JointRequest(RequestForm):
                 if selection.holds(step, document, context.names):
                     requests.append(adapted(step.component).prepare(document, context))
                     self._documents.append(document.id)
+                    self._own_properties.append(document.properties)
                     self._positions.append(position)
         self.parts = [Part(plan, request_records.of_requests(plan, requests, self._documents))]
+
+    def _properties(self) -> Sequence[Mapping[str, Any]]:
+        return self._own_properties
 
     def without(self, edits: Edits) -> PerformRequest | None:
         """Let the skipped documents bypass the step."""

@@ -45,6 +45,11 @@ class Records:
     rows: list[tuple[int, int]] = field(default_factory=list)
     """The index of each record's document in the request, and of its row in that document."""
 
+    def take(self, indexes: Sequence[int]) -> "Records":
+        """Return some of the records."""
+        columns = (getattr(self, name) for name in self.__slots__)
+        return Records(*([column[at] for at in indexes] if column else [] for column in columns))
+
     def add_keys(self, target: str, keys: list[tuple[object, ...]], *, is_loose: bool) -> None:
         """Extend the three lists that follow from the keys."""
         exact = ["\0".join(map(str, key)) for key in keys]
@@ -85,13 +90,7 @@ def checksum(value: object) -> int:
 def encode(author: Author, records: Records, only: Sequence[int] | None = None) -> WriteEntry:
     """Return the entry for all records, or for those at the indexes in `only`."""
     if only is not None:
-        records = Records(
-            [records.digests[at] for at in only],
-            [records.documents[at] for at in only],
-            [records.fields[at] for at in only],
-            [records.spellings[at] for at in only],
-            [records.values[at] for at in only],
-        )
+        records = records.take(only)
     shapes = {one: at for at, one in enumerate(dict.fromkeys(records.fields))}
     details = orjson.dumps(
         [

@@ -25,6 +25,7 @@ from molecule.model.document import count_documents
 from molecule.model.effect import ErrorClass, WriteKind
 from molecule.model.errors import StepError
 from molecule.model.naming import part_ids
+from molecule.model.records import due_times
 from molecule.model.records.write_claims import OUTDATED
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.write_log_pb2 import WriteEntry
@@ -144,7 +145,8 @@ class WriteGuard:
     async def _send_unlisted(
         self, plan: OrderedWrite, item: PerformRequest, facts: WriteFacts, opened: OpenedProcess
     ) -> Event:
-        entry = _entry(Part(plan, Records()), facts)
+        due_ms = due_times.due_ms(facts.document.properties)
+        entry = _entry(Part(plan, Records(), due_ms=due_ms), facts)
         self._log.start_unclaimed(entry)
         event = await self._send(item, opened)
         self._has_failed |= isinstance(event, RequestFailed)
@@ -170,7 +172,11 @@ class WriteGuard:
         elif store is not None and item.joint is not None and item.joint.listed is not None:
             form = request_forms.JointRequest(plans[path], item, item.joint, facts.document, store)
         else:
+            if facts.may_be_scheduled:  # The due times of the following documents are unknown.
+                item = replace(item, upcoming=(), upcoming_keys=())
             form = request_forms.SingleRequest(plans[path], item, facts.document, facts.names)
+        if facts.may_be_scheduled:
+            form.divide_by_due_time()
         form.parts = [part for part in form.parts if part.records.digests]
         for part in form.parts if facts.iteration else ():
             part.records.documents = [one + facts.iteration for one in part.records.documents]
@@ -345,7 +351,7 @@ def _entry(part: Part, facts: WriteFacts, only: list[int] | None = None) -> Writ
     if len(records.digests) > _ENTRY_RECORDS_MAX:
         records, only = Records(), None
     entry = write_entries.encode(_author(part.plan, facts), records, only)
-    entry.follows_read = part.plan.follows_read
+    entry.follows_read, entry.due_ms = part.plan.follows_read, part.due_ms
     entry.is_shared = records.fields.count(None) == len(records.fields) > 0
     return entry
 

@@ -9,6 +9,7 @@ Invariant: no claim is granted while an exclusive attempt may have written its r
 from typing import Final
 
 from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules.scheduling.list_queues import KEY_PREFIX
 from molecule.cluster.rules.write_order import pages
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
 from molecule.cluster.state.entry_changes import Changes
@@ -24,6 +25,8 @@ from molecule.wire.v1 import write_log_pb2 as wire
 
 _AGES: Final = "input_ages"
 _QUEUE_COMPARED_MAX: Final = 16
+_CLOCK_AHEAD_MS_MAX: Final = 1_000
+"""A due time beyond this has not come from a wait, and must not keep out future writes."""
 
 
 def decode_age(age: wire.DataAge) -> DataAge:
@@ -185,10 +188,21 @@ def stamped(state: ClusterState, execution: Execution, entry: wire.WriteEntry) -
     age, result = age_of(state, execution), wire.WriteEntry()
     result.CopyFrom(entry)
     result.at_ms, result.serial = age[2:4] if entry.follows_read else age[:2]
+    if entry.due_ms > result.at_ms and (entry.follows_read or not _keeps_turn(state, execution)):
+        result.at_ms = min(entry.due_ms, state.time_ms + _CLOCK_AHEAD_MS_MAX)
+    else:
+        result.due_ms = 0
     result.token, result.origin = execution.token, execution.origin or execution.id
     result.rank = age.rank
     result.group = age.set_aside_from or _whole(state, execution).group
     return result
+
+
+def _keeps_turn(state: ClusterState, execution: Execution) -> bool:
+    """Return whether later inputs wait behind a due time. The order of the queue then decides."""
+    key = _whole(state, execution).concurrency_key
+    is_alone = state.versions[execution.process, execution.version].concurrency_limit <= 1
+    return bool(key) and not key.startswith(KEY_PREFIX) and is_alone
 
 
 def on_attempt_ended(state: ClusterState, execution: Execution, changes: Changes) -> None:
