@@ -14,7 +14,7 @@ from tests.upgrade import releases
 def test_every_moved_module_of_a_release_is_the_current_module():
     names = [
         ".".join(path.relative_to(source).with_suffix("").parts).removesuffix(".__init__")
-        for source in map(releases.shared_source, ("0.5.0", "0.6.0"))
+        for source in map(releases.shared_source, ("0.5.0", "0.6.0", "0.7.0"))
         for path in source.glob("molecule/**/*.py")
     ]
     moved = {name: current_name(name) for name in names if current_name(name)}

@@ -11,3 +11,5 @@ auth:
     company: north
   login_page: /sign-in
   expired_status: 403
+  logout: /logout
+  logout_method: DELETE

@@ -20,6 +20,7 @@ connections:
   shop: {base_url: "https://example.com"}
   service: {base_url: "https://example.com", credential: sample}
   session: {base_url: "https://example.com", credential: sample}
+  ntlm: {base_url: "https://example.com", credential: sample}
 routes:
   hook:
     by: webhook

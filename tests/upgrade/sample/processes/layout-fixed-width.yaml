@@ -16,5 +16,7 @@ steps:
       align: right
       pad: '0'
       decimals: 2
+      sign: trailing
     trimmed: true
+    widths: bytes
     line_end: crlf

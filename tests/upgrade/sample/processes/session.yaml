@@ -6,3 +6,8 @@ steps:
   connection: session
   path: /
   timeout: 5s
+- id: log-in
+  type: http.request
+  connection: ntlm
+  path: /
+  timeout: 5s

@@ -1,0 +1,5 @@
+connection: ntlm
+connector: http
+auth:
+  type: ntlm
+  user: shop
