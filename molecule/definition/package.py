@@ -21,7 +21,7 @@ from molecule.definition import package_marks
 from molecule.definition.analysis import later_writes, resent_requests
 from molecule.definition.imported import packaging
 from molecule.definition.imported.components import ImportedConnectors
-from molecule.definition.process import guard_steps, language_versions
+from molecule.definition.process import accepted_warnings, guard_steps, language_versions
 from molecule.definition.process.checks import (
     rate_limit_checks,
     transaction_checks,
@@ -124,6 +124,7 @@ def build(
         b"" if findings else settings_of.encode(settings, builder.route_files(settings)),
         findings,
         tuple(builder.warnings[: limits.findings_max]),
+        is_strict=bool(settings.strict),
     )
 
 
@@ -489,9 +490,9 @@ class _Builder:
         )
         self._reject_invalid_scripts(engine.called)
         self.findings.extend(parsed.findings)
-        self.warnings.extend(parsed.warnings)
         definition, root = parsed.definition, parsed.root
         if definition is None or root is None:
+            self.warnings += self._unaccepted(parsed.warnings, file, root)
             return None
         if lookups.used:
             engine.called.add(TABLE_FUNCTION)
@@ -502,12 +503,37 @@ class _Builder:
             definition = replace(definition, schemas=tuple(schemas.values()))
         if not self.is_built and definition.trigger.capabilities.is_schedule:
             self._check_calendar(definition, root.items["trigger"])
-        if not self.is_built and definition.declares_shapes():
+        warnings = () if self.is_built else self._warn(definition, root, parsed.warnings)
+        self.parsed[file] = ParsedProcess(definition, root, frozenset(engine.called), warnings)
+        return definition
+
+    def _warn(
+        self, definition: ProcessDefinition, root: YamlNode, from_parser: Iterable[Finding]
+    ) -> tuple[Finding, ...]:
+        """Record the warnings that a deployment reports, and return them with those of lint."""
+        from molecule.definition.authoring import process_warnings
+
+        file, reported = definition.file, list(from_parser)
+        if definition.declares_shapes():
             from molecule.definition.shapes.reporting import shape_warnings
 
-            self.warnings += shape_warnings(definition, root, self.files[file], self.tables)
-        self.parsed[file] = ParsedProcess(definition, root, frozenset(engine.called))
-        return definition
+            reported += shape_warnings(definition, root, self.files[file], self.tables)
+        mistakes = process_warnings.find(definition, root, limit=self.limits.findings_max)
+        reported = self._unaccepted([*reported, *(x for x in mistakes if x.code)], file, root)
+        self.warnings += reported
+        return (*reported, *(each for each in mistakes if not each.code))
+
+    def _unaccepted(
+        self, warnings: Collection[Finding], file: str, root: YamlNode | None
+    ) -> list[Finding]:
+        roots = {file: root}
+        if any(each.file != file for each in warnings):
+            roots |= self.process_index.by_name().values()
+        return [
+            each
+            for each in warnings
+            if not ((own := roots.get(each.file)) and accepted_warnings.is_accepted(each, own))
+        ]
 
     def _check_calendar(self, definition: ProcessDefinition, trigger: YamlNode) -> None:
         if (named := trigger.items.get("calendar")) is None or named.text not in self.tables:
@@ -707,6 +733,7 @@ def _merge(stored: Environment, added: Environment) -> Environment:
         (*stored.key_tables, *added.key_tables),
         stored.draft_writes if added.draft_writes is None else added.draft_writes,
         stored.require_replay if added.require_replay is None else added.require_replay,
+        stored.strict if added.strict is None else added.strict,
     )
 
 

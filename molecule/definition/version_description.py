@@ -7,8 +7,8 @@ environment's settings, listing what is missing instead of raising an error.
 import hashlib
 import re
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
-from typing import Final
+from dataclasses import asdict, dataclass, field
+from typing import Any, Final
 
 import orjson
 
@@ -20,6 +20,7 @@ from molecule.config import Limits
 from molecule.definition import package as packages
 from molecule.definition import package_marks
 from molecule.definition.imported import packaging
+from molecule.definition.process import accepted_warnings
 from molecule.definition.process.language_versions import as_text
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.resources import route_checks
@@ -130,6 +131,40 @@ def of_package(
     if definition is None:
         return Description(name, sources)
     return _describe(definition, sources, limits, with_openapi=with_openapi)
+
+
+def coded_warnings(package: bytes, registry: Registry, limits: Limits) -> dict[str, Any]:
+    """Describe the coded `warnings` that a version does not accept, and what its `steps` accept.
+
+    The steps are keyed by path, and the empty path stands for the whole process.
+    """
+    content = packages.contents(package)
+    files, is_pinned = _encode_files(content["files"]), package_marks.is_pinned(package)
+    parsed = packages.read(files, registry, limits, is_pinned=is_pinned).by_file
+
+    def at(step: str, file: str, line: int, column: int) -> dict[str, Any]:
+        codes = (
+            accepted_warnings.codes_at(parsed[file].root, line, column) if file in parsed else ()
+        )
+        return {"id": step, "place": (file, line, column), "accepted": sorted(codes)}
+
+    main = parsed.get(content["file"])
+    steps = {
+        step.path: at(step.id, step.place.file, step.place.line, step.place.column)
+        for step in (main.definition.declared_steps() if main else ())
+    }
+    warnings = {
+        warning: accepted_warnings.step_of(
+            warning, process.definition, parsed.get(warning.file, process).root
+        )
+        for process in parsed.values()
+        for warning in process.warnings
+        if warning.code
+    }
+    return {
+        "warnings": [{"finding": asdict(each), "step": step} for each, step in warnings.items()],
+        "steps": steps | {"": at("", content["file"], 1, 1)},
+    }
 
 
 def in_environment(package: bytes, settings: bytes, registry: Registry, limits: Limits) -> Fit:

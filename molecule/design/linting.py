@@ -47,6 +47,7 @@ def views(findings: Iterable[Finding], severity: str = "error") -> list[dict[str
             "path": finding.where,
             "message": finding.what,
             "fix": finding.hint,
+            **({"code": finding.code} if finding.code else {}),
         }
         for finding in findings
     ]

@@ -78,11 +78,18 @@ class Finding:
     where: str
     what: str
     hint: str = ""
+    code: str = ""
+    """The stable code of a warning about a possible wrong result."""
 
     def __str__(self) -> str:
         place = f"{self.file}:{self.line}:{self.column}"
         text = f"{place} {self.where}: {self.what}" if self.where else f"{place} {self.what}"
-        return f"{text} ({self.hint})" if self.hint else text
+        text = f"{text} ({self.hint})" if self.hint else text
+        return f"{text} [{self.code}]" if self.code else text
+
+    def to_json(self) -> dict[str, object]:
+        """Return the fields without `code`, which clients and nodes before 0.8.0 would reject."""
+        return {name: value for name, value in asdict(self).items() if name != "code"}
 
 
 class InvalidProcess(InvalidInput):
@@ -94,7 +101,7 @@ class InvalidProcess(InvalidInput):
     def __init__(self, findings: tuple[Finding, ...]) -> None:
         super().__init__(
             "\n".join(str(finding) for finding in findings),
-            findings=[asdict(finding) for finding in findings],
+            findings=[finding.to_json() for finding in findings],
         )
         self.findings = findings
 

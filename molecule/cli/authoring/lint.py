@@ -28,10 +28,13 @@ def lint(
     ] = Path(),
     *,
     strict: Annotated[bool, Parameter(help="Treat warnings as errors.")] = False,
+    environment: Annotated[
+        str, Parameter(help="Check only this environment. Default: each file in environments/.")
+    ] = "",
     form: output.OutputOption = "table",
 ) -> int:
     """Check a repository for errors and likely mistakes. No cluster is needed."""
-    result = look_at(repository_files.read(folder), discover(), Limits())
+    result = look_at(repository_files.read(folder), discover(), Limits(), environment)
     if form == "table":
         for line in format_findings(result, folder):
             print(line)
@@ -72,4 +75,5 @@ def format_findings(result: LintResult, folder: Path) -> Iterator[str]:
 def _format_finding(finding: Finding, severity: str) -> str:
     where = f"{finding.where}: " if finding.where else ""
     hint = f" ({finding.hint})" if finding.hint else ""
-    return f"{finding.line}:{finding.column}: {severity}: {where}{finding.what}{hint}"
+    code = f" [{finding.code}]" if finding.code else ""
+    return f"{finding.line}:{finding.column}: {severity}: {where}{finding.what}{hint}{code}"

@@ -5,8 +5,9 @@ from collections.abc import Iterator
 from typing import Final
 
 from molecule.definition.process.model import ProcessDefinition
-from molecule.definition.syntax.findings import Advisory
+from molecule.definition.syntax.findings import Advisory, OptionalAdvisory
 from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes
+from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.template import StringTemplate, Template
 
 _VARIABLE: Final = re.compile(
@@ -42,4 +43,6 @@ def _in_template(part: object, node: YamlNode, file: str, where: str) -> Iterato
         if isinstance(text, str) and "${" not in text and (match := _VARIABLE.search(text)):
             what = f"{match[0]} is literal text here"
             hint = f"write `${{{match[0]}}}` to insert its value"
-            yield Advisory(file, node.line, node.column, where, what, hint)
+            yield OptionalAdvisory(
+                file, node.line, node.column, where, what, hint, WarningCode.LITERAL_EXPRESSION
+            )

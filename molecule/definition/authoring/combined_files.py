@@ -5,6 +5,7 @@ from typing import Final
 
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.warning_codes import WarningCode
 
 _NOT_APPENDABLE: Final = frozenset({"json", "xml", "excel", "parquet", "avro"})
 
@@ -23,6 +24,7 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
             last.path,
             "the caller receives the combined file as base64 inside JSON",
             "add a `respond` step with a `content-type` header to send the file itself",
+            WarningCode.MALFORMED_OUTPUT,
         )
 
 
@@ -36,7 +38,9 @@ def _check_append(combine: StepNode, write: StepNode, findings: Findings) -> Non
         hint = "use `format: json_lines`, or put ${$execution.id} in the path"
     else:
         return
-    findings.advise((write.place.line, write.place.column), write.path, what, hint)
+    findings.advise(
+        (write.place.line, write.place.column), write.path, what, hint, WarningCode.MALFORMED_OUTPUT
+    )
 
 
 def _file_format(step: StepNode) -> str:

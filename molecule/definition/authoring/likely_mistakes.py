@@ -18,7 +18,6 @@ from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes
-from molecule.model.effect import Effect
 
 KnownFields = frozenset[str] | None
 """The names of a document's fields, or None if they are unknown."""
@@ -125,21 +124,6 @@ class MistakeChecker:
         return combined
 
     def _check_step(self, step: StepNode, node: YamlNode, where: str, fields: KnownFields) -> None:
-        if receiver := self._receiver_of_several(step):
-            what = f"the replies to all partners of {receiver.type} are sent to {step.connection}"
-            hint = "give this step the same `more_connections`"
-            self.findings.warn((node.line, node.column), where, what, hint)
-        if step.capabilities.claims_keys and not node.items.keys() & {"in_progress", "under_way"}:
-            what = (
-                "a duplicate that arrives while the first execution is running is dropped, "
-                "so it is lost if that execution fails"
-            )
-            hint = (
-                "set `in_progress: fail` to have the duplicate retried, or `in_progress: "
-                "duplicate` to confirm this"
-            )
-            self.findings.warn((node.line, node.column), where, what, hint)
-        self._check_result_use(step, node, where)
         for name in ("when", "effect_key"):
             if name in node.items:
                 self._check_expression(node.items[name], f"{where}.{name}", fields)
@@ -149,7 +133,6 @@ class MistakeChecker:
             if field_node is None:
                 continue
             at = f"{where}.{key}"
-            self._check_effect_key_entry(declared.effect_key_entry, field_node, at)
             visible = self._visible_fields(step, node, name, fields)
             if declared.kind is FieldKind.EXPRESSION:
                 self._check_expression(field_node, at, None if declared.of_answer else visible)
@@ -160,51 +143,6 @@ class MistakeChecker:
                 for _, text in all_nodes(field_node):
                     for replaced in _INTERPOLATION.findall(text.text):
                         self._check_source(replaced, text, at, fields)
-
-    def _check_effect_key_entry(self, header: str, headers: YamlNode, where: str) -> None:
-        if not header:
-            return
-        entries = {
-            f"{where}.{name}": value
-            for name, value in headers.items.items()
-            if name.lower() == header.lower()
-        }
-        # An expression that builds the whole map has the header as a quoted key.
-        if re.search(rf"[\"']{re.escape(header)}[\"']\s*:", headers.text, re.IGNORECASE):
-            entries[where] = headers
-        for at, value in entries.items():
-            what = f"the step sends its effect key as {header}, whatever this value is"
-            hint = "remove the header, and set the step's `effect_key` instead"
-            self.findings.warn((value.line, value.column), at, what, hint)
-
-    def _check_result_use(self, step: StepNode, node: YamlNode, where: str) -> None:
-        is_read_only = step.spec.reads_outside and step.effect is Effect.PURE
-        if is_read_only and step.output.mode is OutputMode.KEEP and "output" not in node.items:
-            what = "this step only reads data, but its result is discarded"
-            hint = "set `output: replace` or `output: {into: NAME}`"
-            self.findings.warn((node.line, node.column), where, what, hint)
-        has_rows = step.kind == "operation" and "rows" in step.spec.fields
-        if has_rows and step.output.mode is OutputMode.INTO and "rows" not in node.items:
-            what = (
-                f"{step.output.into} will be null, one row or a list, depending on how many "
-                "rows are returned"
-            )
-            one_row_hint = (
-                "`rows: one` for a single row, or "
-                if "one" in step.spec.fields["rows"].choices
-                else ""
-            )
-            hint = f"set {one_row_hint}`rows: all` to always get a list"
-            self.findings.warn((node.line, node.column), where, what, hint)
-
-    def _receiver_of_several(self, step: StepNode) -> StepNode | None:
-        """Return a step that reads from several partners, of which this one can answer only one."""
-        may_serve_more = "more_connections" in step.spec.fields and not step.has_more_connections
-        if step.spec.reads_outside or not may_serve_more:
-            return None
-        readers = (one for one in self.definition.all_steps() if one.spec.reads_outside)
-        shared = (one for one in readers if step.connection in one.connections)
-        return next((one for one in shared if one.has_more_connections), None)
 
     def _visible_fields(
         self, step: StepNode, node: YamlNode, name: str, fields: KnownFields

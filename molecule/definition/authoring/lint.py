@@ -1,7 +1,7 @@
 """Check a repository offline, without a cluster.
 
 The errors are those that `apply` would report, for every environment. Lint reports more warnings
-than `apply` does.
+than `apply` does. If an environment is strict, a warning with a code is an error.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -12,18 +12,9 @@ from typing import Final
 from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition import package
-from molecule.definition.authoring import (
-    bare_variables,
-    combined_files,
-    hardcoded_secrets,
-    list_mistakes,
-    overwritten_files,
-    progress_mistakes,
-    text_output,
-    variable_mistakes,
-)
+from molecule.definition.authoring import hardcoded_secrets
 from molecule.definition.authoring.likely_mistakes import KnownFields, MistakeChecker
-from molecule.definition.process import fast_failover, language_versions
+from molecule.definition.process import accepted_warnings, fast_failover, language_versions
 from molecule.definition.process.checks.volatile_checks import VOLATILE
 from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.resources import key_tables
@@ -31,8 +22,6 @@ from molecule.definition.resources.build_results import ParsedRepository
 from molecule.definition.syntax import ignored_files
 from molecule.definition.syntax.findings import Advisory, Findings, OptionalAdvisory
 from molecule.definition.syntax.safe_yaml import YamlNode, load
-from molecule.formats.records import SINGLE_RECORD_FORMATS
-from molecule.model.effect import Effect
 from molecule.model.errors import Finding
 
 _SCANNED_FOLDERS: Final = ("processes", "connections", "environments")
@@ -48,9 +37,15 @@ class LintResult:
     """Optional improvements and advisories, which never fail a check."""
 
 
-def lint(files: Mapping[str, bytes], registry: Registry, limits: Limits) -> LintResult:
-    """Return the errors and warnings for `files`, keyed by path from the repository root."""
-    return lint_parsed(files, package.read(files, registry, limits), registry, limits)
+def lint(
+    files: Mapping[str, bytes], registry: Registry, limits: Limits, environment: str = ""
+) -> LintResult:
+    """Return the errors and warnings for `files`, keyed by path from the repository root.
+
+    With `environment`, the other environments are not checked.
+    """
+    read = package.read(files, registry, limits)
+    return lint_parsed(files, read, registry, limits, only=environment)
 
 
 def lint_parsed(
@@ -59,6 +54,8 @@ def lint_parsed(
     registry: Registry,
     limits: Limits,
     deployed: package.Deployed | None = None,
+    *,
+    only: str = "",
 ) -> LintResult:
     """Like `lint`, for files that have been read. With `deployed`, check only its environment."""
     errors, warnings = list(read.findings), list(read.warnings)
@@ -67,10 +64,12 @@ def lint_parsed(
         for file in map(PurePosixPath, sorted(files))
         if file.parts[0] == "environments" and file.suffix == ".yaml"
     ]
-    for environment in [deployed.environment] if deployed else environments:
+    only, strict = deployed.environment if deployed else only, []
+    for environment in [only] if only else environments:
         built = package.build(files, environment, registry, limits, deployed, parsed=read.by_file)
         errors += built.findings
         warnings += built.warnings
+        strict += [environment] if built.is_strict else []
     roots = {path: process.root for path, process in read.by_file.items()}
     others = sorted(files.keys() - roots.keys())
     roots |= {path: root for path in others if (root := _load_root(files, path, limits))}
@@ -93,22 +92,20 @@ def lint_parsed(
             definition, roots[definition.file], findings, read.tables, reported
         )
         checker.check(input_fields.get(definition.name))
-        list_mistakes.warn(definition, roots[definition.file], findings)
-        overwritten_files.warn(definition, findings)
-        combined_files.warn(definition, findings)
-        text_output.warn(definition, findings)
-        progress_mistakes.warn(definition, findings)
-        warnings += variable_mistakes.warnings(definition)
-        warnings += findings.warnings_in_order()
+        warnings += [*findings.warnings_in_order(), *read.by_file[definition.file].warnings]
+    warnings = [
+        each
+        for each in warnings
+        if not (each.file in roots and accepted_warnings.is_accepted(each, roots[each.file]))
+    ]
+    if strict:
+        errors += _refusals(warnings, read, roots, strict[0])
     error_positions = {(finding.file, finding.line, finding.column) for finding in errors}
     suggestions = [
         *_suggest_fast_failover(read.definitions.values(), roots),
         *_suggest_key_tables(read.definitions.values(), roots),
-        *_suggest_if_grown(read.definitions.values(), roots),
         *_suggest_newer_defaults(read.definitions.values()),
     ]
-    for definition in read.definitions.values():
-        suggestions += bare_variables.advisories(definition, roots[definition.file])
     with_schemas = {each.file for each in read.definitions.values() if each.schemas}
     other_warnings: list[Finding] = []
     for finding in warnings:
@@ -119,6 +116,26 @@ def lint_parsed(
     return LintResult(
         _sorted_unique(errors), _sorted_unique(other_warnings), _sorted_unique(suggestions)
     )
+
+
+def _refusals(
+    warnings: Iterable[Finding],
+    read: ParsedRepository,
+    roots: Mapping[str, YamlNode],
+    environment: str,
+) -> Iterator[Finding]:
+    """Yield an error for each coded warning in a file that a deployment would activate."""
+    deployed = {
+        file: definition
+        for definition in read.definitions.values()
+        if not definition.trigger.capabilities.is_called
+        for file in (definition.file, *definition.calls)
+    }
+    for warning in warnings:
+        if warning.code and warning.file in deployed:
+            root = roots.get(warning.file)
+            step = accepted_warnings.step_of(warning, deployed[warning.file], root) if root else ""
+            yield accepted_warnings.refusal(warning, step, environment)
 
 
 def _suggest_fast_failover(
@@ -150,25 +167,6 @@ def _suggest_key_tables(
             what = "key tables are not declared, so a misspelled name would create a new table"
             hint = f"check these names, and add `{key_tables.FIELD}: [{', '.join(names)}]`"
             yield Finding(path, root.line, root.column, "", what, hint)
-
-
-def _suggest_if_grown(
-    definitions: Iterable[ProcessDefinition], roots: Mapping[str, YamlNode]
-) -> Iterator[Finding]:
-    """Yield a suggestion for each process that would run a whole grown file again."""
-    for definition in definitions:
-        trigger = definition.trigger
-        if (
-            trigger.capabilities.handles_files
-            and not trigger.config.has("if_grown")
-            and trigger.config.text("per") == "event"
-            and trigger.config.text("format") not in SINGLE_RECORD_FORMATS
-            and any(step.effect is Effect.ONCE for step in definition.all_steps())
-        ):
-            node = roots[definition.file].items["trigger"]
-            what = "if a file grows after it was read, all its records run again"
-            hint = "set `if_grown: new_records`, or `all_records` to hide this suggestion"
-            yield Finding(definition.file, node.line, node.column, "trigger", what, hint)
 
 
 def _suggest_newer_defaults(definitions: Iterable[ProcessDefinition]) -> Iterator[Finding]:

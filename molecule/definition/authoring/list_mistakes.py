@@ -17,6 +17,7 @@ from molecule.definition.process.model import (
 from molecule.definition.process.sort_order_scope import keeps_order
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes
+from molecule.definition.syntax.warning_codes import WarningCode
 
 _SINGLE_DOCUMENT_FORMATS: Final = frozenset({"json", "text", "bytes"})
 
@@ -45,7 +46,13 @@ def _check_try(step: StepNode, report: new_warnings.Report, *, many: bool) -> No
         what = "if one of the documents produced in `body` fails, the later ones are not processed"
         hint = "produce the documents before the `try` and set `each: true`"
     position = (step.place.line, step.place.column)
-    report(position, step.path, what, f"{hint}, or set `each: false` to confirm this")
+    report(
+        position,
+        step.path,
+        what,
+        f"{hint}, or set `each: false` to confirm this",
+        WarningCode.SHARED_CATCH,
+    )
 
 
 def _check_sorts(block: StepNode, findings: Findings) -> None:
@@ -62,7 +69,13 @@ def _check_sorts(block: StepNode, findings: Findings) -> None:
             if is_unset and step.place.file == block.place.file:
                 what = f"the documents return to their input order after {block.path}"
                 hint = "set `keep_order: true` to keep them sorted, or `false` to confirm this"
-                findings.warn((step.place.line, step.place.column), step.path, what, hint)
+                findings.warn(
+                    (step.place.line, step.place.column),
+                    step.path,
+                    what,
+                    hint,
+                    WarningCode.LOST_SORT_ORDER,
+                )
 
 
 def _fails_for_one_document(step: StepNode) -> bool:

@@ -6,7 +6,7 @@ from typing import Final
 from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.syntax.findings import Findings
 
-Report = Callable[[tuple[int, int], str, str, str], None]
+Report = Callable[[tuple[int, int], str, str, str, str], None]
 
 _SPLITTING_SINCE_0_7: Final = frozenset(
     {"delta.read", "edi.receive", "hubspot.associations", "iceberg.read", "queue.get", "xml.split"}

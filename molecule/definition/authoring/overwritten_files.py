@@ -15,6 +15,7 @@ from molecule.definition.analysis import step_roles
 from molecule.definition.authoring import new_warnings
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.expression import Expression
 from molecule.expression.template import StringTemplate, Template
 
@@ -83,10 +84,11 @@ class _OverwriteChecker:
         path = step.config.template(operation.path_field)
         if _ends_in_slash(path):
             return  # A move into a folder keeps each file's name.
-        report = self._warn
+        report, code = self._warn, WarningCode.OVERWRITTEN_FILE.value
         if many and _uses_only(path, _SAME_IN_EXECUTION):
             what = "every document is written to the same file, so the step fails if they differ"
             hint = "combine the documents first, or put a document field in the path with ${...}"
+            code = ""  # The step fails instead of losing a document.
         elif self._is_per_record and _uses_only(path, _SAME_IN_FILE):
             what = "each record's execution writes the same file, so only the last record is kept"
             hint = "use `per: event` and `combine`, or put a document field in the path with ${...}"
@@ -97,7 +99,7 @@ class _OverwriteChecker:
         else:
             return
         position = (step.place.line, step.place.column)
-        report(position, step.path, what, f"{hint}; {_OVERWRITE_HINT}")
+        report(position, step.path, what, f"{hint}; {_OVERWRITE_HINT}", code)
 
     def _outputs_many(self, step: StepNode, *, many: bool, is_loop: bool) -> bool:
         is_loop = is_loop or (many and step.spec.per == "block:each")

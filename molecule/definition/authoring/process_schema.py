@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from molecule.component.registry import Component, Registry
 from molecule.component.spec import Field, FieldKind, Spec
-from molecule.definition.process import language_versions, parser
+from molecule.definition.process import accepted_warnings, language_versions, parser
 from molecule.definition.process import options as process_options
 from molecule.definition.process.common_step_fields import (
     INTENTS_PER_COMMIT_MAX,
@@ -37,6 +37,10 @@ _STEPS: Final[Schema] = {"$ref": "#/definitions/steps", "x-kind": "steps"}
 _SCALAR: Final[Schema] = {"type": ["string", "number", "boolean"]}
 _TEXTS: Final[Schema] = {"anyOf": [_TEXT, {"type": "array", "items": _TEXT}], "x-kind": "texts"}
 _LABELS: Final[Schema] = {"type": "object", "additionalProperties": _SCALAR, "x-kind": "text_map"}
+_ACCEPTED_WARNINGS: Final[Schema] = {
+    **_TEXTS,
+    "description": "The codes of the warnings to accept, also in a strict environment.",
+}
 _OPERATION_ONLY_FIELDS: Final = frozenset(OPERATION_FIELDS)
 
 
@@ -128,6 +132,7 @@ _COMMON: Final[dict[str, Schema]] = {
         "maximum": INTENTS_PER_COMMIT_MAX,
         "description": "How many `once` requests may share a commit. A crash leaves all in doubt.",
     },
+    accepted_warnings.FIELD: _ACCEPTED_WARNINGS,
     "record_key": {
         "type": "object",
         "additionalProperties": _EXPRESSION,
@@ -315,6 +320,7 @@ def process_schema(registry: Registry) -> Schema:
         },
         "description": {**_TEXT, "description": "What the process does."},
         "owner": {**_TEXT, "description": "The person or team to contact when the process fails."},
+        accepted_warnings.FIELD: _ACCEPTED_WARNINGS,
         "trigger": {"$ref": "#/definitions/trigger"},
         "options": _object_schema(
             {name: _OPTIONS.get(name, {}) for name in process_options.OPTION_NAMES}

@@ -7,6 +7,7 @@ from typing import Final
 from molecule.component.purposes import Purpose
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.formats.records import VARIABLE_WIDTH_CHARSETS
 
 _PROLOG_OR_COMMENT: Final = re.compile(r"<!--.*?-->|<[?!][^>]*>", re.DOTALL)
@@ -18,7 +19,13 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
 
     def advise(step: StepNode, what: str, hint: str) -> None:
         if step.place.file == definition.file:  # Called processes are checked separately.
-            findings.advise((step.place.line, step.place.column), step.path, what, hint)
+            findings.advise(
+                (step.place.line, step.place.column),
+                step.path,
+                what,
+                hint,
+                WarningCode.MALFORMED_OUTPUT,
+            )
 
     steps = list(definition.all_steps())
     for step in steps:

@@ -9,6 +9,7 @@ from molecule.component.purposes import Store
 from molecule.definition.process.model import OnError, ProcessDefinition, StateDefinition, StepNode
 from molecule.definition.process.state_usage import CACHE, VARIABLE, Use, reads, written
 from molecule.definition.syntax.findings import did_you_mean
+from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.errors import Finding
 
 _Warning = tuple[StepNode, str, str]
@@ -19,16 +20,17 @@ def warnings(definition: ProcessDefinition) -> Iterator[Finding]:
     state, steps = definition.state, list(definition.all_steps())
     if state is None or definition.trigger.capabilities.is_called:
         return
-    for step, what, hint in (
-        *_unknown_variables(state, steps),
-        *_unknown_caches(steps),
-        *_overwritten_concurrently(steps),
-        *_not_kept(state, steps),
-        *_overlapping_executions(definition, state),
+    for code, found in (
+        (WarningCode.UNSET_VARIABLE, _unknown_variables(state, steps)),
+        (WarningCode.UNSET_VARIABLE, _unknown_caches(steps)),
+        (WarningCode.OVERWRITTEN_VARIABLE, _overwritten_concurrently(steps)),
+        ("", _not_kept(state, steps)),  # The execution fails, so no result is wrong.
+        (WarningCode.OVERWRITTEN_VARIABLE, _overlapping_executions(definition, state)),
     ):
-        place = step.place
-        caller = "" if place.file == definition.file else f", when called by {definition.name}"
-        yield Finding(place.file, place.line, place.column, f"step {step.id}", what + caller, hint)
+        for step, what, hint in found:
+            place, where = step.place, f"step {step.id}"
+            caller = "" if place.file == definition.file else f", when called by {definition.name}"
+            yield Finding(place.file, place.line, place.column, where, what + caller, hint, code)
 
 
 def _read_names(steps: Sequence[StepNode], kind: str) -> set[str]:

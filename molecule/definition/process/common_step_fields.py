@@ -7,10 +7,12 @@ from typing import Final
 from molecule.component.spec import Spec
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.component.writes import Writes
+from molecule.definition.process import accepted_warnings
 from molecule.definition.process.model import OnError, Output, OutputMode, RetryPolicy, WhenEmpty
 from molecule.definition.syntax.findings import did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
+from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.expression import Expression
 from molecule.model.effect import Effect, ErrorClass, WriteKind
 
@@ -39,6 +41,7 @@ COMMON_FIELDS: Final = frozenset(
         "on_error",
         *OPERATION_FIELDS,
         "undo",
+        accepted_warnings.FIELD,
     }
 )
 INTENTS_PER_COMMIT_MAX: Final = 100
@@ -91,7 +94,8 @@ class CommonFieldReader:
             if field_node is not None:
                 position = (field_node.line, field_node.column)
                 what = f"`{name}` has no effect on this step"
-                self.reader.findings.warn(position, f"{self.where}.{name}", what, hint)
+                code = WarningCode.IGNORED_OUTPUT if name == "output" else ""
+                self.reader.findings.warn(position, f"{self.where}.{name}", what, hint, code)
 
     def label(self) -> str:
         """Return the step's human-readable label, or "" if it has none."""
@@ -288,6 +292,7 @@ class CommonFieldReader:
             self.where,
             f"{cause} lets this step repeat a request that has already arrived",
             "remove that setting, or set `effect: idempotent` if the target drops duplicates",
+            WarningCode.REPEATED_REQUEST,
         )
         return Effect.IDEMPOTENT
 

@@ -22,6 +22,7 @@ from molecule.definition.analysis import (
     write_order,
 )
 from molecule.definition.process import (
+    accepted_warnings,
     compensation,
     fast_failover,
     message_batches,
@@ -71,6 +72,7 @@ TOP_LEVEL_FIELDS: Final = (
     "process",
     "description",
     "owner",
+    accepted_warnings.FIELD,
     "trigger",
     "options",
     "variables",
@@ -165,6 +167,7 @@ class _ProcessParser:
         if not self.reader.is_map(self.root, ""):
             return None
         self.reader.reject_unknown_fields(self.root, TOP_LEVEL_FIELDS, "")
+        accepted_warnings.check(self.root, "", self.reader)
         self._check_language_version()
         name = self._name()
         trigger = self._trigger()

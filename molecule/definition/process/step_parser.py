@@ -20,7 +20,7 @@ from molecule.component.registry import Component, Registry
 from molecule.component.spec import Spec, former_names
 from molecule.component.writes import UNDECLARED, declared_by
 from molecule.definition.analysis import block_members
-from molecule.definition.process import compensation, guard_steps, once_per
+from molecule.definition.process import accepted_warnings, compensation, guard_steps, once_per
 from molecule.definition.process.checks import transaction_checks
 from molecule.definition.process.common_step_fields import (
     COMMON_FIELDS,
@@ -482,6 +482,7 @@ class StepParser:
 
     def _check_fields(self, node: YamlNode, spec: Spec, where: str, scope: StepScope) -> None:
         self._check_return_allowed(node, spec, where, scope)
+        accepted_warnings.check(node, where, self.reader)
         allowed = {*COMMON_FIELDS, *spec.fields, *spec.paths}
         if spec.connection:
             allowed.add("connection")

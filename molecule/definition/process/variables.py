@@ -21,6 +21,7 @@ from molecule.definition.syntax import keywords, misread_numbers
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
+from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.nothing import NOTHING
 from molecule.expression.state.cache_function import CACHES
 from molecule.model.effect import SAVE_VARIABLES_STEP
@@ -112,7 +113,8 @@ def _declarations(root: YamlNode, reader: ValueReader) -> dict[str, _Declaration
         initial, persist = item.items.get("initial"), item.items.get("persist")
         if initial is not None and "${" in initial.text:
             what, hint = "${...} is not interpolated here", "compute the value with variable.set"
-            reader.findings.warn((initial.line, initial.column), f"{where}.initial", what, hint)
+            position, code = (initial.line, initial.column), WarningCode.LITERAL_EXPRESSION
+            reader.findings.warn(position, f"{where}.initial", what, hint, code)
         declared[name] = _Declaration(
             NOTHING if initial is None else initial.document_value(),
             persist is not None and bool(reader.boolean(persist, f"{where}.persist")),

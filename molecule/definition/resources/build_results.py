@@ -196,6 +196,8 @@ class BuildResult:
     environment_settings: bytes
     findings: tuple[Finding, ...]
     warnings: tuple[Finding, ...]
+    is_strict: bool = False
+    """Whether the environment refuses a new version that has a coded warning."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -205,6 +207,8 @@ class ParsedProcess:
     definition: ProcessDefinition
     root: YamlNode
     called_functions: frozenset[str]
+    warnings: tuple[Finding, ...] = ()
+    """All warnings that its file does not accept, including those that only lint reports."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -242,6 +246,8 @@ class Environment:
     """Whether a draft's step may write to a real system; None if the file leaves it out."""
     require_replay: bool | None = None
     """Whether each change is replayed before it is deployed; None if the file leaves it out."""
+    strict: bool | None = None
+    """Whether coded warnings refuse a new version; None if the file leaves it out."""
 
     def records_documents(self, process: str) -> bool:
         """Return whether executions of the process record samples of their steps' outputs."""

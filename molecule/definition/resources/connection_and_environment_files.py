@@ -42,6 +42,7 @@ _ENVIRONMENT_FIELDS = (
     "record_documents",
     "draft_writes",
     "require_replay",
+    "strict",
     "sites",
     "key_tables",
 )
@@ -178,6 +179,7 @@ def read_environment(
     key_tables = (reader.texts(declared, "key_tables") if declared is not None else None) or ()
     writes = root.items.get("draft_writes")
     replay = root.items.get("require_replay")
+    strict = root.items.get("strict")
     environment = Environment(
         stem,
         routes=routes,
@@ -186,6 +188,7 @@ def read_environment(
         key_tables=key_tables,
         draft_writes=None if writes is None else _switch(writes, "draft_writes", reader),
         require_replay=None if replay is None else _switch(replay, "require_replay", reader),
+        strict=None if strict is None else _switch(strict, "strict", reader),
         **shared,
     )
     return environment, nodes

@@ -44,6 +44,8 @@ def encode(environment: Environment, files: Mapping[str, str]) -> bytes:
         stored["draft_writes"] = True
     if environment.require_replay:
         stored["require_replay"] = True
+    if environment.strict:
+        stored["strict"] = True
     return lossless_json.dumps(stored, option=orjson.OPT_SORT_KEYS)
 
 
@@ -62,6 +64,7 @@ def decode(settings: bytes) -> Environment:
             tuple(stored.get("key_tables", ())),
             stored.get("draft_writes"),
             stored.get("require_replay"),
+            stored.get("strict"),
         )
     except (orjson.JSONDecodeError, KeyError, TypeError):
         raise DamagedData(
@@ -110,6 +113,11 @@ def open_route(
         f"the environment settings do not include the connection {route.connection} used by "
         f"route {name}"
     )
+
+
+def is_strict(settings: bytes) -> bool:
+    """Return whether stored settings, which are empty for a new environment, are strict."""
+    return b'"strict"' in settings and bool(decode(settings).strict)
 
 
 def requires_replay(settings: bytes) -> bool:

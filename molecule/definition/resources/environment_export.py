@@ -12,7 +12,7 @@ import yaml
 
 from molecule.model.types.exact_number import ExactNumber
 
-FLAGS: Final = ("draft_writes", "require_replay")
+FLAGS: Final = ("draft_writes", "require_replay", "strict")
 """The settings that are only on or off. They are stored only while they are on."""
 _PLAIN: Final = re.compile(r"[A-Za-z][A-Za-z0-9_.-]*")
 _INCLUDES: Final = "# Includes console changes:"

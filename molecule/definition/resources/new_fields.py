@@ -69,6 +69,8 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("environments", "draft_writes"): 8,
     ("environments", "key_tables"): 8,
     ("environments", "require_replay"): 10,
+    ("environments", "strict"): 12,
+    ("*", "accept_warnings"): 12,
     ("combine", "format=text"): 8,
     ("combine", "separator"): 8,
     ("data.encode", "line_length"): 8,

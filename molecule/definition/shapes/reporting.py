@@ -10,6 +10,7 @@ from molecule.definition.shapes import flow
 from molecule.definition.shapes.problems import Excerpt, Problem
 from molecule.definition.syntax.findings import Advisory
 from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes
+from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.errors import Finding
 
 
@@ -25,7 +26,16 @@ def shape_warnings(
     for problem in problems:
         where, node = nodes.get((problem.place.line, problem.place.column), ("", root))
         where, position = _locate(problem, where, node, lines)
-        warnings.append(Advisory(definition.file, *position, where, problem.what, problem.hint))
+        warnings.append(
+            Advisory(
+                definition.file,
+                *position,
+                where,
+                problem.what,
+                problem.hint,
+                WarningCode.SCHEMA_MISMATCH,
+            )
+        )
     return sorted(dict.fromkeys(warnings), key=lambda warning: (warning.line, warning.column))
 
 

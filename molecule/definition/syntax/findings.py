@@ -4,6 +4,7 @@ import difflib
 from collections.abc import Iterable
 from dataclasses import replace
 
+from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.errors import Finding
 
 
@@ -24,7 +25,8 @@ class OptionalAdvisory(Advisory):
 class Findings:
     """The errors and warnings of one file.
 
-    Each list holds up to `limit` entries, followed by one that notes the overflow.
+    Each list holds up to `limit` entries, followed by one that notes the overflow, and by the
+    remaining warnings that have a code.
     """
 
     def __init__(self, file: str, *, limit: int) -> None:
@@ -37,13 +39,23 @@ class Findings:
         """Record an error. Nothing is built from a file that has one."""
         self._append(self.errors, Finding(self.file, *position, where, what, hint))
 
-    def warn(self, position: tuple[int, int], where: str, what: str, hint: str = "") -> None:
+    def warn(
+        self, position: tuple[int, int], where: str, what: str, hint: str = "", code: str = ""
+    ) -> None:
         """Record a warning about something that is valid but risky."""
-        self._append(self.warnings, Finding(self.file, *position, where, what, hint))
+        self._append(self.warnings, Finding(self.file, *position, where, what, hint, code))
 
-    def advise(self, position: tuple[int, int], where: str, what: str, hint: str = "") -> None:
+    def advise(
+        self, position: tuple[int, int], where: str, what: str, hint: str = "", code: str = ""
+    ) -> None:
         """Record an `Advisory` among the warnings."""
-        self._append(self.warnings, Advisory(self.file, *position, where, what, hint))
+        self._append(self.warnings, Advisory(self.file, *position, where, what, hint, code))
+
+    def risk(
+        self, code: WarningCode, position: tuple[int, int], where: str, what: str, hint: str
+    ) -> None:
+        """Record a possible wrong result, which fails lint only for a strict environment."""
+        self._append(self.warnings, OptionalAdvisory(self.file, *position, where, what, hint, code))
 
     def in_order(self) -> tuple[Finding, ...]:
         """Return all errors, sorted by position."""
@@ -54,7 +66,8 @@ class Findings:
         return tuple(sorted(self.warnings, key=_by_position))
 
     def _append(self, to: list[Finding], finding: Finding) -> None:
-        if len(to) < self._limit:
+        # A strict environment must see every coded warning.
+        if len(to) < self._limit or finding.code:
             to.append(finding)
         elif len(to) == self._limit:
             what = "too many findings; the rest are not shown"

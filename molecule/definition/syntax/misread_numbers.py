@@ -7,6 +7,7 @@ from typing import Final
 
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
+from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.types.exact_number import ExactNumber, exact_fraction
 
 _CODE: Final = re.compile(r"\+[0-9]+|-?0[0-9]+")
@@ -32,15 +33,16 @@ def warn(root: YamlNode, where: str, findings: Findings) -> None:
             exact_fraction(node.text), ExactNumber
         )
         if is_rounded or _CODE.fullmatch(node.text):
-            _warn(path, node, findings)
+            _warn(path, node, findings, WarningCode.MISREAD_NUMBER)
 
 
-def _warn(path: str, node: YamlNode, findings: Findings) -> None:
+def _warn(path: str, node: YamlNode, findings: Findings, code: str = "") -> None:
     findings.warn(
         (node.line, node.column),
         path,
         f"{node.text} is read as the number {node.value}",
         f'write "{node.text}" to keep every character, or {node.value} for the number',
+        code,
     )
 
 

@@ -118,12 +118,15 @@ def outdated_part(state: ClusterState, content: Content) -> str:
 
 def only_restores(state: ClusterState, content: Content) -> bool:
     """Return whether a change keeps the settings, and activates only versions that ran here."""
-    for item in content.new_versions:
-        active = state.deployments.get((content.environment, ProcessName(item.process)))
-        earlier = [active.replaced, *(each.version for each in active.former)] if active else []
-        if item.version not in earlier:
-            return False
-    return not content.changes_settings
+    have_run = all(ran_here(state, content.environment, item) for item in content.new_versions)
+    return have_run and not content.changes_settings
+
+
+def ran_here(state: ClusterState, environment: str, change: ProcessChange) -> bool:
+    """Return whether a change activates a version that was active in the environment before."""
+    active = state.deployments.get((environment, ProcessName(change.process)))
+    earlier = [active.replaced, *(each.version for each in active.former)] if active else []
+    return change.version in earlier
 
 
 def requested_versions(state: ClusterState) -> set[tuple[str, str]]:

@@ -5,6 +5,7 @@ Invariant: `apply`, `promote`, `rollback` and `delete` commit only inside `Promo
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Final, NoReturn
 
 import structlog
@@ -13,7 +14,7 @@ from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.config import Limits
-from molecule.definition.resources.environment_codec import requires_replay
+from molecule.definition.resources.environment_codec import is_strict, requires_replay
 from molecule.model.errors import ApprovalRequired, MoleculeError, NeedsFinalize
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.node.access import promotion_records, promotion_rules, site_attachment_records
@@ -23,7 +24,7 @@ from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.replication import rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.proposer import GroupResult
-from molecule.node.tenants import promotion_diffs
+from molecule.node.tenants import promotion_diffs, strict_environments
 from molecule.node.tenants.change_set_store import ChangeSetStore, new_id
 from molecule.node.tenants.promotion_checks import VersionChecker
 from molecule.node.tenants.replay_findings import ReplayCheck
@@ -80,7 +81,8 @@ class PromotionGate:
     ) -> GroupResult:
         """Return the result of `commit` if the environment's rule allows the proposal now.
 
-        Raises `ChecksFailed`, `ReplayNotAccepted`, or `ApprovalRequired` after storing a request.
+        Raises `InvalidProcess` in a strict environment, `ChecksFailed`, `ReplayNotAccepted`, or
+        `ApprovalRequired` after storing a request.
         """
         state, environment = self._state(), proposal.environment
         site_attachment_records.require_unmanaged(state, proposal.actor, environment)
@@ -90,6 +92,7 @@ class PromotionGate:
             # Committing could revert a change that was approved in the meantime.
             unchanged = GroupResult(state.index, tuple(Applied() for _ in proposal.commands))
             return await commit() if rule is None else unchanged
+        await self._require_accepted_warnings(proposal, content)
         change = await self._describe(proposal, content)
         needs_approval = False
         if rule is not None and not self._is_cleared_rollback(change):
@@ -112,10 +115,24 @@ class PromotionGate:
         state, environment = self._state(), proposal.environment
         content = promotion_records.content_of(state, environment, proposal.commands)
         rule = promotion_rules.rule_of(state, environment)
+        await self._require_accepted_warnings(proposal, content)
         if rule is None or not (content.processes or content.changes_settings):
             return False
         await self._check(proposal, content, rule)
         return rule.approval
+
+    async def _require_accepted_warnings(self, proposal: Proposal, content: Content) -> None:
+        environment, versions = content.environment, content.new_versions
+        # A rollback must work during an incident. The hub's arrives as an ordinary deployment.
+        if proposal.action == "rollback" or proposal.actor.kind is ActorKind.HUB:
+            ran_here = partial(promotion_records.ran_here, self._state(), environment)
+            versions = [item for item in versions if not ran_here(item)]
+        if not versions:
+            return
+        current = await self._sources.settings(environment)
+        if is_strict(proposal.settings if content.changes_settings else current):
+            packages = [await self._package(proposal, item) for item in versions]
+            await strict_environments.require_accepted(self._sources, environment, packages)
 
     async def _check(
         self, proposal: Proposal, content: Content, rule: PromotionRule

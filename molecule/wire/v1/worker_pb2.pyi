@@ -2556,6 +2556,7 @@ class DescribeVersion(_message.Message):
     ENVIRONMENT_SETTINGS_FIELD_NUMBER: _builtins.int
     RECEIVERS_ONLY_FIELD_NUMBER: _builtins.int
     OPENAPI_ONLY_FIELD_NUMBER: _builtins.int
+    WARNINGS_ONLY_FIELD_NUMBER: _builtins.int
     package: _builtins.bytes
     environment_settings: _builtins.bytes
     """Empty: describe it without an environment."""
@@ -2563,6 +2564,8 @@ class DescribeVersion(_message.Message):
     """List only the destinations that may receive data."""
     openapi_only: _builtins.bool
     """Describe only the version's listener."""
+    warnings_only: _builtins.bool
+    """List only the coded warnings, and those that the version accepts."""
     def __init__(
         self,
         *,
@@ -2570,10 +2573,11 @@ class DescribeVersion(_message.Message):
         environment_settings: _builtins.bytes = ...,
         receivers_only: _builtins.bool = ...,
         openapi_only: _builtins.bool = ...,
+        warnings_only: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment_settings", b"environment_settings", "openapi_only", b"openapi_only", "package", b"package", "receivers_only", b"receivers_only"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment_settings", b"environment_settings", "openapi_only", b"openapi_only", "package", b"package", "receivers_only", b"receivers_only", "warnings_only", b"warnings_only"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -3084,12 +3088,15 @@ class FoundFault(_message.Message):
     WHERE_FIELD_NUMBER: _builtins.int
     WHAT_FIELD_NUMBER: _builtins.int
     HINT_FIELD_NUMBER: _builtins.int
+    CODE_FIELD_NUMBER: _builtins.int
     file: _builtins.str
     line: _builtins.int
     column: _builtins.int
     where: _builtins.str
     what: _builtins.str
     hint: _builtins.str
+    code: _builtins.str
+    """The code of a warning about a possible wrong result."""
     def __init__(
         self,
         *,
@@ -3099,10 +3106,11 @@ class FoundFault(_message.Message):
         where: _builtins.str = ...,
         what: _builtins.str = ...,
         hint: _builtins.str = ...,
+        code: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["column", b"column", "file", b"file", "hint", b"hint", "line", b"line", "what", b"what", "where", b"where"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["code", b"code", "column", b"column", "file", b"file", "hint", b"hint", "line", b"line", "what", b"what", "where", b"where"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -145,6 +145,9 @@ def _describe(
     if request.openapi_only:
         described = version_description.of_package(package, registry, limits, with_openapi=True)
         return w.WorkerReply(description=orjson.dumps({"openapi": described.openapi}))
+    if request.warnings_only:
+        warnings = version_description.coded_warnings(package, registry, limits)
+        return w.WorkerReply(description=orjson.dumps(warnings))
     if request.receivers_only:
         receivers = deployment_destinations.receivers(package, settings, registry, limits)
         return w.WorkerReply(description=orjson.dumps({"receivers": receivers}))
@@ -209,6 +212,7 @@ def _findings(findings: Iterable[Finding]) -> list[w.FoundFault]:
             where=finding.where,
             what=finding.what,
             hint=finding.hint,
+            code=finding.code,
         )
         for finding in findings
     ]

@@ -72,6 +72,7 @@ const LABELS: Record<string, string> = {
   verify: "Check an unknown outcome",
   when: "Run only if",
   when_empty: "If there are no documents",
+  accept_warnings: "Accepted warnings",
   record_key: "Record that it overwrites",
   write_kind: "What the step does to the target",
   "aggregate.count": "Field for the count",

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from molecule.component.data_flow import Records
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode, WhenEmpty
 from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.warning_codes import WarningCode
 
 
 def warn(definition: ProcessDefinition, findings: Findings) -> None:
@@ -26,7 +27,13 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
             what += ", so the caller gets the listener's standard 404"
         else:
             continue
-        findings.advise((respond.place.line, respond.place.column), respond.path, what, hint)
+        findings.advise(
+            (respond.place.line, respond.place.column),
+            respond.path,
+            what,
+            hint,
+            WarningCode.SKIPPED_NOT_FOUND,
+        )
 
 
 def _skipped_responses(steps: Sequence[StepNode]) -> Iterator[tuple[StepNode, StepNode, StepNode]]:

@@ -16,6 +16,7 @@ from molecule.definition.analysis.origins import PROPERTIES
 from molecule.definition.process.model import OutputMode, PartialWrite, ProcessDefinition, StepNode
 from molecule.definition.process.state_usage import expressions_in
 from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.effect import WriteKind
 
 WHOLE_PARENTS: Final = (
@@ -62,7 +63,12 @@ def check(definition: ProcessDefinition, findings: Findings) -> dict[str, Partia
             findings.add(position, "trigger", _problem(write, rows), _hint(write, rows))
         else:
             place = write.place if write.place.file == definition.file else trigger.place
-            findings.advise((place.line, place.column), write.path, *_warning(write, rows))
+            findings.advise(
+                (place.line, place.column),
+                write.path,
+                *_warning(write, rows),
+                WarningCode.PARTIAL_REPLACEMENT,
+            )
     checked = {
         write.path: _partial_write(definition, write, rows, lineage)
         for write, rows in risks

@@ -3,6 +3,7 @@
 from molecule.definition.analysis import inherited_keys, own_source, step_roles
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.effect import Effect
 
 _HINT = "name the record, as in `once_per: {payment: invoice_no}`, unless every run must send it"
@@ -29,7 +30,13 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
         if any(map(step_roles.has_cursor, earlier)):
             what = "a cursor outputs its last rows again in each run, so this step repeats them"
             hint = _CURSOR_HINT
-        findings.advise((step.place.line, step.place.column), step.path, what, hint)
+        findings.advise(
+            (step.place.line, step.place.column),
+            step.path,
+            what,
+            hint,
+            WarningCode.MISSING_ONCE_PER,
+        )
 
 
 def _lacks_key(definition: ProcessDefinition, step: StepNode) -> bool:

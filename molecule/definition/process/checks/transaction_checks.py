@@ -9,6 +9,7 @@ from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
+from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.errors import Finding
 
 _BLOCK_FIELDS: Final = (
@@ -85,7 +86,13 @@ def check_statements(steps: Sequence[StepNode], findings: Findings) -> None:
                 step.capabilities.refusal = f"{_NO_UNDO}; {_USE_BLOCK}"
                 what = f"{_NO_UNDO}, so the step fails if it is reached"
             if step.place.file == findings.file:
-                findings.advise((step.place.line, step.place.column), step.path, what, _USE_BLOCK)
+                findings.advise(
+                    (step.place.line, step.place.column),
+                    step.path,
+                    what,
+                    _USE_BLOCK,
+                    WarningCode.IGNORED_TRANSACTION,
+                )
         elif step_roles.delivers(step):
             written.add(step.connection)
 

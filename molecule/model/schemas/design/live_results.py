@@ -58,6 +58,9 @@ class FindingShape(Shape):
     )
     message: Metadata[str]
     fix: Metadata[str] = Field(description="How to fix it; may be empty.")
+    code: Metadata[str | None] = Field(
+        None, description="The code by which `accept_warnings` accepts a possible wrong result."
+    )
 
 
 class RunError(Shape):

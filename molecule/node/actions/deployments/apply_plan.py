@@ -206,6 +206,7 @@ class ApplyPlanner:
             ),
             "warnings": self._deployer.warnings(environment, reply, prune=prune)
             + merge.notes
+            + await self._deployer.tolerated(environment, reply, pruned)
             + impact.warnings
             + await runs_at_warnings.for_build(state, self._sources, environment, reply)
             + await changed_defaults.for_build(state, self._sources, environment, reply)
@@ -306,7 +307,15 @@ def _proposal(
         )
         commands.append(c.Command(activate_version=activation))
     packages = {built.process: built.package for built in reply.versions}
-    return Proposal(actor, "apply", environment, commands, files=files, packages=packages)
+    return Proposal(
+        actor,
+        "apply",
+        environment,
+        commands,
+        files=files,
+        settings=reply.environment_settings,
+        packages=packages,
+    )
 
 
 def _listener_address(environment: str, listener: Listener | None) -> str:

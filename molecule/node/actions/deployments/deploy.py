@@ -71,7 +71,7 @@ from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.proposer import GroupResult
 from molecule.node.replication.upgrade_guard import FINALIZE_COMMAND
 from molecule.node.submission.submitter import AskWorker
-from molecule.node.tenants import hub_source_files, single_process_deployment
+from molecule.node.tenants import hub_source_files, single_process_deployment, strict_environments
 from molecule.node.tenants.binding_store import BindingChange, BindingStore
 from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.node.tenants.single_process_deployment import SingleProcess
@@ -205,6 +205,7 @@ class Deployer:
         moves = await runs_at_warnings.for_build(self._state(), self._sources, environment, reply)
         bindings = await self.check_outbound(actor, environment, reply)
         pruned = await self.pruned(actor, environment, reply) if prune else []
+        tolerated = await self.tolerated(environment, reply, pruned)
         if not apply_checks.may_change_everything(actor, environment):
             settings = await self._sources.settings(environment)
             changes = apply_checks.ApplyChanges(self._state(), environment, settings, reply)
@@ -294,6 +295,7 @@ class Deployer:
             **merge.view(),
             "warnings": warnings
             + merge.warnings()
+            + tolerated
             + defaults
             + moves
             + unchecked
@@ -596,6 +598,20 @@ class Deployer:
             *([] if prune else self._missing_connection_warnings(environment, reply)),
         ]
 
+    async def tolerated(
+        self, environment: str, reply: w.WorkerReply, pruned: Iterable[Deployment]
+    ) -> list[str]:
+        """If the build turns `strict` on, name the processes that stay although they would fail."""
+        state, built = self._state(), {each.process: each.version for each in reply.versions}
+        replaced = {each.process for each in pruned} | {
+            each.process
+            for each in state.deployed_in(environment)
+            if built.get(each.process, each.version) != each.version
+        }
+        return await strict_environments.tolerated(
+            state, self._sources, environment, reply.environment_settings, replaced
+        )
+
     def _check_paths(
         self, environment: str, versions: Sequence[w.BuiltVersion], *, prune: bool
     ) -> None:
@@ -777,6 +793,8 @@ def _check_refusals(state: ClusterState, versions: Iterable[w.BuiltVersion]) -> 
 
 def _findings(faults: Iterable[w.FoundFault]) -> tuple[Finding, ...]:
     return tuple(
-        Finding(fault.file, fault.line, fault.column, fault.where, fault.what, fault.hint)
+        Finding(
+            fault.file, fault.line, fault.column, fault.where, fault.what, fault.hint, fault.code
+        )
         for fault in faults
     )

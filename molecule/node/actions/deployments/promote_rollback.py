@@ -22,6 +22,7 @@ from molecule.cluster.rules.scheduling import placement
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.cluster.views import outbound_views
 from molecule.config import Limits
+from molecule.definition.resources.environment_codec import is_strict
 from molecule.model.errors import Conflict, Finding, InvalidProcess, NotFound
 from molecule.model.hybrid.current_policy import CurrentPolicy
 from molecule.model.naming.ids import ProcessName, VersionId
@@ -58,7 +59,7 @@ from molecule.node.replication import protobuf_conversion, rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.proposer import GroupResult
 from molecule.node.submission.submitter import find_deployment
-from molecule.node.tenants import destination_checks
+from molecule.node.tenants import destination_checks, strict_environments
 from molecule.node.tenants.destination_checks import Uses
 from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 from molecule.wire.v1 import commands_pb2 as c
@@ -154,7 +155,8 @@ class VersionActions:
         merge = self._deployer.start_merge(actor, target, fields)
         promotion = await promoted_versions.prepare(merge, source_deployment, self._gate.checker)
         if fields.get("plan"):
-            return _planned(activation, promotion)
+            coded = await self._planned_warnings(activation, promotion)
+            return _planned(activation, promotion, coded)
         merge.require_settled()
         if fields.get("saved_tests"):
             activation = replace(activation, files={**promotion.tests, **activation.files})
@@ -186,6 +188,19 @@ class VersionActions:
         async with process_tests.saving(merge, records, versions, within_s=within_s):
             result = await self._activate(actor, activation, fit, within_s=within_s)
         return {**result, **promotion.view(), "warnings": result["warnings"] + promotion.warnings()}
+
+    async def _planned_warnings(self, activation: _Activation, promotion: Promotion) -> list[str]:
+        """Return the new version's coded warnings, or raise as a strict environment would."""
+        built, active = promotion.built, activation.active
+        package = built.package if built else await self._sources.package(activation.version)
+        is_new = active is None or active.version != (
+            built.version if built else activation.version.id
+        )
+        if is_new and is_strict(await self._sources.settings(activation.environment)):
+            await strict_environments.require_accepted(
+                self._sources, activation.environment, [package]
+            )
+        return list(map(str, await strict_environments.of_version(self._sources, package)))
 
     @handles_action(ROLL_BACK)
     async def _handle_roll_back(self, call: ActionCall[RollbackArguments]) -> View:
@@ -249,7 +264,13 @@ class VersionActions:
         defaults = await changed_defaults.for_version(
             state, self._sources, environment, activation.version.process, package
         )
-        return {**fit, "destinations": description["destinations"], "changed_defaults": defaults}
+        coded = await strict_environments.of_version(self._sources, package)
+        return {
+            **fit,
+            "destinations": description["destinations"],
+            "changed_defaults": defaults,
+            "coded_warnings": list(map(str, coded)),
+        }
 
     async def _activate(
         self, actor: Actor, activation: _Activation, fit: JsonObject, *, within_s: float
@@ -332,6 +353,7 @@ class VersionActions:
         former = state.versions.get((active.process, active.version)) if active else None
         before = former.traits if former else None
         return [
+            *fit["coded_warnings"],
             *fit["changed_defaults"],
             *(
                 ()
@@ -358,7 +380,7 @@ class VersionActions:
         ]
 
 
-def _planned(activation: _Activation, promotion: Promotion) -> JsonObject:
+def _planned(activation: _Activation, promotion: Promotion, coded: list[str]) -> JsonObject:
     version, active = activation.version, activation.active
     return {
         "process": version.process,
@@ -368,7 +390,7 @@ def _planned(activation: _Activation, promotion: Promotion) -> JsonObject:
         "has_trigger": version.has_trigger or version.listener is not None,
         "trigger_on": active is not None and active.trigger_on,
         "index": 0,
-        "warnings": promotion.warnings(),
+        "warnings": coded + promotion.warnings(),
         **promotion.view(),
     }
 

@@ -126,6 +126,10 @@ class SourceQueries:
             self._destinations.put(key, encoded, len(key) + len(encoded))
         return [(setting, used) for setting, used in orjson.loads(encoded)]
 
+    async def coded_warnings(self, package: bytes) -> JsonObject:
+        """Have a worker list a package's coded `warnings`, and what its `steps` accept."""
+        return await self._ask(w.DescribeVersion(package=package, warnings_only=True))
+
     async def openapi(self, version: Version) -> JsonObject:
         """Have a worker describe a version's listener. The result is empty if it cannot."""
         request = w.DescribeVersion(package=await self.package(version), openapi_only=True)

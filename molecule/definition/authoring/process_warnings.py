@@ -1,0 +1,35 @@
+"""Run the checks for likely mistakes that need nothing but a valid process.
+
+Every build runs them. A deployment reports the warnings that have a code, and lint reports all.
+"""
+
+from molecule.definition.authoring import (
+    bare_variables,
+    combined_files,
+    list_mistakes,
+    overwritten_files,
+    progress_mistakes,
+    step_mistakes,
+    text_output,
+    variable_mistakes,
+)
+from molecule.definition.process.model import ProcessDefinition
+from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.safe_yaml import YamlNode
+from molecule.model.errors import Finding
+
+
+def find(definition: ProcessDefinition, root: YamlNode, *, limit: int) -> list[Finding]:
+    """Return the warnings for a process whose YAML is `root`, including the accepted ones."""
+    findings = Findings(definition.file, limit=limit)
+    step_mistakes.warn(definition, root, findings)
+    list_mistakes.warn(definition, root, findings)
+    overwritten_files.warn(definition, findings)
+    combined_files.warn(definition, findings)
+    text_output.warn(definition, findings)
+    progress_mistakes.warn(definition, findings)
+    return [
+        *findings.warnings_in_order(),
+        *variable_mistakes.warnings(definition),
+        *bare_variables.advisories(definition, root),
+    ]

@@ -1,0 +1,106 @@
+"""Warn about the settings of a single step or trigger that may give a wrong result."""
+
+import re
+
+from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
+from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes
+from molecule.definition.syntax.warning_codes import WarningCode
+from molecule.formats.records import SINGLE_RECORD_FORMATS
+from molecule.model.effect import Effect
+
+
+def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> None:
+    """Add the warnings for one process. Called processes are checked in their own files."""
+    _check_grown_files(definition, root, findings)
+    nodes = {
+        (node.line, node.column): (where, node)
+        for where, node in all_nodes(root)
+        if node.kind == "map"
+    }
+    for step in definition.all_steps():
+        position = (step.place.line, step.place.column)
+        if step.place.file != definition.file or position not in nodes:
+            continue
+        where, node = nodes[position]
+        if receiver := _receiver_of_several(definition, step):
+            what = f"the replies to all partners of {receiver.type} are sent to {step.connection}"
+            hint = "give this step the same `more_connections`"
+            findings.warn(position, where, what, hint, code=WarningCode.WRONG_PARTNER)
+        if step.capabilities.claims_keys and not node.items.keys() & {"in_progress", "under_way"}:
+            what = (
+                "a duplicate that arrives while the first execution is running is dropped, "
+                "so it is lost if that execution fails"
+            )
+            hint = (
+                "set `in_progress: fail` to have the duplicate retried, or `in_progress: "
+                "duplicate` to confirm this"
+            )
+            findings.warn(position, where, what, hint, code=WarningCode.DROPPED_DUPLICATE)
+        _check_result_use(step, node, where, findings)
+        for name, declared in step.spec.fields.items():
+            key = declared.former_name if declared.former_name in node.items else name
+            if declared.effect_key_entry and key in node.items:
+                at = f"{where}.{key}"
+                _check_effect_key_entry(declared.effect_key_entry, node.items[key], at, findings)
+
+
+def _check_grown_files(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> None:
+    trigger = definition.trigger
+    if (
+        trigger.capabilities.handles_files
+        and not trigger.config.has("if_grown")
+        and trigger.config.text("per") == "event"
+        and trigger.config.text("format") not in SINGLE_RECORD_FORMATS
+        and any(step.effect is Effect.ONCE for step in definition.all_steps())
+    ):
+        node = root.items["trigger"]
+        what = "if a file grows after it was read, all its records run again"
+        hint = "set `if_grown: new_records`, or `all_records` to hide this suggestion"
+        findings.risk(WarningCode.GROWN_FILE, (node.line, node.column), "trigger", what, hint)
+
+
+def _check_effect_key_entry(header: str, headers: YamlNode, where: str, findings: Findings) -> None:
+    entries = {
+        f"{where}.{name}": value
+        for name, value in headers.items.items()
+        if name.lower() == header.lower()
+    }
+    # An expression that builds the whole map has the header as a quoted key.
+    if re.search(rf"[\"']{re.escape(header)}[\"']\s*:", headers.text, re.IGNORECASE):
+        entries[where] = headers
+    for at, value in entries.items():
+        what = f"the step sends its effect key as {header}, whatever this value is"
+        hint = "remove the header, and set the step's `effect_key` instead"
+        position = (value.line, value.column)
+        findings.warn(position, at, what, hint, code=WarningCode.IGNORED_IDEMPOTENCY_KEY)
+
+
+def _check_result_use(step: StepNode, node: YamlNode, where: str, findings: Findings) -> None:
+    position = (node.line, node.column)
+    is_read_only = step.spec.reads_outside and step.effect is Effect.PURE
+    if is_read_only and step.output.mode is OutputMode.KEEP and "output" not in node.items:
+        what = "this step only reads data, but its result is discarded"
+        hint = "set `output: replace` or `output: {into: NAME}`"
+        findings.warn(position, where, what, hint, code=WarningCode.IGNORED_OUTPUT)
+    has_rows = step.kind == "operation" and "rows" in step.spec.fields
+    if has_rows and step.output.mode is OutputMode.INTO and "rows" not in node.items:
+        what = (
+            f"{step.output.into} will be null, one row or a list, depending on how many "
+            "rows are returned"
+        )
+        one_row_hint = (
+            "`rows: one` for a single row, or " if "one" in step.spec.fields["rows"].choices else ""
+        )
+        hint = f"set {one_row_hint}`rows: all` to always get a list"
+        findings.warn(position, where, what, hint, code=WarningCode.VARYING_RESULT)
+
+
+def _receiver_of_several(definition: ProcessDefinition, step: StepNode) -> StepNode | None:
+    """Return a step that reads from several partners, of which this one can answer only one."""
+    may_serve_more = "more_connections" in step.spec.fields and not step.has_more_connections
+    if step.spec.reads_outside or not may_serve_more:
+        return None
+    readers = (one for one in definition.all_steps() if one.spec.reads_outside)
+    shared = (one for one in readers if step.connection in one.connections)
+    return next((one for one in shared if one.has_more_connections), None)

@@ -1,0 +1,80 @@
+"""Read `accept_warnings`, by which a process or a step accepts warnings by their codes.
+
+A warning is accepted in the file that it points to: by the step, by a block around the step, or at
+the top of the file.
+"""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Final
+
+from molecule.definition.process.model import ProcessDefinition
+from molecule.definition.syntax.findings import did_you_mean
+from molecule.definition.syntax.safe_yaml import YamlNode
+from molecule.definition.syntax.value_reader import ValueReader
+from molecule.definition.syntax.warning_codes import WarningCode
+from molecule.model.errors import Finding
+
+FIELD: Final = "accept_warnings"
+_CODES: Final = frozenset(code.value for code in WarningCode)
+
+
+def check(node: YamlNode, where: str, reader: ValueReader) -> None:
+    """Report each entry of a process's or a step's field that is not a code."""
+    where = f"{where}.{FIELD}".removeprefix(".")
+    for entry in _entries(node):
+        if (code := reader.text(entry, where)) is not None and code not in _CODES:
+            hint = did_you_mean(code, _CODES, or_all=False)
+            hint = hint or "copy the code from the brackets at the end of the warning"
+            reader.report(entry, where, f"unknown warning code {code}", hint)
+
+
+def codes_at(root: YamlNode, line: int, column: int) -> set[str]:
+    """Return the codes that a file accepts at a position."""
+    return {entry.text for node in _enclosing(root, line, column) for entry in _entries(node)}
+
+
+def is_accepted(warning: Finding, root: YamlNode) -> bool:
+    """Return whether a warning has a code that its file, whose YAML is `root`, accepts."""
+    return bool(warning.code) and warning.code in codes_at(root, warning.line, warning.column)
+
+
+def step_of(warning: Finding, definition: ProcessDefinition, root: YamlNode) -> str:
+    """Return the ID of the innermost step around a warning, or "" if it is outside the steps."""
+    places = {
+        (step.place.line, step.place.column)
+        for step in definition.declared_steps()
+        if step.place.file == warning.file
+    }
+    steps = [
+        node.items["id"].text
+        for node in _enclosing(root, warning.line, warning.column)
+        if (node.line, node.column) in places and "id" in node.items
+    ]
+    return steps[-1] if steps else ""
+
+
+def refusal(warning: Finding, step: str, environment: str) -> Finding:
+    """Return the error by which a strict environment refuses a warning about a step or process."""
+    place = f"step {step}" if step else "the top of the file"
+    choice = (
+        f"{environment} is strict, so fix this, or accept the risk by adding "
+        f"`{FIELD}: [{warning.code}]` to {place}"
+    )
+    return replace(warning, hint=f"{warning.hint}; {choice}".removeprefix("; "))
+
+
+def _entries(node: YamlNode) -> list[YamlNode]:
+    if (listed := node.items.get(FIELD)) is None:
+        return []
+    return listed.elements if listed.kind == "list" else [listed]
+
+
+def _enclosing(root: YamlNode, line: int, column: int) -> Iterator[YamlNode]:
+    """Yield the nodes that contain a position, from the root inwards."""
+    node: YamlNode | None = root
+    while node is not None:
+        yield node
+        starts = [(node.keys[key], item) for key, item in node.items.items()]
+        starts += [((item.line, item.column), item) for item in node.elements]
+        node = next((item for start, item in reversed(starts) if start <= (line, column)), None)

@@ -1,0 +1,39 @@
+"""The codes of the warnings about a possible wrong result, which a strict environment refuses.
+
+Invariant: a released code is never renamed or removed, because process files name it.
+"""
+
+from enum import StrEnum, auto
+
+
+class WarningCode(StrEnum):
+    """A kind of wrong result. `docs/reference/strict-environments.md` explains each one."""
+
+    # Repeated effects
+    GROWN_FILE = auto()
+    IGNORED_IDEMPOTENCY_KEY = auto()
+    MISSING_ONCE_PER = auto()
+    REPEATED_REQUEST = auto()
+    REVERSED_REQUEST = auto()
+
+    # Lost or replaced data
+    DROPPED_DUPLICATE = auto()
+    EARLY_BOOKMARK = auto()
+    IGNORED_TRANSACTION = auto()
+    OVERWRITTEN_FILE = auto()
+    OVERWRITTEN_VARIABLE = auto()
+    PARTIAL_REPLACEMENT = auto()
+    SHARED_CATCH = auto()
+    UNDECLARED_DELETE = auto()
+
+    # Wrong values
+    IGNORED_OUTPUT = auto()
+    LITERAL_EXPRESSION = auto()
+    LOST_SORT_ORDER = auto()
+    MALFORMED_OUTPUT = auto()
+    MISREAD_NUMBER = auto()
+    SCHEMA_MISMATCH = auto()
+    SKIPPED_NOT_FOUND = auto()
+    UNSET_VARIABLE = auto()
+    VARYING_RESULT = auto()
+    WRONG_PARTNER = auto()

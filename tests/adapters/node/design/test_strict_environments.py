@@ -1,0 +1,121 @@
+"""A strict environment refuses a new version with a coded warning on every path."""
+
+from dataclasses import replace
+
+import pytest
+
+from molecule.access.policy import ADMIN, ActorKind
+from molecule.definition.syntax.warning_codes import WarningCode
+from molecule.model.errors import InvalidProcess
+from molecule.node.tenants import strict_environments
+from tests.adapters.node.access.callers import user
+from tests.adapters.node.deployment_site import Site
+from tests.fakes.replaying_node import ReplayingNode
+from tests.fakes.working_node import working_node
+
+PROCESS = "processes/job.yaml"
+SAFE = """\
+molecule: 2
+process: job
+steps:
+  - {id: first, type: dedup, key: id, window: 1h, in_progress: fail}
+"""
+RISKY = SAFE.replace(", in_progress: fail", "")
+ACCEPTED = SAFE.replace("in_progress: fail", "accept_warnings: [dropped_duplicate]")
+APPLY, PLAN = "POST apply?environment=prod", "POST apply/plan?environment=prod"
+HUB = replace(user("deployer"), kind=ActorKind.HUB, name="user:ben")
+
+
+def repository(process, environment="prod", strict="true"):
+    settings = f"environment: {environment}\nstrict: {strict}\n"
+    return {"files": {PROCESS: process, f"environments/{environment}.yaml": settings}}
+
+
+class Node(ReplayingNode):
+    @property
+    def active(self):
+        deployment = self.working.node.state.deployments.get(("prod", "job"))
+        return deployment and deployment.version
+
+    async def refused(self, request, body, actor=ADMIN):
+        before = self.active
+        problem = await self.api(request, body, status=422, actor=actor)
+        (finding,) = problem["findings"]
+        assert (finding["file"], finding["line"], self.active) == (PROCESS, 4, before)
+        assert "set `in_progress: fail`" in finding["hint"]
+        assert "adding `accept_warnings: [dropped_duplicate]` to step first" in finding["hint"]
+
+
+@pytest.fixture
+async def node(tmp_path):
+    async with working_node(tmp_path) as working:
+        yield Node(working)
+
+
+async def test_every_path_refuses_until_the_file_accepts(node):
+    await node.refused(APPLY, repository(RISKY))
+    await node.api(APPLY, repository(SAFE))
+    await node.refused(PLAN, repository(RISKY))
+    await node.refused(APPLY, repository(RISKY), HUB)
+    await node.refused(f"{APPLY}&process=job", {"files": {PROCESS: RISKY}})
+
+    lenient = await node.api("POST apply?environment=dev", repository(RISKY, "dev", "false"))
+    assert [each[-19:] for each in lenient["warnings"]] == ["[dropped_duplicate]"]
+    promotion = {"environment": "prod", "from_environment": "dev"}
+    await node.refused("POST processes/job/promote", promotion)
+    await node.refused("POST processes/job/promote", promotion | {"plan": True})
+    never_ran = {"environment": "prod", "version": lenient["processes"][0]["version"]}
+    await node.refused("POST processes/job/rollback", never_ran)
+
+    safe = node.active
+    assert (await node.api(APPLY, repository(ACCEPTED)))["warnings"] == []
+    assert node.active != safe
+
+
+async def test_turning_it_on_names_the_processes_and_stops_nothing(node):
+    await node.api(APPLY, repository(RISKY, strict="false"))
+    risky = node.active
+    for request in (PLAN, f"{APPLY}&settings_only=true"):
+        (named,) = [
+            warning
+            for warning in (await node.api(request, repository(RISKY)))["warnings"]
+            if warning.startswith("job keeps running, but prod is strict")
+        ]
+        assert named.endswith("dropped_duplicate")
+    await node.api(APPLY, repository(RISKY))
+    await node.refused(APPLY, repository(RISKY.replace("1h", "2h")))
+
+    await node.api(APPLY, repository(SAFE))
+    await node.refused(APPLY, repository(RISKY))
+    await node.api("POST processes/job/rollback", {"environment": "prod"})
+    assert node.active == risky
+    await node.api(APPLY, repository(SAFE))
+    await node.api(APPLY, repository(RISKY), actor=HUB)
+    assert node.active == risky
+
+
+async def test_the_designer_shows_the_refusal_and_keeps_the_setting(node):
+    await node.api(APPLY, repository(SAFE))
+    await node.api("POST environments/prod/switches", {"record_documents": True})
+    draft = {"environment": "prod", "files": {PROCESS: RISKY}}
+    findings = (await node.api("POST lint", draft))["findings"]
+    errors = [each["code"] for each in findings if each["severity"] == "error"]
+    assert errors == ["dropped_duplicate"]
+
+
+async def test_a_warning_from_the_cluster_is_accepted_and_refused_alike(node):
+    await node.api(APPLY, repository(ACCEPTED))
+    sources = Site(node.working.node).sources
+    package = await sources.package(node.working.node.state.versions["job", node.active])
+    strict = await sources.settings("prod")
+
+    async def review(settings, code):
+        warning = strict_environments.StepWarning(code, "first", "it is wrong", "fix it")
+        return await strict_environments.review(sources, "prod", settings, package, [warning])
+
+    assert await review(strict, WarningCode.DROPPED_DUPLICATE) == []
+    assert await review(b"", WarningCode.GROWN_FILE) == [
+        f"{PROCESS}:4:5 first: it is wrong (fix it) [grown_file]"
+    ]
+    with pytest.raises(InvalidProcess, match=r"`accept_warnings: \[grown_file\]` to step first"):
+        await review(strict, WarningCode.GROWN_FILE)
