@@ -39,6 +39,8 @@ class Billing:
     def __init__(self, node, database):
         self.node, self._database, self.connections = node, database, {}
         self.accepted, self.refused, self.unanswered = [], set(), set()
+        self.unavailable = set()
+        """The invoices whose payment and lookup get a server error, without any effect."""
         self.padding = ""
 
     def sql(self, statement):
@@ -53,11 +55,15 @@ class Billing:
     async def serve(self, request):
         path = request.path[1:]
         if request.method == "GET":
+            if int(path) in self.unavailable:
+                return web.Response(status=500)
             return web.json_response({"found": int(path) in self.sent()})
         body = await request.json()
         row = body.get("value") or body.get("before") or body
         if (path, row["id"]) in self.refused:
             return web.Response(status=422)
+        if path == "pay" and row["id"] in self.unavailable:
+            return web.Response(status=500)
         self.accepted.append((path, row))
         if (path, row["id"]) in self.unanswered:
             request.transport.abort()

@@ -27,7 +27,7 @@ from molecule.cluster.rules.executions import (
     straggler_key_locks,
 )
 from molecule.cluster.rules.reporting import balance_postings, failure_notifications
-from molecule.cluster.rules.scheduling import connection_gates, run_queues
+from molecule.cluster.rules.scheduling import connection_gates, passed_turns, run_queues
 from molecule.cluster.rules.write_order import record_queues, writers
 from molecule.cluster.state.cluster_state import ClusterState, Node, Version
 from molecule.cluster.state.entry_changes import Changes, HistoryRow, Transition
@@ -149,6 +149,8 @@ def wait(
     connection_gates.enqueue(state, execution, gate)
     if awaited or reason in record_queues.OWN_WAITS:
         record_queues.release_key(state, execution, changes)
+    if not has_awaited_signal(execution):
+        passed_turns.on_stopped(state, execution, changes)
     if step and state.rules_version >= _WAITING_STEP_RULES:
         facts = {**facts, "step": step}
     changes.add_event(state, execution, "waiting", facts)
@@ -252,6 +254,7 @@ def park(
             state, execution, changes, in_doubt_until_ms=in_doubt_until_ms
         )
         run_queues.leave_key(state, execution, changes)
+    passed_turns.on_stopped(state, execution, changes)
 
 
 def in_flight_until_ms(state: ClusterState, execution: Execution) -> int:
@@ -467,15 +470,23 @@ def _leave_state(state: ClusterState, execution: Execution, changes: Changes) ->
             state.waits_of(execution.reason).remove(execution.wait_until_ms, execution.id)
             ensure_progress(execution).awaited = ()
             connection_gates.dequeue(state, execution, changes)
+            _rejoin_key(state, execution)
         case _S.IN_DOUBT | _S.QUARANTINED | _S.HELD | _S.COMPENSATION_FAILED:
             del state.parked[execution.id]
             _resume_deadline(state, execution, changes)
-            if execution.concurrency_key and not run_queues.is_queued_for_key(state, execution):
-                state.serial_last += 1
-                ensure_progress(execution).key_serial = state.serial_last
-                run_queues.join_key(state, execution)
+            _rejoin_key(state, execution)
+            for waiter in passed_turns.record_waiters(state, execution):
+                reschedule_wait(state, waiter, changes, until_ms=state.time_ms)
         case _S.COMPLETED | _S.FAILED | _S.CANCELLED:
             invariant(False, "an execution cannot leave a terminal state", execution=execution.id)
+
+
+def _rejoin_key(state: ClusterState, execution: Execution) -> None:
+    """Put an execution that has given up its turn last in the queue of its concurrency key."""
+    if execution.concurrency_key and not run_queues.is_queued_for_key(state, execution):
+        state.serial_last += 1
+        ensure_progress(execution).key_serial = state.serial_last
+        run_queues.join_key(state, execution)
 
 
 def _resume_deadline(state: ClusterState, execution: Execution, changes: Changes) -> None:

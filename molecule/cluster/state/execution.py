@@ -44,6 +44,10 @@ NO_INCARNATION: Final = Incarnation(0)
 NO_EPOCH: Final = Epoch(0)
 
 
+PASSED: Final = -1
+"""The `key_serial` of a waiting execution that has left the queue of its concurrency key."""
+
+
 class PayloadSummary(NamedTuple):
     """A summary of a payload: its size and the stored documents that it references."""
 

@@ -12,6 +12,7 @@ from molecule.definition.analysis import own_source, step_roles
 from molecule.definition.analysis.lineage import Lineage
 from molecule.definition.process import state_usage
 from molecule.definition.process.model import ProcessDefinition, StepNode
+from molecule.model.effect import WriteKind
 from molecule.model.runtime.versions import version_traits
 from molecule.model.runtime.versions.source_profile import SourceProfile
 
@@ -40,6 +41,7 @@ class Reason(Enum):
     """A plug-in may read the input, and a run that waits for a person would block the others."""
 
 
+_ADDING: Final = (WriteKind.APPEND, WriteKind.SEND)
 _TAKING_TURNS: Final = (Reason.SYNC, Reason.SAME_CHANGES, Reason.SAME_SOURCE)
 
 
@@ -52,6 +54,7 @@ class Turns:
     """The path of the step to which the reason refers, if any."""
     merges_waiting_runs: bool = False
     passes_parked_run: bool = False
+    passes_waiting_run: bool = False
 
     @property
     def takes_turns(self) -> bool:
@@ -64,6 +67,7 @@ class Turns:
             version_traits.TAKES_TURNS: self.takes_turns,
             version_traits.MERGES_WAITING_RUNS: self.merges_waiting_runs,
             version_traits.PASSES_PARKED_RUN: self.passes_parked_run,
+            version_traits.PASSES_WAITING_RUN: self.passes_waiting_run,
         }
 
 
@@ -76,7 +80,10 @@ def decide(definition: ProcessDefinition, source: SourceProfile | None) -> Turns
         return Turns(Reason.SYNC, sync.path, definition.trigger.capabilities.is_schedule)
     if write := _write_of_same_changes(definition):
         return Turns(Reason.SAME_CHANGES, write, merges)
-    return Turns(reason, step, merges, shared is not None and _are_all_keyed(definition, shared))
+    if shared is None:
+        return Turns(reason, step)
+    is_keyed = _are_all_keyed(definition, shared)
+    return Turns(reason, step, merges, is_keyed, _takes_rows_before_waiting(definition, shared))
 
 
 def _by_source(definition: ProcessDefinition, source: SourceProfile) -> tuple[Reason, str]:
@@ -149,11 +156,50 @@ def _merges_waiting_runs(definition: ProcessDefinition, source: SourceProfile) -
 def _are_all_keyed(definition: ProcessDefinition, source: SourceProfile) -> bool:
     """Return whether every write recognises the records that a parked run has sent."""
     return not source.unrepeatable and all(
-        one.path == source.mark
-        or one.writes.records is not None
-        or own_source.is_guarded(definition, one)
-        for one in _writes(definition, source)
+        _is_keyed(definition, source, one) for one in _writes(definition, source)
     )
+
+
+def _is_keyed(definition: ProcessDefinition, source: SourceProfile, write: StepNode) -> bool:
+    is_named = write.path == source.mark or write.writes.records is not None
+    return is_named or own_source.is_guarded(definition, write)
+
+
+def _takes_rows_before_waiting(definition: ProcessDefinition, source: SourceProfile) -> bool:
+    """Return whether the next run would gain nothing by waiting for one that has reached a wait."""
+    top = definition.steps
+    first = next((at for at, one in enumerate(top) if any(map(_waits, one.all_steps()))), None)
+    if first is None or definition.options.failover == "restart":
+        return False
+    # A cursor, a bookmark or a baseline advances only when the run ends.
+    trackers = [one for one in step_roles.nested(top) if step_roles.saves_progress(one)]
+    if definition.progress.bookmarks or not all(one.capabilities.claims_keys for one in trackers):
+        return False
+    if any(one.component.waits or one.component.passes_duplicates for one in trackers):
+        return False
+    leading = {one.path: one for one in step_roles.nested(top[:first])}
+    if source.step not in leading:
+        return False
+    is_keyed = _are_all_keyed(definition, source)
+    claims = (one for one in step_roles.after(top, source.step) if one in trackers)
+    if is_keyed and any(one in top[:first] and not one.when for one in claims):
+        return True
+    connection, writes = leading[source.step].connection, _writes(definition, source)
+    marks = [one for one in writes if one.path in leading and one.connection == connection]
+    if all(one.writes.kind in _ADDING for one in marks) or any(one.once_per for one in marks):
+        return False
+    later = [one for one in writes if one.path not in leading]
+    keyless = [one for one in later if not _is_keyed(definition, source, one)]
+    if any(one.writes.kind not in _ADDING for one in keyless):
+        return False  # It could replace what a later run has written.
+    # Without a key, a payment would repeat if only a later step took its row out of the source.
+    may_mark = any(one.connection == connection or one.capabilities.starts_process for one in later)
+    return not (may_mark and (keyless or set(source.unrepeatable) - leading.keys()))
+
+
+def _waits(step: StepNode) -> bool:
+    waits_for_other = step.capabilities.starts_process and step.component.waits_for_end
+    return step.spec.waits or waits_for_other or (step.is_block and step.capabilities.spread)
 
 
 def _write_of_same_changes(definition: ProcessDefinition) -> str:

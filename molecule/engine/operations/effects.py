@@ -185,6 +185,7 @@ def resume(run: Run, frame: Effects) -> None:
     restored_writes.guard(run, frame)
     if run.facts.may_have_sent_since(frame.known_after_restore_ms):
         frame.is_known_not_done = False
+    refused_records.on_resumed(run, frame)
     waits.recheck_gate(frame)
     frame.started_at_ms = frame.started_at_ms or run.now_ms
     # An attempt that was handed back has saved its last group without the intents.

@@ -19,12 +19,20 @@ from molecule.engine.state.frames import Effects, Stage, root_of
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
-from molecule.model.records.record_keys import ALREADY_SENT, DIFFERS, NOT_KEPT, Refusal, Verdict
+from molecule.model.records.record_keys import (
+    ALREADY_SENT,
+    DIFFERS,
+    NOT_KEPT,
+    WAIT_MS_MAX,
+    Refusal,
+    Verdict,
+)
 from molecule.model.runtime.execution_states import WaitReason
 
 RESULT_NOT_KEPT: Final = "first_result_not_kept"
 STORE_FULL: Final = "stored_keys_max"
-_DELAYS_MS: Final = (25, 100, 400, 800, 1_600, 3_200, 6_400, 12_800, 25_600, 51_200)
+_DELAYS_MS: Final = (25, 100, *(WAIT_MS_MAX >> halvings for halvings in range(10, -1, -1)))
+_EARLY_MS: Final = 1_000
 _WAITS_IN_PLACE: Final = 4
 """A request in flight normally ends within this many delays, and the list then keeps its order."""
 _DETACHED_MAX: Final = 100
@@ -102,6 +110,12 @@ def _with_first_result(
     if isinstance(onward, Failure):
         request_accounting.count(run, frame, "late")
     return onward
+
+
+def on_resumed(run: Run, frame: Effects) -> None:
+    """Return to short delays if the cluster has ended the wait early, after an answer."""
+    if frame.held_by is WaitReason.RECORD and frame.due_ms > run.now_ms + _EARLY_MS:
+        frame.record_waits = min(frame.record_waits, _WAITS_IN_PLACE)
 
 
 def wait(run: Run, frame: Effects) -> None:

@@ -5,6 +5,8 @@ from typing import Final, NamedTuple
 
 RULES: Final = 11
 DEFAULT_KEEP_MS: Final = 400 * 24 * 3_600_000
+WAIT_MS_MAX: Final = 409_600
+"""The longest time after which a document asks again for a key that another effect holds."""
 RESULT_BYTES_MAX: Final = 32 * 1024
 NOT_KEPT: Final = b"-"
 """Takes the place of a result that was too large, unused or erased. An unknown one is empty."""

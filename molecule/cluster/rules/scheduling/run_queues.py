@@ -14,7 +14,7 @@ from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.scheduling import list_queues, quotas
 from molecule.cluster.state.cluster_state import ClusterState, Lane, Share, Version
 from molecule.cluster.state.entry_changes import Changes
-from molecule.cluster.state.execution import Execution
+from molecule.cluster.state.execution import PASSED, Execution
 from molecule.cluster.state.records.concurrency_key import KeyName
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import ExecutionId, ProcessName
@@ -70,17 +70,20 @@ def holds_key(state: ClusterState, execution: Execution) -> bool:
 def is_queued_for_key(state: ClusterState, execution: Execution) -> bool:
     """Return whether the execution belongs in the queue of its concurrency key.
 
-    With `on_park: pass`, a parked execution does not.
+    With `on_park: pass`, a parked execution does not. Nor does one that has given up its turn.
     """
     if not execution.concurrency_key:
         return False
     if execution.state not in PARKED:
-        return True
-    version = version_of(state, execution)
-    return version.on_park != "pass" and not (
-        execution.concurrency_key == WHOLE_PROCESS
-        and version_traits.PASSES_PARKED_RUN in version.traits
-    )
+        return execution.state is not ExecutionState.WAITING or execution.key_serial != PASSED
+    is_passed = version_of(state, execution).on_park == "pass"
+    return not (is_passed or passes_parked_run(state, execution))
+
+
+def passes_parked_run(state: ClusterState, execution: Execution) -> bool:
+    """Return whether the execution is a run whose writes all recognise their records."""
+    traits = version_of(state, execution).traits
+    return execution.concurrency_key == WHOLE_PROCESS and version_traits.PASSES_PARKED_RUN in traits
 
 
 def has_turn_trait(state: ClusterState, version: Version, trait: str) -> bool:

@@ -118,3 +118,32 @@ def test_only_an_undeclared_plug_in_differs_from_a_built_in_step():
     assert merges == {"built-in": True, "declared": True, "undeclared": False}
     assert waits["built-in"] is waits["declared"] is Reason.SAME_SOURCE
     assert waits["undeclared"] is Reason.MAY_AWAIT_OWN_INPUT
+
+
+PAY = WRITES["built-in"] % "id"
+PAY_ONCE = PAY.replace("method:", "once_per: {payment: id}, method:")
+ASK, DONE = APPROVE % "id", MARK.replace("id: mark", "id: done")
+CLAIM = "{id: new, type: dedup, key: id}"
+SET = "{id: set, type: sql.execute, connection: x, statement: CALL s(), effect: idempotent}"
+
+
+@pytest.mark.parametrize(
+    ("steps", "passes"),
+    [
+        ([READ, MARK, ASK, PAY], True),
+        ([READ, MARK, "{id: later, type: wait, for: 1d}", PAY], True),
+        ([READ, MARK, ASK, PAY_ONCE, DONE], True),
+        ([READ, CLAIM, ASK, PAY, DONE], True),
+        ([READ, MARK, ASK, PAY, DONE], False),
+        ([READ, MARK, ASK, SET], False),
+        ([READ, ASK, PAY_ONCE, DONE], False),
+        ([READ, f"{{id: each, type: foreach, steps: [{MARK}, {ASK}, {PAY}]}}"], False),
+        ([READ.replace("t'}", "t', cursor: id}"), MARK, ASK, PAY_ONCE], False),
+        ([READ, CLAIM.replace("key:", "in_progress: fail, key:"), ASK, PAY, DONE], False),
+    ],
+)
+def test_a_waiting_run_is_passed_only_if_it_has_taken_its_rows(steps, passes):
+    text = f"molecule: 2\nprocess: p\ntrigger: {SCHEDULE}\nsteps: [{', '.join(steps)}]"
+    definition = parse_process(text.encode(), "p.yaml", REGISTRY, Limits()).definition
+    decision = turns.decide(definition, own_source.find(definition))
+    assert (decision.takes_turns, decision.passes_waiting_run) == (True, passes)
