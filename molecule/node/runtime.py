@@ -86,6 +86,7 @@ from molecule.node.workers.streams import WorkerStreams
 from molecule.raft.model.outbox import Role, SnapshotMark
 from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.server import PeerServer
+from molecule.scheduler import stalled_voters
 from molecule.support.shared_cluster_time import CLUSTER_TIME
 from molecule.telemetry import otlp
 from molecule.telemetry.metrics.node_metrics import NodeMetrics
@@ -475,6 +476,7 @@ class Runtime:
                     config, opened.folder.generation.state, self._driver.links, opened.storage_key
                 ).view,
                 freshness=self._freshness,
+                stalled_voters=lambda: self._agent.core.stalled_voters,
                 metrics=self.metrics,
                 catch_up=self._catch_up,
                 until_applied=self._driver.until_applied,
@@ -669,6 +671,11 @@ class Runtime:
         self._agent.request_worker()
         return await self._workers.request(request)
 
+    def _slow_disk_reason(self) -> str:
+        stalled, voters = self._agent.core.stalled_voters, self._addresses.voters
+        live = [node.id for node in self._replica.state.nodes.values() if node.is_up]
+        return stalled_voters.unready_reason(self._config.id, stalled, voters=voters, live=live)
+
     def _health(self) -> Mapping[str, Any]:
         return readiness_report(
             self._config.id,
@@ -677,7 +684,7 @@ class Runtime:
             is_current=self._freshness.is_current(),
             is_registered=self._agent.core.incarnation > 0,
             is_draining=self._agent.core.draining.is_requested or self.hand_over.is_draining,
-            unhealthy=self._agent.core.draining.unhealthy,
+            unhealthy=self._agent.core.draining.unhealthy or self._slow_disk_reason(),
             role=self._members.role(),
             waits_because=self._members.joining.reason or self._driver.join_wait_reason or "",
             is_empty=self._agent.core.is_empty,

@@ -19,6 +19,7 @@ from molecule.model.runtime.disk_usage import DiskPressure, DiskReport
 from molecule.model.settings.storage_settings import Headroom
 from molecule.scheduler import disk_pressure
 from molecule.scheduler.planner import PlannedCommand
+from molecule.scheduler.stalled_voters import StallTracker
 from molecule.wire.v1 import commands_pb2 as wire
 
 
@@ -44,6 +45,7 @@ class Report(NamedTuple):
     """None for a worker node, which stores no replica."""
     clock_offset_ms: int | None
     """None until a majority of the voters has reported its clocks."""
+    slow_sync_ms: int = 0
 
 
 @dataclass(slots=True)
@@ -61,9 +63,13 @@ class NodeHealth:
         self._headroom = headroom
         self._offset_ms_max = clock_offset_ms_max
         self._symptoms: dict[NodeId, dict[Cause, _Symptom]] = {}
+        self.stalls = StallTracker()
+        self.slow_sync_ms: dict[NodeId, int] = {}
+        """The duration of a sync on each node that reports a slow disk, and otherwise 0."""
 
     def record(self, node: Node, report: Report, *, now_ms: int) -> None:
         """Record the evidence in a heartbeat of `node`."""
+        self.slow_sync_ms[node.id] = report.slow_sync_ms
         if node.id not in self._symptoms:
             # The previous leader's verdict holds until the node has recovered under this leader.
             self._symptoms[node.id] = {
@@ -101,6 +107,7 @@ class NodeHealth:
     def forget(self, node: NodeId) -> None:
         """Forget a node that was removed from the cluster."""
         self._symptoms.pop(node, None)
+        self.slow_sync_ms.pop(node, None)
 
     def problems(self, node: Node) -> Mapping[Cause, str]:
         """Return the description of each cause that makes a live node unhealthy."""

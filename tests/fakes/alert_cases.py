@@ -255,6 +255,12 @@ CASES: Final = (
         labels={"peer": "n2", "cause": "disk"},
     ),
     Case(
+        "DiskSlow",
+        fires=(Line("storage_slow_sync_seconds", "5x99", {}, "n2"),),
+        quiet=(Line("storage_slow_sync_seconds", "0x99", {}, "n2"),),
+        labels={"node": "n2"},
+    ),
+    Case(
         "ClockOffset",
         fires=(Line("raft_clock_offset_seconds", "-3x99", {"peer": "n2"}),),
         quiet=(Line("raft_clock_offset_seconds", "-1x99", {"peer": "n2"}),),

@@ -36,7 +36,8 @@ groups:
       product: molecule
     annotations:
       summary: Losing one more voter would stop the cluster.
-      first: Bring back the voter that is down, or add one. Do not restart any other voter until then.
+      first: Bring back the voter that is down or stalled, or add one. Do not restart any other voter
+        until then.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/QuorumAtRisk.md'
   - alert: NodeUnhealthy
@@ -52,6 +53,19 @@ groups:
       first: Run `molecule node show {{ $labels.peer }}` and fix the cause. The node then returns by itself.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/NodeUnhealthy.md'
+  - alert: DiskSlow
+    expr: max without (pod) (molecule_storage_slow_sync_seconds) > 0
+    for: 30s
+    keep_firing_for: 60s
+    labels:
+      severity: page
+      owner: platform
+      product: molecule
+    annotations:
+      summary: A voter's disk syncs so slowly that the voter cannot help to commit.
+      first: Fix or replace that voter's disk. Do not restart any other voter until then.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/DiskSlow.md'
   - alert: ConservationGap
     expr: max without (instance, pod) (abs(molecule_conservation_gap)) > 0
     for: 60s

@@ -51,9 +51,10 @@ def list_(*, shared: CommonOptions = SHARED) -> None:
 
 
 def node_columns(nodes: "Sequence[NodeShape]") -> tuple[str, ...]:
-    """Return the columns of a node table. Locations are shown only if there is a standby."""
+    """Return the columns of a node table. Locations and stalls are shown only if there are any."""
     located = ("location", "standby") if any(node.get("standby") for node in nodes) else ()
-    return (_COLUMNS[0], *located, *_COLUMNS[1:])
+    stalled = ("stalled",) if any(node.get("stalled") for node in nodes) else ()
+    return (_COLUMNS[0], *located, *_COLUMNS[1:], *stalled)
 
 
 @app.command

@@ -21,6 +21,10 @@ _DESCRIPTORS_FRACTION_MAX: Final = 0.8
 _DUPLICATE_FAULT_MS: Final = 900_000
 """How long a refused duplicate is a fault. Each new attempt renews the finding."""
 _LAG_ENTRIES: Final = 1_000
+_STALL_FIXES: Final = {
+    "slow_disk": "on that machine, run `iostat -x 1`; follow docs/runbooks/DiskSlow.md",
+    "full_disk": "free space on that machine, or run: molecule retention purge --plan",
+}
 _VOTERS_TOO_FEW: Final = 2
 """A cluster with this many voters or fewer tolerates no failure, even when all are up."""
 _LEASE_EXPIRY_SIGNAL: Final = "SIGALRM"
@@ -32,6 +36,7 @@ _PLANNED_RESTART: Final = "exit code 75"
 def findings(snapshot: ClusterSnapshot) -> Iterator[Finding]:
     """Yield the findings of all node checks, most important first."""
     yield from _leadership(snapshot)
+    yield from _stalls(snapshot)
     yield from _reachability(snapshot)
     yield from _witnesses(snapshot)
     yield from _duplicates(snapshot)
@@ -171,7 +176,7 @@ def _leadership(snapshot: ClusterSnapshot) -> Iterator[Finding]:
         hint = "tolerating a node failure takes three voters; add more with: molecule cluster join"
         yield Finding("note", "leader", message, hint)
     else:
-        yield Finding("fault", "leader", message, "start the voters that are down")
+        yield Finding("fault", "leader", message, _quorum_advice(cluster))
     for sample in (
         snapshot.leader.metrics.all("raft_replica_lag_entries") if snapshot.leader else ()
     ):
@@ -184,6 +189,34 @@ def _leadership(snapshot: ClusterSnapshot) -> Iterator[Finding]:
                 message,
                 "if the lag does not shrink, check the node's disk and network",
             )
+
+
+def _quorum_advice(cluster: Mapping[str, Any]) -> str:
+    nodes = {node["id"]: node for node in cluster.get("nodes", ())}
+    voters = {name: nodes.get(name, {}) for name in cluster["voters"]}
+    if down := [name for name, node in voters.items() if not node.get("up")]:
+        return f"start the voters that are down: {', '.join(down)}"
+    affected = [
+        name for name, node in voters.items() if node.get("stalled") or node.get("unhealthy")
+    ]
+    if affected:
+        return f"see the findings on {', '.join(affected)}; until then, restart no other voter"
+    return "restart no other voter until that has passed"
+
+
+def _stalls(snapshot: ClusterSnapshot) -> Iterator[Finding]:
+    stalls = {
+        node["id"]: (node.get("stall_cause", ""), node["stalled"])
+        for node in snapshot.cluster["cluster"].get("nodes", ())
+        if node.get("stalled")
+    }
+    # A voter knows about its own disk even while there is no leader.
+    for node in snapshot.nodes:
+        if sync_s := node.metrics.sum("storage_slow_sync_seconds"):
+            stalls[node.id] = ("slow_disk", f"its disk is slow (a sync takes {sync_s:,.1f} s)")
+    for name, (cause, detail) in sorted(stalls.items()):
+        hint = _STALL_FIXES.get(cause, "check the node's disk, CPU and network")
+        yield Finding("fault", name, f"does not count towards a majority: {detail}", hint)
 
 
 def _links(snapshot: ClusterSnapshot) -> Iterator[Finding]:

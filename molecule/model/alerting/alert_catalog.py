@@ -92,7 +92,8 @@ _PAGES: Final = (
         2 * _MINUTE,
         NoVoterToSpare(),
         "Losing one more voter would stop the cluster.",
-        "Bring back the voter that is down, or add one. Do not restart any other voter until then.",
+        "Bring back the voter that is down or stalled, or add one. Do not restart any other voter "
+        "until then.",
     ),
     Alert(
         "NodeUnhealthy",
@@ -102,6 +103,15 @@ _PAGES: Final = (
         Threshold("molecule_node_unhealthy", 0),
         "Node {peer} is unhealthy because of its {cause}.",
         "Run `molecule node show {peer}` and fix the cause. The node then returns by itself.",
+    ),
+    Alert(
+        "DiskSlow",
+        "page",
+        "platform",
+        30,
+        Threshold("molecule_storage_slow_sync_seconds", 0, by_node=True),
+        "A voter's disk syncs so slowly that the voter cannot help to commit.",
+        "Fix or replace that voter's disk. Do not restart any other voter until then.",
     ),
     Alert(
         "ConservationGap",

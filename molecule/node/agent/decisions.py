@@ -19,6 +19,7 @@ from molecule.node.agent.drain import DrainTracker
 from molecule.node.agent.trigger_assignments import TriggerAssignments
 from molecule.node.agent.worker_pool import WorkerPool
 from molecule.node.agent.worker_slot import Assignment, WorkerSlot
+from molecule.scheduler.stalled_voters import Stall, StalledVoters
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
@@ -58,6 +59,8 @@ class AgentCore:
         """The part of `cluster_time_ms` that came from a clock jump not yet recorded in the log."""
         self.cluster_disk_level = (0, "")
         """The disk pressure level and ID of the fullest voter, as last reported by the leader."""
+        self.stalled_voters: StalledVoters = {}
+        """The voters that cannot be relied on to commit, as last reported by the leader."""
         self.held: dict[str, AssignedExecution] = {}
         self._waiting: dict[str, AssignedExecution] = {}
         self._releasing: dict[str, int] = {}
@@ -131,6 +134,10 @@ class AgentCore:
         self.epoch = reply.epoch
         self.triggers.changes.handle_reply(reply)
         self.cluster_disk_level = (reply.headroom_level, reply.fullest_node)
+        if not reply.keeps_stalled_voters:
+            self.stalled_voters = {
+                voter.node: Stall(voter.cause, voter.detail) for voter in reply.stalled_voters
+            }
         out.cluster_time = (reply.cluster_time_ms, sent_us)
         if reply.superseded:
             out.fatal = (

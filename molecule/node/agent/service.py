@@ -114,6 +114,8 @@ class Agent:
         """Returns the metric values to attach to the next heartbeat, from which the leader
         evaluates alerts. Most heartbeats carry none.
         """
+        self.slow_sync_ms: Callable[[], int] = int
+        """Returns how long a sync takes if this voter's disk is slow, and otherwise 0."""
         self._wall = wall
         self._on_removed = on_removed
         self.core = rounds
@@ -317,6 +319,7 @@ class Agent:
             disk = self._disk()
             if disk is not None:
                 heartbeat.disk.CopyFrom(disk)
+            heartbeat.slow_sync_ms = self.slow_sync_ms()
             heartbeat.readings.extend(self.readings())
             heartbeat.links_lost_ms.update(self._lost_links.ages_ms(now_us=boottime_us()))
             await session.send(p.FromAgent(heartbeat=heartbeat))

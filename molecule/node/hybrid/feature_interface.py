@@ -24,6 +24,7 @@ from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.replica import Replica
 from molecule.node.submission.submitter import AskWorker
 from molecule.node.tenants.binding_store import BindingStore
+from molecule.scheduler.stalled_voters import StalledVoters
 from molecule.storage.state_store import StateStore
 from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.vault.vault import Vault
@@ -52,6 +53,7 @@ class HybridContext:
     voters: Callable[[], Sequence[str]]
     disks: Callable[[], Mapping[NodeId, DiskReport]]
     """Returns the disk usage of each node. Only the leader knows that of the others."""
+    stalled_voters: Callable[[], StalledVoters]
     catch_up: Callable[[], Awaitable[None]]
     calls: CallRouter
     api: LocalApi

@@ -178,7 +178,9 @@ class LeaderCore:
         routes = sessions = None
         if record is not None and is_current:
             disk = self.disks[node] if record.voter and not record.standby else None
-            report = node_health.Report(heartbeat.worker_start_error, disk, clock_offset_ms)
+            report = node_health.Report(
+                heartbeat.worker_start_error, disk, clock_offset_ms, heartbeat.slow_sync_ms
+            )
             self.health.record(record, report, now_ms=at_us // 1000)
             for connection in heartbeat.suspected_connections:
                 self.connections.record_suspicion(record, connection, now_ms=at_us // 1000)
@@ -205,6 +207,11 @@ class LeaderCore:
             standby=record is not None and record.standby and bool(record.held),
             is_encrypted_at_rest=bool(state.access.kinds.get(RECORD_KIND)),
             unhealthy=record.health_detail if record is not None and is_current else "",
+            stalled_voters=[
+                p.HeartbeatReply.StalledVoter(node=name, cause=stall.cause, detail=stall.detail)
+                for name, stall in (self.health.stalls.verdict or {}).items()
+            ],
+            keeps_stalled_voters=self.health.stalls.verdict is None,
             routes=routes,
             sessions=sessions,
             log_levels=[

@@ -28,6 +28,7 @@ from molecule.node.clocks.time_slices import in_slices
 from molecule.node.leader import trigger_health
 from molecule.node.monitoring import edi_exchanges, sync_gauges
 from molecule.raft.model.configuration import Configuration
+from molecule.scheduler.stalled_voters import StallCause, StalledVoters
 from molecule.telemetry.metrics.cluster_metrics import ClusterGauges
 from molecule.telemetry.metrics.label_cardinality import Labels
 from molecule.telemetry.metrics.node_metrics import NodeMetrics
@@ -119,7 +120,9 @@ class ClusterMetricsCollector:
         dead_letters: DeadLetterStore,
         triggers: Callable[[], p.TriggersReply],
         declared_queues: Callable[[], Awaitable[DeclaredNames]],
+        stalled: Callable[[], StalledVoters] = dict,
     ) -> None:
+        self._stalled = stalled
         self._state = state
         self._now_ms = now_ms
         """Returns the cluster time. The state's own time only advances when an entry commits."""
@@ -183,7 +186,12 @@ class ClusterMetricsCollector:
     async def _collect(self, state: ClusterState) -> ClusterGauges:
         now_ms = self._now_ms()
         counts = await _count_executions(state, now_ms)
-        voters, alive = len(self._group.configuration.voters), len(self._group.voters_alive())
+        # A stalled voter answers now and then, which would reset the wait of `QuorumAtRisk`.
+        stalled = {
+            name for name, stall in self._stalled().items() if stall.cause != StallCause.FULL_DISK
+        }
+        voters = len(self._group.configuration.voters)
+        alive = len(set(self._group.voters_alive()) - stalled)
         has_queues = state.item_queues or site_event_streams.outboxes(state)
         declared = await self._declared_queues() if has_queues else DeclaredNames()
         depths, oldest_s = _queue_stats(state, declared, now_ms)

@@ -1,4 +1,4 @@
-"""Report unhealthy nodes on the leader, and transfer leadership away from an unhealthy leader.
+"""Report unhealthy nodes and stalled voters, and move leadership away from an unhealthy leader.
 
 The scheduler's `NodeHealth` decides which nodes are unhealthy.
 
@@ -7,7 +7,7 @@ forth.
 """
 
 from collections.abc import Callable
-from typing import Final
+from typing import Final, Protocol
 
 import structlog
 
@@ -19,12 +19,21 @@ from molecule.node.clocks.cluster_clock import ClusterClock
 from molecule.node.membership.witness import RaftGroup
 from molecule.scheduler import succession
 from molecule.scheduler.node_health import Cause, NodeHealth
+from molecule.scheduler.stalled_voters import StalledVoters, VoterEvidence
 from molecule.telemetry.metrics.node_metrics import NodeMetrics
 
 _log = structlog.get_logger()
 _EVERY_S: Final = 1.0
 _CHECKS_BETWEEN_TRANSFERS: Final = 5
 """A failed transfer blocks writes for one election timeout, so it is not retried at once."""
+
+
+class ReplicatingGroup(RaftGroup, Protocol):
+    """The part of the Raft driver that this module needs."""
+
+    def stored_indexes(self) -> dict[str, int]:
+        """Return the last entry that each voter has on disk."""
+        ...
 
 
 class HealthMonitor:
@@ -37,9 +46,11 @@ class HealthMonitor:
         state: Callable[[], ClusterState],
         health: Callable[[], NodeHealth | None],
         clock: ClusterClock,
-        group: RaftGroup,
+        group: ReplicatingGroup,
         metrics: NodeMetrics,
+        stalled: Callable[[], StalledVoters] = dict,
     ) -> None:
+        self._stalled = stalled
         self._me = NodeId(me)
         self._state = state
         self._health = health
@@ -72,10 +83,29 @@ class HealthMonitor:
             if cause is Cause.CLOCK:
                 _log.error("clock_offset", node=node, offset_ms=offsets.get(node))
                 self._metrics.alarms.labels("clock_offset").inc()
+        if health is not None:
+            self._check_stalls(state, health)
         self._checks_until_transfer -= 1
         own = next((cause for node, cause in self._problems if node == self._me), None)
         if health is not None and own is not None and self._checks_until_transfer <= 0:
             self._hand_over(state, health, own)
+
+    def _check_stalls(self, state: ClusterState, health: NodeHealth) -> None:
+        alive, known = self._group.voters_alive(), health.stalls.verdict or {}
+        voters = {
+            name: VoterEvidence(
+                responds=name in alive,
+                stored_index=stored_index,
+                slow_sync_ms=health.slow_sync_ms.get(node.id, 0),
+                full_disk=health.problems(node).get(Cause.DISK, ""),
+            )
+            for name, stored_index in self._group.stored_indexes().items()
+            if (node := state.nodes.get(NodeId(name))) is not None and node.is_up
+        }
+        health.stalls.check(voters, committed=state.index, previous=self._stalled())
+        for name, stall in (health.stalls.verdict or {}).items():
+            if name not in known:
+                _log.warning("voter_stalled", node=name, reason=stall.detail)
 
     def _hand_over(self, state: ClusterState, health: NodeHealth, cause: Cause) -> None:
         alive = self._group.voters_alive()

@@ -6,6 +6,7 @@ This module only does wiring. The monitors do not schedule work; they only act o
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from molecule.cluster.rules.scheduling import reserved_slots
@@ -24,6 +25,7 @@ from molecule.node.monitoring.gray_failure import GrayFailureMonitor
 from molecule.node.monitoring.health_monitor import HealthMonitor
 from molecule.node.monitoring.loop_watchdog import LoopWatchdog
 from molecule.node.monitoring.node_metrics import NodeMetricsCollector, NodeSample
+from molecule.node.monitoring.slow_disk import SlowDiskMonitor
 from molecule.node.replication.proposer import Proposer
 from molecule.node.replication.replica import Replica
 from molecule.raft.runtime.driver import RaftDriver
@@ -92,7 +94,16 @@ class Monitors:
             dead_letters=store,
             declared_queues=DeclaredQueues(lambda: replica.state, packages.read).names,
             triggers=leader.triggers,
+            stalled=lambda: agent.core.stalled_voters,
         )
+        # A voter whose sync takes longer than this stops answering keep-alives.
+        self._slow_disk = SlowDiskMonitor(
+            folder=Path(config.data),
+            limit_ms=config.effective_timing.election_max_ms,
+            journal_sync_age_s=driver.sync_age_s,
+            metrics=metrics,
+        )
+        agent.slow_sync_ms = self._slow_disk.slow_sync_ms
         self._health = HealthMonitor(
             me=config.id,
             state=lambda: replica.state,
@@ -100,6 +111,7 @@ class Monitors:
             clock=clock,
             group=driver,
             metrics=metrics,
+            stalled=lambda: agent.core.stalled_voters,
         )
         self._gray_failure = _build_gray_failure_monitor(
             config, replica, (leader, driver), metrics, propose
@@ -116,6 +128,7 @@ class Monitors:
             group.create_task(self._node_metrics.run())
             group.create_task(self._cluster_metrics.run())
             group.create_task(self._health.run())
+            group.create_task(self._slow_disk.run())
             group.create_task(self._gray_failure.run())
             group.create_task(self._loop_watchdog.run())
             group.create_task(self._conservation.run(self._store, self._clock.now_ms))

@@ -22,6 +22,7 @@ from molecule.node.access import visibility
 from molecule.node.operation_handlers import View, handles_read
 from molecule.node.queries.alerts import visible_alerts
 from molecule.scheduler.explanations import restart_safety
+from molecule.scheduler.stalled_voters import StalledVoters
 
 _STALE: Final = "unknown, because the responding node's state is out of date"
 _GROUP: Final = attrgetter("environment", "process", "state")
@@ -39,8 +40,9 @@ class ClusterQueries:
         leader: Callable[[], str | None],
         members: Callable[[], View],
         is_current: Callable[[], bool],
+        stalled: Callable[[], StalledVoters],
     ) -> None:
-        self._is_current = is_current
+        self._is_current, self._stalled = is_current, stalled
         self._config, self._state = config, state
         self._leader, self._members = leader, members
 
@@ -50,7 +52,7 @@ class ClusterQueries:
         counts = await _visible_counts(state) if visibility.is_limited() else _counts(state)
         members = self._members()
         voters = members["voters"]
-        spare, because = restart_safety.failure_tolerance(state, voters)
+        spare, because = restart_safety.failure_tolerance(state, voters, self._stalled())
         leader = self._leader() or ""
         if not self._is_current():
             leader, spare, because = "", 0, _STALE
@@ -90,14 +92,17 @@ class ClusterQueries:
 
     def _with_voter_status(self, view: View) -> View:
         """Add voter status and restart safety to a node's view."""
-        voters = self._members()["voters"]
-        safe, because = restart_safety.check_restart(self._state(), voters, view["id"])
+        voters, stalled = self._members()["voters"], self._stalled()
+        stall = stalled.get(view["id"]) if view["up"] else None
+        safe, because = restart_safety.check_restart(self._state(), voters, view["id"], stalled)
         restart_fields = {"safe_to_restart": safe, "restart_because": because}
         if not self._is_current():
             restart_fields = {"safe_to_restart": False, "restart_because": _STALE, "leader": False}
         return {
             **view,
             "voter": view["id"] in voters,
+            "stalled": stall.detail if stall else "",
+            "stall_cause": stall.cause if stall else "",
             **restart_fields,
             **self._visible_work(view["id"]),
         }

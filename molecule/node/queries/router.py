@@ -50,6 +50,7 @@ from molecule.node.queries.tables import TableQueries
 from molecule.node.queries.triggers_bulk_changes import OperatorControlQueries
 from molecule.node.queries.why_and_failover_reports import ExplanationQueries
 from molecule.scheduler.slow_start import SlowStart
+from molecule.scheduler.stalled_voters import StalledVoters
 from molecule.storage.state_store import StateStore
 
 
@@ -74,6 +75,7 @@ class QueryRouter:
         extra_owners: Iterable[object] = (),
         slow_start: SlowStart | None = None,
         sources: SourceQueries | None = None,
+        stalled: Callable[[], StalledVoters] = dict,
     ) -> None:
         self._age_s, self._config, self._leader = age_s, config, leader
         self.state = state
@@ -140,6 +142,7 @@ class QueryRouter:
                 leader=leader,
                 members=members,
                 is_current=self._is_current,
+                stalled=stalled,
             ),
             TableQueries(state=state, page_size_max=page_size_max),
             PartnerQueries(state=state, page_size_max=page_size_max),

@@ -106,6 +106,7 @@ from molecule.node.workers.socket_service import serve_worker
 from molecule.node.workers.streams import WorkerStreams
 from molecule.rpc.local.frames import GATEWAY_SERVICE, WORKER_SERVICE
 from molecule.rpc.local.server import LocalServer, Service
+from molecule.scheduler.stalled_voters import StalledVoters
 from molecule.storage.documents.store import DocumentStore
 from molecule.storage.state_store import StateStore
 from molecule.telemetry.metrics.node_metrics import NodeMetrics
@@ -143,6 +144,7 @@ class GatewayDependencies:
     diagnostics: Callable[[], Awaitable[Mapping[str, Any]]]
     metrics: NodeMetrics
     freshness: ReplicaFreshness
+    stalled_voters: Callable[[], StalledVoters]
     catch_up: Callable[[], Awaitable[None]]
     until_applied: Callable[[int], Awaitable[None]]
     volatile: VolatileComponents
@@ -327,6 +329,7 @@ def _build_hybrid_context(
         epoch=deps.epoch,
         voters=lambda: deps.addresses.voters,
         disks=deps.retention.disks,
+        stalled_voters=deps.stalled_voters,
         catch_up=deps.catch_up,
         calls=deps.calls,
         api=api,
@@ -385,7 +388,11 @@ def _build_actions(
             forwarder=forwarder, limits=limits, state=state, test=deps.test, routes=routes
         ),
         DrainActions(
-            forwarder=forwarder, state=state, replica_locator=deps.replica_locator, limits=limits
+            forwarder=forwarder,
+            state=state,
+            replica_locator=deps.replica_locator,
+            limits=limits,
+            stalled=deps.stalled_voters,
         ),
         SignalActions(forwarder=forwarder, payloads=deps.payloads, limits=limits),
         ApprovalActions(forwarder=forwarder, reads=queries.approvals, limits=limits),
@@ -489,6 +496,7 @@ def _build_queries(
         age_s=deps.freshness.current_age_s,
         members=deps.membership.view,
         slow_start=deps.replica.slow_start,
+        stalled=deps.stalled_voters,
         sources=sources,
         extra_owners=(
             *access_handlers,
@@ -578,6 +586,7 @@ def _build_upgrade_actions(
         admission=deps.retention.admission,
         recheck=recheck,
         certificates=deps.certificates.expiries,
+        stalled=deps.stalled_voters,
     )
 
 

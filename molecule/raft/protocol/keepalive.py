@@ -154,6 +154,10 @@ class KeepAlives:
         started, self._sync_started_at = self._sync_started_at, None
         return 0.0 if started is None else now - started
 
+    def sync_age(self, now: float) -> float:
+        """Return how long the current sync has been running, or 0 if there is none."""
+        return 0.0 if self._sync_started_at is None else now - self._sync_started_at
+
     def disk_hangs(self, now: float) -> bool:
         """Return whether the current sync has taken longer than the maximum election timeout."""
         started = self._sync_started_at

@@ -7,6 +7,7 @@ from molecule.raft.model.configuration import Configuration
 from molecule.raft.persistence.journal import Journal
 from molecule.raft.protocol import takeover
 from molecule.raft.protocol.elections import Elections
+from molecule.raft.protocol.keepalive import KeepAlives
 from molecule.raft.protocol.learner_progress import LearnerProgress
 from molecule.raft.protocol.membership import Membership
 
@@ -33,6 +34,7 @@ class ReplicaStatus:
     _context: ReplicaContext
     _membership: Membership
     _elections: Elections
+    _keep_alives: KeepAlives
     _frozen: bool
 
     @property
@@ -92,6 +94,20 @@ class ReplicaStatus:
             return {}
         last, core = self._context.journal.last_index, self._context.core
         return {peer: last - core.match_index(peer) for peer in self._context.others}
+
+    def stored_indexes(self) -> dict[str, int]:
+        """Return the last entry that each voter has on disk; empty unless this node leads."""
+        context = self._context
+        return {
+            node: context.journal.durable_index
+            if node == context.me
+            else context.core.match_index(node)
+            for node in (context.voters if self.is_leader else ())
+        }
+
+    def sync_age(self, now: float) -> float:
+        """Return how long the current journal sync has been running, or 0 if there is none."""
+        return self._keep_alives.sync_age(now)
 
     @property
     def standby_index(self) -> int:

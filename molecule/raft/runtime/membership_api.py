@@ -60,6 +60,14 @@ class MembershipApi(ABC):
         """Return how many entries each other member lacks; empty unless this node leads."""
         return self._replica.lags()
 
+    def stored_indexes(self) -> dict[str, int]:
+        """Return the last entry that each voter has on disk; empty unless this node leads."""
+        return self._replica.stored_indexes()
+
+    def sync_age_s(self) -> float:
+        """Return how long the current journal sync has been running, or 0 if there is none."""
+        return self._replica.sync_age(self._loop.time())
+
     @property
     def journal_bytes(self) -> int:
         """The disk space used by this node's journal segments, in bytes."""

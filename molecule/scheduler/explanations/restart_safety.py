@@ -1,7 +1,7 @@
 """Report how many voters the cluster can lose, and whether a node is safe to restart.
 
-The module is pure. It does not consider documents that only one node has; `node drain --plan` asks
-the voters about those.
+Only voters that can commit count. The module is pure. It does not consider documents that only one
+node has; `node drain --plan` asks the voters about those.
 """
 
 from collections.abc import Sequence
@@ -11,6 +11,7 @@ from molecule.cluster.rules import standby_protection
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.naming.ids import NodeId
 from molecule.scheduler.node_health import Cause
+from molecule.scheduler.stalled_voters import StalledVoters
 
 
 class RestartSafety(NamedTuple):
@@ -20,19 +21,18 @@ class RestartSafety(NamedTuple):
     because: str
 
 
-def failure_tolerance(state: ClusterState, voters: Sequence[str]) -> tuple[int, str]:
+def failure_tolerance(
+    state: ClusterState, voters: Sequence[str], stalled: StalledVoters
+) -> tuple[int, str]:
     """Return how many more voters can be lost without losing quorum, with an explanation."""
     down = [name for name in voters if not _is_up(state, name)]
-    needed = len(voters) // 2 + 1
-    spare = max(0, len(voters) - len(down) - needed)
-    if unhealthy := _unhealthy_with_full_disk(state, voters):
-        healthy = len(voters) - len(down) - len(unhealthy)
-        return (
-            max(0, healthy - needed),
-            (
-                f"{'; '.join(unhealthy)}; {healthy} of {len(voters)} voters are healthy "
-                f"and {needed} are needed"
-            ),
+    unreliable = unreliable_voters(state, voters, stalled)
+    healthy, needed = len(voters) - len(down) - len(unreliable), len(voters) // 2 + 1
+    spare = max(0, healthy - needed)
+    if unreliable:
+        causes = "; ".join([*unreliable.values(), *(f"{name} is down" for name in down)])
+        return spare, (
+            f"{causes}; {healthy} of {len(voters)} voters are healthy and {needed} are needed"
         )
     if down:
         lost = f"{_join_names(down)} {'is' if len(down) == 1 else 'are'} down"
@@ -43,7 +43,9 @@ def failure_tolerance(state: ClusterState, voters: Sequence[str]) -> tuple[int, 
     return spare, f"{few}; three voters are needed to tolerate the loss of one"
 
 
-def check_restart(state: ClusterState, voters: Sequence[str], name: str) -> RestartSafety:
+def check_restart(
+    state: ClusterState, voters: Sequence[str], name: str, stalled: StalledVoters
+) -> RestartSafety:
     """Return whether the node can be restarted now. Accepted work is never lost either way."""
     node = state.nodes[NodeId(name)]
     if node.standby and node.voter and name not in voters and not node.held:
@@ -58,18 +60,19 @@ def check_restart(state: ClusterState, voters: Sequence[str], name: str) -> Rest
             f"{why}only {len(others)} of {len(voters)} voters would be up and {needed} "
             "are needed, so nothing would be accepted until this node is back",
         )
-    unhealthy = _unhealthy_with_full_disk(state, others)
-    if name in voters and node.is_up and len(others) - len(unhealthy) < needed:
+    unreliable = unreliable_voters(state, others, stalled)
+    healthy = len(others) - len(unreliable)
+    if name in voters and node.is_up and healthy < needed:
         return RestartSafety(
             False,
-            f"{'; '.join(unhealthy)}; fewer than {needed} healthy voters would remain, so "
-            "submissions could be refused until this node is back",
+            f"{'; '.join(unreliable.values())}; fewer than {needed} healthy voters would remain, "
+            "so submissions could be delayed or refused until this node is back",
         )
     if not any(other.is_schedulable and other.id != node.id for other in state.nodes.values()):
         return RestartSafety(
             False, "no other node can run work now, so all work would wait for this node"
         )
-    notes = [f"{len(others)} of {len(voters)} voters stay up and {needed} are needed"]
+    notes = [f"{healthy} of {len(voters)} voters stay up and {needed} are needed"]
     if state.leader == name:
         notes.append("it is the leader, so callers wait briefly while the others elect a new one")
     if node.held:
@@ -92,15 +95,26 @@ def full_voters(state: ClusterState) -> list[NodeId]:
     return sorted(node.id for node in voters if node.is_up and node.health_cause == Cause.DISK)
 
 
-def _unhealthy_with_full_disk(state: ClusterState, voters: Sequence[str]) -> list[str]:
-    """Describe the live unhealthy voters, if one has a full disk.
-
-    The cluster then accepts work only while its healthy voters are a majority.
-    """
-    if set(full_voters(state)).isdisjoint(voters):
-        return []
-    nodes = (state.nodes[NodeId(name)] for name in voters if _is_up(state, name))
-    return [f"{node.id} is unhealthy: {node.health_detail}" for node in nodes if node.health_cause]
+def unreliable_voters(
+    state: ClusterState, voters: Sequence[str], stalled: StalledVoters
+) -> dict[str, str]:
+    """Describe each voter that is up, but does not count towards a majority."""
+    # With a full disk, the cluster accepts work only while its healthy voters are a majority.
+    has_full_disk = not set(full_voters(state)).isdisjoint(voters)
+    reasons = {}
+    for name in voters:
+        if not _is_up(state, name):
+            continue
+        node = state.nodes[NodeId(name)]
+        if has_full_disk and node.health_cause:
+            reasons[name] = f"{name} is unhealthy: {node.health_detail}"
+        elif name in stalled:
+            reasons[name] = f"{name} is stalled: {stalled[name].detail}"
+        elif node.is_unreachable:
+            reasons[name] = f"{name} is unreachable"
+        elif node.drain_life:
+            reasons[name] = f"{name} is shutting down"
+    return reasons
 
 
 def _is_up(state: ClusterState, name: str) -> bool:

@@ -161,7 +161,11 @@ _GAUGES: Final[Mapping[str, tuple[str, Labels, str]]] = {
         PROCESS,
         "Records that differed in a sync's last comparison",
     ),
-    "voters": ("raft_voters", ("state",), "Voters, by whether they are up or down"),
+    "voters": (
+        "raft_voters",
+        ("state",),
+        "Voters, by whether they are up or down. One that lags or has a slow disk is down",
+    ),
     "standby_waiting": (
         "standby_waiting_executions",
         (),

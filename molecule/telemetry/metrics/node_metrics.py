@@ -234,6 +234,11 @@ class NodeMetrics:
             ("peer", "cause"),
             registry=registry,
         )
+        self.slow_sync = Gauge(
+            "molecule_storage_slow_sync_seconds",
+            "Duration of a sync while this voter's disk is too slow for commits; otherwise 0.",
+            registry=registry,
+        )
         self._token_expiry = SnapshotGauge(
             "molecule_api_token_expiry_timestamp_seconds",
             "Expiry time of an API token that this node's callers use, in the second half of its "

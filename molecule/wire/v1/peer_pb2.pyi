@@ -708,6 +708,7 @@ class Heartbeat(_message.Message):
     READINGS_FIELD_NUMBER: _builtins.int
     MEASURED_FIELD_NUMBER: _builtins.int
     LINKS_LOST_MS_FIELD_NUMBER: _builtins.int
+    SLOW_SYNC_MS_FIELD_NUMBER: _builtins.int
     WORKER_START_ERROR_FIELD_NUMBER: _builtins.int
     SUSPECTED_CONNECTIONS_FIELD_NUMBER: _builtins.int
     SESSIONS_FIELD_NUMBER: _builtins.int
@@ -723,6 +724,8 @@ class Heartbeat(_message.Message):
     wall_clock_ms: _builtins.int
     heard: _builtins.int
     """Highest number of a reply that the node received."""
+    slow_sync_ms: _builtins.int
+    """How long a sync takes, if this voter's disk is slow; otherwise 0."""
     worker_start_error: _builtins.str
     """Why the node cannot start workers; empty if it can."""
     @_builtins.property
@@ -767,13 +770,14 @@ class Heartbeat(_message.Message):
         readings: _abc.Iterable[Global___Heartbeat.Reading] | None = ...,
         measured: _worker_pb2.Measured | None = ...,
         links_lost_ms: _abc.Mapping[_builtins.str, _builtins.int] | None = ...,
+        slow_sync_ms: _builtins.int = ...,
         worker_start_error: _builtins.str = ...,
         suspected_connections: _abc.Iterable[_builtins.str] | None = ...,
         sessions: _abc.Iterable[_worker_pb2.SessionReport] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["_heard", b"_heard", "disk", b"disk", "heard", b"heard", "measured", b"measured"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["_heard", b"_heard", "disk", b"disk", "heard", b"heard", "held", b"held", "incarnation", b"incarnation", "life", b"life", "links_lost_ms", b"links_lost_ms", "measured", b"measured", "number", b"number", "readings", b"readings", "sessions", b"sessions", "slots_free", b"slots_free", "suspected_connections", b"suspected_connections", "triggers", b"triggers", "triggers_since", b"triggers_since", "wall_clock_ms", b"wall_clock_ms", "worker_start_error", b"worker_start_error"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_heard", b"_heard", "disk", b"disk", "heard", b"heard", "held", b"held", "incarnation", b"incarnation", "life", b"life", "links_lost_ms", b"links_lost_ms", "measured", b"measured", "number", b"number", "readings", b"readings", "sessions", b"sessions", "slots_free", b"slots_free", "slow_sync_ms", b"slow_sync_ms", "suspected_connections", b"suspected_connections", "triggers", b"triggers", "triggers_since", b"triggers_since", "wall_clock_ms", b"wall_clock_ms", "worker_start_error", b"worker_start_error"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType__heard: _TypeAlias = _typing.Literal["heard"]  # noqa: Y015
     _WhichOneofArgType__heard: _TypeAlias = _typing.Literal["_heard", b"_heard"]  # noqa: Y015
@@ -853,6 +857,33 @@ class HeartbeatReply(_message.Message):
 
     DESCRIPTOR: _descriptor.Descriptor
 
+    @_typing.final
+    class StalledVoter(_message.Message):
+        """A voter that is up, but cannot be relied on to commit."""
+
+        DESCRIPTOR: _descriptor.Descriptor
+
+        NODE_FIELD_NUMBER: _builtins.int
+        CAUSE_FIELD_NUMBER: _builtins.int
+        DETAIL_FIELD_NUMBER: _builtins.int
+        node: _builtins.str
+        cause: _builtins.str
+        """slow_disk | lag | full_disk"""
+        detail: _builtins.str
+        """For display."""
+        def __init__(
+            self,
+            *,
+            node: _builtins.str = ...,
+            cause: _builtins.str = ...,
+            detail: _builtins.str = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["cause", b"cause", "detail", b"detail", "node", b"node"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
     STANDBY_FIELD_NUMBER: _builtins.int
     NUMBER_FIELD_NUMBER: _builtins.int
     EPOCH_FIELD_NUMBER: _builtins.int
@@ -871,6 +902,8 @@ class HeartbeatReply(_message.Message):
     IS_ENCRYPTED_AT_REST_FIELD_NUMBER: _builtins.int
     KNOWS_TRIGGERS_FIELD_NUMBER: _builtins.int
     UNHEALTHY_FIELD_NUMBER: _builtins.int
+    STALLED_VOTERS_FIELD_NUMBER: _builtins.int
+    KEEPS_STALLED_VOTERS_FIELD_NUMBER: _builtins.int
     SESSIONS_FIELD_NUMBER: _builtins.int
     ROUTES_FIELD_NUMBER: _builtins.int
     standby: _builtins.bool
@@ -898,12 +931,16 @@ class HeartbeatReply(_message.Message):
     """Later heartbeats may name this one in `triggers_since`."""
     unhealthy: _builtins.str
     """If set, why the node is out of service. It must return its work."""
+    keeps_stalled_voters: _builtins.bool
+    """This leader has no verdict yet, so the last one holds."""
     @_builtins.property
     def steered(self) -> _containers.RepeatedCompositeFieldContainer[_worker_pb2.Steered]: ...
     @_builtins.property
     def log_levels(self) -> _containers.RepeatedCompositeFieldContainer[_worker_pb2.LogLevel]: ...
     @_builtins.property
     def outbound(self) -> _containers.RepeatedCompositeFieldContainer[_worker_pb2.OutboundUpdate]: ...
+    @_builtins.property
+    def stalled_voters(self) -> _containers.RepeatedCompositeFieldContainer[Global___HeartbeatReply.StalledVoter]: ...
     @_builtins.property
     def sessions(self) -> _worker_pb2.SessionGrants: ...
     @_builtins.property
@@ -931,12 +968,14 @@ class HeartbeatReply(_message.Message):
         is_encrypted_at_rest: _builtins.bool = ...,
         knows_triggers: _builtins.bool = ...,
         unhealthy: _builtins.str = ...,
+        stalled_voters: _abc.Iterable[Global___HeartbeatReply.StalledVoter] | None = ...,
+        keeps_stalled_voters: _builtins.bool = ...,
         sessions: _worker_pb2.SessionGrants | None = ...,
         routes: _worker_pb2.ConnectionRoutes | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["routes", b"routes", "sessions", b"sessions"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "drain_left_ms", b"drain_left_ms", "draining", b"draining", "epoch", b"epoch", "fullest_node", b"fullest_node", "headroom_level", b"headroom_level", "incarnation", b"incarnation", "is_encrypted_at_rest", b"is_encrypted_at_rest", "knows_triggers", b"knows_triggers", "lease_ms", b"lease_ms", "log_levels", b"log_levels", "number", b"number", "outbound", b"outbound", "routes", b"routes", "sessions", b"sessions", "set_forward_ms", b"set_forward_ms", "standby", b"standby", "steered", b"steered", "superseded", b"superseded", "unhealthy", b"unhealthy"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_time_ms", b"cluster_time_ms", "drain_left_ms", b"drain_left_ms", "draining", b"draining", "epoch", b"epoch", "fullest_node", b"fullest_node", "headroom_level", b"headroom_level", "incarnation", b"incarnation", "is_encrypted_at_rest", b"is_encrypted_at_rest", "keeps_stalled_voters", b"keeps_stalled_voters", "knows_triggers", b"knows_triggers", "lease_ms", b"lease_ms", "log_levels", b"log_levels", "number", b"number", "outbound", b"outbound", "routes", b"routes", "sessions", b"sessions", "set_forward_ms", b"set_forward_ms", "stalled_voters", b"stalled_voters", "standby", b"standby", "steered", b"steered", "superseded", b"superseded", "unhealthy", b"unhealthy"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

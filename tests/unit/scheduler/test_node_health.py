@@ -9,6 +9,7 @@ from molecule.model.runtime.disk_usage import DiskPressure
 from molecule.node.clocks.cluster_clock import ClusterClock
 from molecule.node.leader.decisions import LeaderCore
 from molecule.node.monitoring.health_monitor import HealthMonitor
+from molecule.scheduler.stalled_voters import Stall, unready_reason
 from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.wire.v1 import peer_pb2 as p
 from tests.unit.cluster.builders import Replica
@@ -33,7 +34,10 @@ class Cluster:
         self.state = self.replica.state
         self.now_ms = 0
         self.replies = {}
+        self.last_verdict = {}
         self.transfers = []
+        self.stored = {}
+        self.silent = set()
         self.metrics = NodeMetrics(software="0", limits=Limits())
         self.elect()
         self.monitor = HealthMonitor(
@@ -43,13 +47,20 @@ class Cluster:
             clock=ClusterClock(VOTERS),
             group=self,
             metrics=self.metrics,
+            stalled=self.stalled,
         )
 
     def elect(self):
         self.core = LeaderCore(Epoch(self.state.epoch), Timing(), voters=lambda: VOTERS)
 
     def voters_alive(self):
-        return VOTERS
+        return tuple(name for name in VOTERS if name not in self.silent)
+
+    def stored_indexes(self):
+        return dict.fromkeys(VOTERS, self.state.index) | self.stored
+
+    def stalled(self):
+        return dict(self.last_verdict)
 
     def lags(self):
         return {"n2": 0, "n3": 0}
@@ -57,12 +68,13 @@ class Cluster:
     def transfer_leadership(self, to=None):
         self.transfers.append(to)
 
-    def beat(self, name, *, error="", free_mib=900, offset_ms=0):
+    def beat(self, name, *, error="", free_mib=900, offset_ms=0, slow_sync_ms=0):
         node = self.state.nodes[name]
         heartbeat = p.Heartbeat(
             life=node.life,
             incarnation=node.incarnation,
             worker_start_error=error,
+            slow_sync_ms=slow_sync_ms,
             disk=p.Heartbeat.Disk(total_bytes=1000 * 2**20, available_bytes=free_mib * 2**20),
         )
         answer = self.core.handle_heartbeat(
@@ -73,7 +85,11 @@ class Cluster:
             cluster_time_ms=0,
             clock_offset_ms=offset_ms,
         )
-        self.replies[name] = answer.messages[0].heartbeat
+        reply = self.replies[name] = answer.messages[0].heartbeat
+        if not reply.keeps_stalled_voters:
+            self.last_verdict = {
+                voter.node: Stall(voter.cause, voter.detail) for voter in reply.stalled_voters
+            }
         for planned in self.core.health.plan(self.state, VOTERS):
             outcome = self.replica.say(set_node_health=planned.command.set_node_health)
             assert isinstance(outcome, Applied)
@@ -201,3 +217,70 @@ def test_before_the_upgrade_is_finalized_no_verdict_enters_the_log():
     cluster.run(n2=FULL)
     assert cluster.out_of_service() == {}
     assert cluster.replies["n1"].headroom_level == DiskPressure.ROOMY
+
+
+def test_every_node_learns_of_a_slow_disk_and_of_its_recovery():
+    cluster = Cluster()
+    cluster.run(2, n3={"slow_sync_ms": 5_020})
+    assert cluster.stalled() == {"n3": ("slow_disk", "its disk is slow (a sync takes 5.0 s)")}
+    cluster.run(7)
+    assert cluster.stalled() == {}
+
+
+def test_two_full_disks_are_stalled_although_both_stay_in_service():
+    cluster = Cluster()
+    cluster.run(n2=FULL, n3=FULL)
+    assert cluster.out_of_service() == {}
+    assert [stall.cause for stall in cluster.stalled().values()] == ["full_disk"] * 2
+
+
+def test_a_voter_lags_only_if_it_lacks_an_old_entry():
+    cluster = Cluster()
+    for _ in range(20):
+        cluster.stored["n3"] = cluster.state.index - 20_000 * (cluster.now_ms > 3_000)
+        cluster.state.index += 10_000
+        cluster.run(1)
+        assert cluster.stalled() == {}, "it is three busy seconds behind"
+    cluster.run(5)
+    assert cluster.stalled()["n3"].cause == "lag"
+    cluster.stored.clear()
+    cluster.run(2)
+    assert cluster.stalled() == {}
+
+
+def test_a_reconnect_in_an_idle_cluster_is_no_lag():
+    cluster = Cluster()
+    cluster.run(7)
+    cluster.stored["n3"] = 0
+    cluster.run(7)
+    assert cluster.stalled() == {}
+
+
+def test_a_voter_may_be_silent_briefly_but_not_for_long():
+    cluster = Cluster()
+    for _ in range(3):
+        for silent, seconds in (({"n2"}, 4), (set(), 1)):
+            cluster.silent = silent
+            cluster.run(seconds)
+            assert cluster.stalled() == {}
+    cluster.silent = {"n2"}
+    cluster.run(6)
+    assert list(cluster.stalled()) == ["n2"]
+
+
+def test_a_new_leader_never_forgets_a_voter_that_still_lags():
+    cluster = Cluster()
+    cluster.stored["n3"] = 0
+    cluster.run(7)
+    cluster.elect()
+    for _ in range(10):
+        cluster.run(1)
+        assert list(cluster.stalled()) == ["n3"]
+
+
+def test_a_slow_voter_is_unready_only_while_the_others_can_commit():
+    slow = Stall("slow_disk", "its disk is slow")
+    assert unready_reason("n3", {"n3": slow}, voters=VOTERS, live=VOTERS) == slow.detail
+    assert not unready_reason("n2", {"n3": slow}, voters=VOTERS, live=VOTERS)
+    assert not unready_reason("n3", {"n3": slow}, voters=VOTERS, live=("n1", "n3"))
+    assert not unready_reason("n3", {"n2": slow, "n3": slow}, voters=VOTERS, live=VOTERS)

@@ -20,9 +20,11 @@ export function maintenanceOf(cluster: Cluster): Maintenance {
 
 export function nodeHealth(node: Node): { label: string; tone: Tone } {
   if (!node.up) return { label: "Down", tone: "danger" };
+  if (node.stall_cause === "slow_disk") return { label: "Slow disk", tone: "danger" };
+  if (node.stall_cause === "lag") return { label: "Lagging", tone: "danger" };
   if (node.drained) return { label: "Drained", tone: "neutral" };
   if (node.draining) return { label: "Draining", tone: "warning" };
-  if (node.unhealthy) return { label: "Unhealthy", tone: "danger" };
+  if (node.unhealthy || node.stalled) return { label: "Unhealthy", tone: "danger" };
   if (node.cannot_reach?.length) return { label: "Rerouting", tone: "warning" };
   return { label: "Healthy", tone: "success" };
 }
@@ -57,6 +59,12 @@ export function clusterHealth(cluster: Cluster): { title: string; text: string; 
   if (down.length) {
     const title = `${count - down.length} of ${count} nodes are up`;
     return { title, text, tone: "danger" };
+  }
+  const stalled = cluster.nodes.filter((node) => node.stalled);
+  if (stalled.length) {
+    const causes = stalled.map((node) => `${node.id} is stalled: ${node.stalled}.`).join(" ");
+    const title = `${stalled.length} of ${plural(cluster.voters.length, "voter")} stalled`;
+    return { title, text: `${causes} ${text}`, tone: "danger" };
   }
   return {
     title: count === 1 ? "The node is up" : `All ${count} nodes are up`,

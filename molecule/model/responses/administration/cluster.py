@@ -45,6 +45,8 @@ class NodeShape(Restarting):
     drain_until_ms: Metadata[int]
     drain_actor: Metadata[str]
     unhealthy: NotRequired[SiteOnly[str]]
+    stalled: NotRequired[Metadata[str]]
+    stall_cause: NotRequired[Metadata[str]]
     cannot_reach: NotRequired[Metadata[list[str]]]
     leader: Metadata[bool]
     voter: Metadata[bool]

@@ -24,6 +24,7 @@ from molecule.node.replication import protobuf_conversion, rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.scheduler.explanations import drain_preview, restart_safety
 from molecule.scheduler.explanations.drain_preview import DrainPlan, Move
+from molecule.scheduler.stalled_voters import StalledVoters
 from molecule.wire.v1 import commands_pb2 as c
 
 
@@ -37,7 +38,9 @@ class DrainActions:
         state: Callable[[], ClusterState],
         replica_locator: ReplicaLocator,
         limits: Limits,
+        stalled: Callable[[], StalledVoters] = dict,
     ) -> None:
+        self._stalled = stalled
         self._forwarder = forwarder
         self._state = state
         self._replica_locator = replica_locator
@@ -125,7 +128,9 @@ class DrainActions:
         under_replicated = (
             _under_replicated_message(node.id, endangered, holdings) if endangered else ""
         )
-        safe, because = restart_safety.check_restart(self._state(), holdings.voters, node.id)
+        safe, because = restart_safety.check_restart(
+            self._state(), holdings.voters, node.id, self._stalled()
+        )
         limit = self._limits.drain_plan_items_max
         return {
             "node": node.id,

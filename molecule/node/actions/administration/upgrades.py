@@ -32,6 +32,7 @@ from molecule.node.replication import protobuf_conversion, rejections, upgrade_g
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.scheduler.explanations import restart_safety
+from molecule.scheduler.stalled_voters import StalledVoters
 from molecule.wire.v1 import commands_pb2 as c
 
 Admission = Callable[[], tuple[DiskPressure, str]]
@@ -74,7 +75,9 @@ class UpgradeActions:
         recheck: Recheck,
         certificates: FetchExpiries,
         now_ms: Callable[[], int] = wall_ms,
+        stalled: Callable[[], StalledVoters] = dict,
     ) -> None:
+        self._stalled = stalled
         self._config = config
         self._state = state
         self._forwarder = forwarder
@@ -180,6 +183,9 @@ class UpgradeActions:
             return Check(
                 "voters", False, f"voters that are not accepting work: {', '.join(missing)}", advice
             )
+        if unreliable := restart_safety.unreliable_voters(self._state(), voters, self._stalled()):
+            advice = "fix that first: while one voter is being replaced, all others must commit"
+            return Check("voters", False, "; ".join(unreliable.values()), advice)
         if len(voters) < 3:
             message = (
                 f"there are only {len(voters)} voters: the cluster is unavailable while one "

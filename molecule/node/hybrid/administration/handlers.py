@@ -59,7 +59,8 @@ class NodeAdministration:
     @handles_action(RESTART_NODE)
     async def _restart(self, call: ActionCall[RestartArguments]) -> View:
         node = self._voter(call.name)
-        safety = check_restart(self._context.state(), self._context.voters(), node.id)
+        context = self._context
+        safety = check_restart(context.state(), context.voters(), node.id, context.stalled_voters())
         if not safety.safe and not call.arguments.get("force"):
             raise Conflict(
                 f"{node.id} is not safe to restart: {safety.because}; pass `force` to accept that"

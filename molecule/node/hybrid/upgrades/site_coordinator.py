@@ -106,10 +106,15 @@ class SiteCoordinator:
         return turn.node if turn and turn.attempt == order.attempt else ""
 
     def _unhealthy(self) -> list[str]:
+        stalled = self._context.stalled_voters()
         return [
             node.id
             for node in self._context.state().nodes.values()
-            if not node.is_up or node.is_draining or node.is_unreachable or node.health_cause
+            if not node.is_up
+            or node.is_draining
+            or node.is_unreachable
+            or node.health_cause
+            or node.id in stalled
         ]
 
     def _order_for(self, node: str) -> UpgradeOrder | None:

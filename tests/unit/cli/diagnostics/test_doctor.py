@@ -60,6 +60,28 @@ def test_few_voters_are_a_choice_and_few_that_are_left_a_fault(
     assert ("molecule cluster join" in one.then) is (level == "note")
 
 
+@pytest.mark.parametrize(
+    ("cause", "fix"), [("full_disk", "free space"), ("slow_disk", "DiskSlow"), ("lag", "network")]
+)
+def test_with_all_voters_up_it_names_the_stalled_one_and_advises_no_start(
+    cause: str, fix: str
+) -> None:
+    healthy = HealthyCluster()
+    healthy.cluster["cluster"]["may_lose_voters"] = 0
+    healthy.cluster["cluster"]["nodes"][2] |= {"stalled": "the detail", "stall_cause": cause}
+    findings = findings_by_subject(healthy)
+    assert findings["leader"].then == "see the findings on n3; until then, restart no other voter"
+    assert "the detail" in findings["n3"].told
+    assert fix in findings["n3"].then
+
+
+def test_a_slow_disk_is_named_without_the_leaders_verdict() -> None:
+    healthy = HealthyCluster()
+    healthy.metrics["n2"] += "molecule_storage_slow_sync_seconds 5.0\n"
+    one = only_finding(healthy)
+    assert (one.about, "its disk is slow (a sync takes 5.0 s)" in one.told) == ("n2", True)
+
+
 def test_without_a_leader_it_says_how_many_voters_are_needed() -> None:
     healthy = HealthyCluster()
     healthy.probe_errors |= {"n2": "timed out", "n3": "timed out"}

@@ -50,6 +50,7 @@ def test_heartbeat_of_the_registered_run_is_answered_with_its_incarnation() -> N
         routes={},
         sessions={"epoch": 1},
         knows_triggers=True,
+        keeps_stalled_voters=True,
     )
 
 

@@ -87,7 +87,7 @@ def test_a_witness_gets_no_executions_or_triggers():
     triggers = trigger_placement.plan_triggers(state, Liveness(), now_ms=0, timing=timing)
     assert [trigger.node for trigger in triggers] == ["n2"]
     assert plan_drain(state, state.nodes["n2"]).refusal == "no_other_node"
-    assert not restart_safety.check_restart(state, VOTERS, "n2").safe
+    assert not restart_safety.check_restart(state, VOTERS, "n2", {}).safe
 
 
 def test_a_witness_is_the_last_choice_for_a_backup():
