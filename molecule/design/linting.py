@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 from molecule.definition.authoring.lint import lint_parsed
+from molecule.definition.process import accepted_warnings
 from molecule.definition.syntax.findings import Advisory
 from molecule.design.task_input import TaskInput
 from molecule.model.errors import Finding, InvalidInput
@@ -46,8 +47,16 @@ def views(findings: Iterable[Finding], severity: str = "error") -> list[dict[str
             "column": finding.column,
             "path": finding.where,
             "message": finding.what,
-            "fix": finding.hint,
+            "fix": _with_acceptance(finding) if severity == "warning" else finding.hint,
             **({"code": finding.code} if finding.code else {}),
         }
         for finding in findings
     ]
+
+
+def _with_acceptance(warning: Finding) -> str:
+    """Return the hint with the setting that accepts the warning, to which the designer links."""
+    if not warning.code:
+        return warning.hint
+    acceptance = f"to accept the risk, set `{accepted_warnings.FIELD}: [{warning.code}]`"
+    return f"{warning.hint}; {acceptance}".removeprefix("; ")

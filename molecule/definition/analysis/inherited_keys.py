@@ -88,13 +88,19 @@ def _reversing_steps(steps: Sequence[StepNode], write: StepNode) -> Iterator[str
     """Yield the steps of later catches that write to the same system, as a refund does."""
     if write.connection is None or write.capabilities.notifies_people:
         return
+    for step in writes_in_catches(steps, write):
+        if step.connection == write.connection:
+            yield step.path
+
+
+def writes_in_catches(steps: Sequence[StepNode], write: StepNode) -> Iterator[StepNode]:
+    """Yield the writes of the catches that may run after a write has succeeded."""
     every = step_roles.nested(steps)
     around = (one for one in every if write in step_roles.nested(one.paths.get("body", ())))
     for block in (*around, *step_roles.after(steps, write.path)):
         for name, path in block.paths.items():
-            for step in step_roles.nested(path) if name.startswith("catch.") else ():
-                if step.connection == write.connection and step_roles.delivers(step):
-                    yield step.path
+            if name.startswith("catch."):
+                yield from filter(step_roles.delivers, step_roles.nested(path))
 
 
 def _splits(step: StepNode) -> bool:

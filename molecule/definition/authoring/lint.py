@@ -12,6 +12,7 @@ from typing import Final
 from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition import package
+from molecule.definition.analysis import own_source, step_roles, turns
 from molecule.definition.authoring import hardcoded_secrets
 from molecule.definition.authoring.likely_mistakes import KnownFields, MistakeChecker
 from molecule.definition.process import accepted_warnings, fast_failover, language_versions
@@ -151,10 +152,24 @@ def _suggest_fast_failover(
             and options.durability != VOLATILE
             and any(step.connections for step in definition.all_steps())
             and not any(fast_failover.hazards(options, trigger, definition.steps))
+            and not _relies_on_turns(definition)
         ):
             what = "every step is safe to repeat, so failover need not wait for a lost node's lease"
             hint = "set `fast_failover: true`, or `false` to hide this suggestion"
             yield Finding(definition.file, node.line, node.column, "options", what, hint)
+
+
+def _relies_on_turns(definition: ProcessDefinition) -> bool:
+    """Return whether runs, records or a source's events take turns, which the option would end."""
+    if turns.decide(definition, own_source.find(definition)).takes_turns:
+        return True
+    trigger = definition.trigger
+    is_unordered = (
+        trigger.config.has("partitioned") and trigger.config.anything("partitioned") == "none"
+    )
+    has_source_order = trigger.consumes and not (trigger.capabilities.is_schedule or is_unordered)
+    has_writes = any(map(step_roles.delivers, definition.all_steps()))
+    return bool(definition.write_order.writes) or (has_source_order and has_writes)
 
 
 def _suggest_key_tables(

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterator
 
-from molecule.definition.analysis import step_roles
+from molecule.definition.analysis import inherited_keys, step_roles
 from molecule.definition.process.model import ProcessDefinition, StepNode
-from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.findings import Findings, OptionalAdvisory
 from molecule.definition.syntax.warning_codes import WarningCode
 
 
@@ -14,6 +14,27 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
         if step.place.file == definition.file:
             for code, what, hint in _mistakes(definition, step):
                 findings.advise((step.place.line, step.place.column), step.path, what, hint, code)
+        if reversing := _unnoticed_reversal(definition, step):
+            what = f"if step {reversing.path} takes this request back, no later run sends it again"
+            hint = "move that step into this one's `undo` if it does, and else set `once_per`"
+            place, code = step.place, WarningCode.REVERSED_REQUEST
+            findings.warnings.append(
+                OptionalAdvisory(place.file, place.line, place.column, step.path, what, hint, code)
+            )
+
+
+def _unnoticed_reversal(definition: ProcessDefinition, step: StepNode) -> StepNode | None:
+    """Return a write in a `catch` that may be a refund, and after which no execution would ask."""
+    key = definition.progress.inherited.get(step.path)
+    if key is None or key.reversed_by or step.capabilities.notifies_people:
+        return None
+    writes = inherited_keys.writes_in_catches(definition.steps, step)
+    return next((one for one in writes if one is not step and _may_reach_target(one)), None)
+
+
+def _may_reach_target(step: StepNode) -> bool:
+    is_outside = step.connection is not None and not step.capabilities.notifies_people
+    return is_outside or step.capabilities.starts_process
 
 
 def _mistakes(

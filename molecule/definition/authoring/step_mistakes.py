@@ -52,12 +52,17 @@ def _check_grown_files(definition: ProcessDefinition, root: YamlNode, findings: 
         and not trigger.config.has("if_grown")
         and trigger.config.text("per") == "event"
         and trigger.config.text("format") not in SINGLE_RECORD_FORMATS
-        and any(step.effect is Effect.ONCE for step in definition.all_steps())
+        and any(_repeats_record(definition, step) for step in definition.all_steps())
     ):
         node = root.items["trigger"]
         what = "if a file grows after it was read, all its records run again"
         hint = "set `if_grown: new_records`, or `all_records` to hide this suggestion"
         findings.risk(WarningCode.GROWN_FILE, (node.line, node.column), "trigger", what, hint)
+
+
+def _repeats_record(definition: ProcessDefinition, step: StepNode) -> bool:
+    has_key = step.once_per is not None or step.path in definition.progress.inherited
+    return step.effect is Effect.ONCE and not has_key
 
 
 def _check_effect_key_entry(header: str, headers: YamlNode, where: str, findings: Findings) -> None:

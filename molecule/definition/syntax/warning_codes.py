@@ -12,7 +12,9 @@ class WarningCode(StrEnum):
     # Repeated effects
     GROWN_FILE = auto()
     IGNORED_IDEMPOTENCY_KEY = auto()
+    MISSING_EFFECT_KEY = auto()
     MISSING_ONCE_PER = auto()
+    REPEATED_APPEND = auto()
     REPEATED_REQUEST = auto()
     REVERSED_REQUEST = auto()
 

@@ -59,6 +59,7 @@ class SwitchArguments(ReasonArguments, total=False):
     record_documents: bool
     draft_writes: bool
     require_replay: bool
+    strict: bool
 
 
 LIST_ENVIRONMENTS = ReadOperation(

@@ -29,6 +29,7 @@ from molecule.node.replication import protobuf_conversion, rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.proposer import GroupResult
 from molecule.node.replication.upgrade_guard import FINALIZE_COMMAND
+from molecule.node.tenants import strict_environments
 from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 
 _EVERY_PROCESS: Final = "*"
@@ -76,9 +77,11 @@ class EnvironmentSwitches:
                 f"nodes and run `{FINALIZE_COMMAND}` first",
                 command=FINALIZE_COMMAND,
             )
-        if view["require_replay"]:
-            rules = new_fields.rules_of("environments", "require_replay")
-            self.records.require_rules(rules, "require_replay")
+        for name in filter(view.get, ("require_replay", "strict")):
+            self.records.require_rules(new_fields.rules_of("environments", name), name)
+        warnings = await strict_environments.tolerated(
+            self.state(), self.sources, call.name, settings, replaced=()
+        )
         actor = protobuf_conversion.actor_to_wire(call.actor)
         current = await self.sources.settings(call.name)
         commands = [
@@ -100,7 +103,7 @@ class EnvironmentSwitches:
         result = await self.gate.deploy(proposal, commit, within_s=call.within_s)
         rejections.require_applied(result, environment=call.name)
         await call.wait_until_visible()
-        return view
+        return {**view, "warnings": warnings} if warnings else view
 
 
 def _switched(settings: bytes, wanted: Mapping[str, Any]) -> bytes:
@@ -127,4 +130,5 @@ def _view(settings: bytes) -> View:
         "recording_overrides": recorded,
         "draft_writes": bool(environment.draft_writes),
         "require_replay": bool(environment.require_replay),
+        "strict": bool(environment.strict),
     }

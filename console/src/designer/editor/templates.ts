@@ -48,6 +48,8 @@ export function listsFor(step: Step, block: Component): KeyPath[] {
 function startingSettings(component: Component): Fields {
   const { kind, type, fields } = component;
   if (type === "try") return { each: true };
+  // By default, a duplicate is dropped even though the first execution may still fail.
+  if (type === "dedup") return { in_progress: "fail" };
   // By default, the row replaces the document, and a document without a row is dropped.
   if (type === "sql.lookup") return { output: { into: "row" } };
   if (kind !== "trigger") return {};

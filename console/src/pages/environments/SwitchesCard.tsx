@@ -2,7 +2,7 @@ import { useId } from "react";
 import { useLocation } from "wouter";
 import { ApiError, request } from "@/api/client";
 import { useAction, useRead } from "@/api/queries";
-import { Button, Card, ErrorNotice, Loaded, toast } from "@/ui";
+import { Button, Card, ErrorNotice, Loaded, Notice, toast } from "@/ui";
 import type { ButtonProps } from "@/ui/Button";
 import { formatList } from "@/ui/format";
 import styles from "./switches.module.css";
@@ -22,6 +22,11 @@ const SWITCHES = [
     name: "require_replay",
     label: "Require replay",
     meaning: "Each change runs on recent inputs first, and a user must accept any difference.",
+  },
+  {
+    name: "strict",
+    label: "Strict",
+    meaning: "A new version is refused if it has a warning about a possible wrong result.",
   },
 ] as const;
 
@@ -55,16 +60,18 @@ export function SwitchesCard({ environment }: { environment: string }) {
   const change = useAction(async ({ name, label, isOn }: Switch & { isOn: boolean }) => {
     try {
       const body = { [name]: isOn, reason: "" };
-      await request("post", "/environments/{environment}/switches", { path, body });
+      const result = await request("post", "/environments/{environment}/switches", { path, body });
       toast(`“${label}” is ${isOn ? "on" : "off"} in ${environment}.`);
+      return result.warnings;
     } catch (error) {
       if (!(error instanceof ApiError) || error.problem.code !== "approval_required") throw error;
       navigate(`/environments/changes/${(error.problem as { promotion: string }).promotion}`);
       toast("Approval requested. Nothing changes until another user approves.");
+      return [];
     }
   });
   return (
-    <Card title="Real data">
+    <Card title="Real data and safety">
       <Loaded query={query}>
         {(switches) => {
           const own = Object.entries(switches.recording_overrides).map(
@@ -86,6 +93,11 @@ export function SwitchesCard({ environment }: { environment: string }) {
           ));
         }}
       </Loaded>
+      {change.data?.map((warning) => (
+        <Notice key={warning} tone="warning">
+          {warning}
+        </Notice>
+      ))}
       <ErrorNotice error={change.error} />
     </Card>
   );

@@ -35,6 +35,7 @@ steps:
         type: sql.insert
         connection: stock
         table: reserved
+        once_per: {reservation: "[partner, number]"}
         values: 'lines.{"number": $$.number, "article": article, "pieces": pieces}'
         timeout: 10s
         verify:
@@ -47,6 +48,7 @@ steps:
         type: sql.insert
         connection: orders
         table: orders
+        once_per: {order: "[partner, number]"}
         values: {number: number, partner: partner, total: total, lines: $serialize(lines)}
         timeout: 10s
         verify:
@@ -66,6 +68,7 @@ steps:
     values: {number: number, answer: answer}
     returning: id
     exactly_once: true
+    accept_warnings: [missing_effect_key]  # Each answer needs a control number of its own.
     timeout: 10s
     output: {into: control}
   - id: acknowledge

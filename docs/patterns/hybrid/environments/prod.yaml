@@ -1,4 +1,5 @@
 environment: prod
+strict: true
 # The hub uses the top-level settings, and each site overrides some of them.
 connections:
   database: {url: "sqlite:////srv/reports.db"}

@@ -85,7 +85,7 @@ def describe(call: ApiCall, actor: Actor, environment: str) -> c.AuditEvent:
     if operation in _LIVE_OPERATIONS and (step := call.arguments.get("options", {}).get("step")):
         details["step"] = _text(step)
     if operation in _SWITCH_OPERATIONS:
-        switches = ("kind", "record_documents", "draft_writes", "require_replay")
+        switches = ("kind", "record_documents", "draft_writes", "require_replay", "strict")
         details |= {
             name: _text(call.arguments[name]) for name in switches if name in call.arguments
         }

@@ -103,6 +103,14 @@ async def test_the_designer_shows_the_refusal_and_keeps_the_setting(node):
     assert errors == ["dropped_duplicate"]
 
 
+async def test_the_switch_names_the_processes(node):
+    await node.api(APPLY, repository(RISKY, strict="false"))
+    switches = await node.api("POST environments/prod/switches", {"strict": True})
+    assert switches["strict"]
+    assert [each.partition(",")[0] for each in switches["warnings"]] == ["job keeps running"]
+    await node.refused(f"{APPLY}&process=job", {"files": {PROCESS: RISKY.replace("1h", "2h")}})
+
+
 async def test_a_warning_from_the_cluster_is_accepted_and_refused_alike(node):
     await node.api(APPLY, repository(ACCEPTED))
     sources = Site(node.working.node).sources

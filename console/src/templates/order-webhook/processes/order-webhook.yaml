@@ -29,3 +29,5 @@ steps:
     connection: order-webhook-api
     method: POST
     path: /orders
+    once_per:
+      order-webhook-order: reference
