@@ -1,26 +1,28 @@
 """Warn about loads that would lose or repeat rows after a failed execution."""
 
 from collections.abc import Iterator
+from typing import Final
 
 from molecule.definition.analysis import inherited_keys, step_roles
 from molecule.definition.process.model import ProcessDefinition, StepNode
-from molecule.definition.syntax.findings import Findings, OptionalAdvisory
+from molecule.definition.syntax.findings import Advisory, Findings, OptionalAdvisory
 from molecule.definition.syntax.warning_codes import WarningCode
+
+_USE_UNDO: Final = "move that step into this one's `undo` if it does, and else set `once_per`"
 
 
 def warn(definition: ProcessDefinition, findings: Findings) -> None:
-    """Add the warnings for one process. Called processes are checked in their own files."""
+    """Add the warnings for a process, including those in the files that it calls."""
     for step in step_roles.nested(definition.steps):
-        if step.place.file == definition.file:
-            for code, what, hint in _mistakes(definition, step):
-                findings.advise((step.place.line, step.place.column), step.path, what, hint, code)
+        place = (step.place.file, step.place.line, step.place.column)
+        # Release 0.7.0 gave these warnings only for the process's own steps.
+        kind = Advisory if step.place.file == definition.file else OptionalAdvisory
+        for code, what, hint in _mistakes(definition, step):
+            findings.warnings.append(kind(*place, step.path, what, hint, code))
         if reversing := _unnoticed_reversal(definition, step):
             what = f"if step {reversing.path} takes this request back, no later run sends it again"
-            hint = "move that step into this one's `undo` if it does, and else set `once_per`"
-            place, code = step.place, WarningCode.REVERSED_REQUEST
-            findings.warnings.append(
-                OptionalAdvisory(place.file, place.line, place.column, step.path, what, hint, code)
-            )
+            code = WarningCode.REVERSED_REQUEST
+            findings.warnings.append(OptionalAdvisory(*place, step.path, what, _USE_UNDO, code))
 
 
 def _unnoticed_reversal(definition: ProcessDefinition, step: StepNode) -> StepNode | None:
@@ -51,7 +53,7 @@ def _mistakes(
         yield (
             WarningCode.REVERSED_REQUEST,
             f"step {key.reversed_by} may take this request back, so a repeat needs a repair",
-            "move that step into this one's `undo` if it does, and else set `once_per`",
+            _USE_UNDO,
         )
     if any(step.path in one.puts for one in definition.progress.bookmarks.values()):
         earlier, later = step_roles.before(steps, step.path), step_roles.after(steps, step.path)

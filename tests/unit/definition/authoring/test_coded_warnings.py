@@ -122,6 +122,16 @@ def test_a_called_process_is_checked_with_its_callers_source(fix):
     assert refusals(HOURLY, steps, fix, [PAY]) == set()
 
 
+@pytest.mark.parametrize("connection", ["bank", "desk"])
+def test_a_refund_in_a_called_process_is_checked_with_its_callers_dedup(connection):
+    steps, called = (
+        [DEDUP, "{id: run, type: call, process: part}"],
+        [REFUNDED.replace("desk", connection)],
+    )
+    assert refusals(MANUAL, steps, "", called) == {"reversed_request"}
+    assert refusals(MANUAL, steps, ONCE_PER, called) == set()
+
+
 @pytest.mark.parametrize(
     ("trigger", "steps"),
     [
