@@ -29,6 +29,11 @@ one address.
 """
 _PROBE_TIMEOUT_S: Final = 5.0
 _COLUMNS: Final = ("environment", "process", "count", "trigger", "missed")
+UNKNOWN_KEYS: Final = (
+    "the keys of the data-loss window are lost, so a step with `once_per` and `verify` checks each "
+    "record that the cluster does not know; once no record of that window can arrive again, end "
+    "that with: molecule cluster release --all --assume verify --trust-keys"
+)
 _RELEASED_COLUMNS: Final = ("environment", "process", "assume", "triggers", "released")
 
 
@@ -190,6 +195,16 @@ def release(
             )
         ),
     ] = "",
+    trust_keys: Annotated[
+        bool,
+        Parameter(
+            help=(
+                "After the period of --verify-for, stop verifying the records whose `once_per` "
+                "keys the cluster does not have. Use it once no record that was sent in the "
+                "data-loss window can arrive again."
+            )
+        ),
+    ] = False,
     environment: Annotated[
         str,
         Parameter(help="Environment of the process. Required if it is deployed to more than one."),
@@ -214,11 +229,14 @@ def release(
     body: dict[str, str | int] = {"assume": assume, "triggers": triggers, "reason": reason}
     if verify_for:
         body["verify_for_ms"] = parse_duration_ms(verify_for, "--verify-for")
+    if trust_keys:
+        body["trust_keys"] = True
+    is_change = bool(verify_for) or trust_keys
     with shared.cluster() as cluster:
         names = [(environment, process)]
         if all_processes:
             names = _held_processes(
-                cluster, environment, with_triggers=triggers, with_released=bool(verify_for)
+                cluster, environment, with_triggers=triggers, with_released=is_change
             )
         views = _release_each(cluster, names, body, within_s=within_s)
     view = {"items": views} if all_processes else views[0]
@@ -226,7 +244,7 @@ def release(
     if not views:
         return
     _report_verification(views)
-    if not triggers and not (all_processes and verify_for):
+    if not triggers and not (all_processes and is_change):
         output.print_status(
             "a process's trigger, if it has one, stays off until you release it with --triggers"
         )
@@ -250,6 +268,8 @@ def _report_verification(views: list[dict[str, Any]]) -> None:
             "becomes IN_DOUBT; once no caller can still retry, end that with: molecule cluster "
             "release --all --assume verify --verify-for 0s"
         )
+    if any(view.get("verifies_unknown_keys") for view in views):
+        output.print_status(UNKNOWN_KEYS)
 
 
 def _held_processes(

@@ -24,6 +24,7 @@ from molecule.cluster.rules.executions import (
     concurrent_retries,
     dead_letter_resolution,
     held_resources,
+    lost_keys,
     straggler_key_locks,
 )
 from molecule.cluster.rules.reporting import balance_postings, failure_notifications
@@ -321,6 +322,7 @@ def end(
     failure_notifications.notify_outcome(state, execution, changes, outcome)
     _remove_finished(state, execution, changes, result=result)
     has_result = bool(result.size_bytes)
+    lost_keys.on_finished(state, execution, changes)
     for caller in waiting_dispatchers.signal_completion(
         state, execution, changes, outcome=outcome, has_result=has_result
     ):

@@ -14,6 +14,7 @@ from molecule.cluster.node_handlers import (
     restore_commands,
 )
 from molecule.cluster.rules import standby_protection
+from molecule.cluster.rules.executions import lost_keys
 from molecule.cluster.rules.reporting.failover_tracking import LossEvidence
 from molecule.cluster.state.cluster_state import ClusterState, Locations
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -73,7 +74,7 @@ def _verify_all_work(state: ClusterState, changes: Changes) -> None:
         period = VerifyPeriod(window_ms, clamp_instant(now_ms + window_ms))
         changes.dirty.mark("deployments", "/".join(name))
         state.deployments[name] = replace(
-            deployment,
+            lost_keys.marked(state, deployment, now_ms),
             verify_period=period if deployment.held is None else None,
             # The primary may have run the schedule times in the data-loss window.
             trigger_since_ms=now_ms if deployment.trigger_on else deployment.trigger_since_ms,

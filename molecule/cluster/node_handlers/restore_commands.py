@@ -21,7 +21,7 @@ from molecule.cluster.lifecycle import dedup_window, failover_hold, transitions
 from molecule.cluster.node_handlers import location_commands, node_lifecycle_commands
 from molecule.cluster.rules import trigger_starts
 from molecule.cluster.rules.data import once_per_record
-from molecule.cluster.rules.executions import data_loss_window, step_records
+from molecule.cluster.rules.executions import data_loss_window, lost_keys, step_records
 from molecule.cluster.rules.reporting import notification_outbox
 from molecule.cluster.rules.reporting.failover_tracking import LossEvidence
 from molecule.cluster.rules.scheduling import run_queues
@@ -152,8 +152,8 @@ def cancel_operator_requests(state: ClusterState, changes: Changes) -> None:
 def release_process(state: ClusterState, command: wire.ReleaseProcess, changes: Changes) -> Outcome:
     """Let a process run again after a restore, with the operator's assumption about effects.
 
-    If the process was already released, only record whether its effects may be repeated, and for
-    how long input of unknown age is verified.
+    If the process was already released, only record whether its effects may be repeated, for how
+    long input of unknown age is verified, and whether its record keys are trusted.
     """
     name = (command.environment, ProcessName(command.process))
     deployment = state.deployments.get(name)
@@ -168,11 +168,14 @@ def release_process(state: ClusterState, command: wire.ReleaseProcess, changes: 
     # Choosing `repeat` also applies to input that external systems deliver again.
     repeats = state.generation.restored_at_ms if command.assume == "repeat" else 0
     period = _verify_period(state, deployment, command)
+    decided = replace(
+        lost_keys.released(state, deployment, command), repeats=repeats, verify_period=period
+    )
     if held is None or (held.trigger_only and not command.triggers):
-        if (repeats, period) == (deployment.repeats, deployment.verify_period):
+        if decided == deployment:
             return Applied(0, {"repeated": True})
         changes.dirty.mark("deployments", "/".join(name))
-        state.deployments[name] = replace(deployment, repeats=repeats, verify_period=period)
+        state.deployments[name] = decided
         return Applied(0)
     former = [] if held.trigger_only else _pre_restore_executions(state, deployment, held)
     for execution in former:
@@ -191,9 +194,7 @@ def release_process(state: ClusterState, command: wire.ReleaseProcess, changes: 
     if deployment.trigger_on and command.assume != "repeat":
         since_ms = state.time_ms  # do not catch up on schedule times that fell into the gap
     left = None if command.triggers else replace(held, trigger_only=True)
-    state.deployments[name] = replace(
-        deployment, held=left, trigger_since_ms=since_ms, repeats=repeats, verify_period=period
-    )
+    state.deployments[name] = replace(decided, held=left, trigger_since_ms=since_ms)
     changes.deployments_changed = True
     facts = {
         "actor": actor_text(command.actor),

@@ -98,6 +98,7 @@ FIELDS: Final[dict[str, int]] = {
     "RecordCalls.outage": 10,
     "RecordCalls.logged_in": 11,
     "ReleaseProcess.verify_for_ms": 8,
+    "ReleaseProcess.trusts_keys": 12,
     "VersionOptions.traits": 8,
     "CollectDocument.refers_to": 8,
     "CompareSet.refers_to": 8,

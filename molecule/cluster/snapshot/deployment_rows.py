@@ -35,6 +35,8 @@ def encode(state: ClusterState, key: str) -> bytes | None:
         repeats=deployment.repeats,
         deleted_at_ms=deployment.deleted_at_ms,
         verify_period=restore_records.verify_period_row(deployment.verify_period),
+        keys_lost_at_ms=deployment.keys_lost_at_ms,
+        first_run_until_ms=deployment.first_run_until_ms,
     ).SerializeToString(deterministic=True)
 
 
@@ -75,4 +77,6 @@ def restore(state: ClusterState, _key: str, value: bytes) -> None:
         repeats=row.repeats,
         deleted_at_ms=row.deleted_at_ms,
         verify_period=restore_records.verify_period_from_row(row),
+        keys_lost_at_ms=row.keys_lost_at_ms,
+        first_run_until_ms=row.first_run_until_ms,
     )

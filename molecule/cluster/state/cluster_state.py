@@ -292,6 +292,10 @@ class Deployment:
     repeats: int = 0  # the generation for which an operator allowed effects to repeat
     deleted_at_ms: int = 0
     verify_period: VerifyPeriod | None = None  # set by the release after a restore
+    keys_lost_at_ms: int = 0
+    """The end of a data-loss window whose record keys are missing; 0 if the keys are trusted."""
+    first_run_until_ms: int = 0
+    """When the first complete run after that window ended; `INSTANT_MS_MAX` until then."""
 
     @property
     def is_deleted(self) -> bool:

@@ -24,14 +24,18 @@ def list_held_processes(state: ClusterState) -> list[dict[str, Any]]:
 
 
 def list_verifying(state: ClusterState) -> list[dict[str, Any]]:
-    """Return the released processes that have a period in which new input is verified."""
+    """Return the released processes that verify new input, or records without a key."""
     return [
         {"environment": environment, "process": process}
         for (environment, process), deployment in sorted(state.deployments.items())
         if deployment.held is None
-        and deployment.verify_period is not None
-        and deployment.repeats != state.generation.restored_at_ms
+        and (deployment.keys_lost_at_ms or _has_period(state, deployment))
     ]
+
+
+def _has_period(state: ClusterState, deployment: Deployment) -> bool:
+    may_repeat = deployment.repeats == state.generation.restored_at_ms
+    return deployment.verify_period is not None and not may_repeat
 
 
 def verifies_until_ms(state: ClusterState, name: DeploymentName) -> int:
@@ -58,6 +62,7 @@ def verification_view(state: ClusterState, name: DeploymentName) -> dict[str, An
         "verifies_until_ms": until_ms,
         "trigger_period_ms": period.duration_ms if until_ms and period and has_trigger else 0,
         "stops_at": steps if until_ms else [],
+        "verifies_unknown_keys": bool(deployment.keys_lost_at_ms),
     }
 
 

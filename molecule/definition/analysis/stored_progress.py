@@ -1,4 +1,4 @@
-"""Find the progress of a process that stays behind if another cluster takes it over."""
+"""Find the progress of a process that a restore rolls back, and that another cluster lacks."""
 
 from molecule.component.purposes import Store
 from molecule.definition.analysis import own_source, step_roles
@@ -15,15 +15,14 @@ def traits(definition: ProcessDefinition, *, is_sync: bool) -> dict[str, bool]:
     has_cursor = bool(definition.progress.bookmarks) or any(
         step_roles.has_cursor(step) or step.capabilities.compares_baseline for step in steps
     )
-    has_keys = any(
-        step.capabilities.claims_keys
-        or step.once_per is not None
-        or step.capabilities.writes_store is Store.KEY_TABLE
-        for step in steps
-    )
+    has_once_per = any(step.once_per is not None for step in steps)
+    has_table = any(step.capabilities.writes_store is Store.KEY_TABLE for step in steps)
+    has_keys = has_once_per or has_table or any(step.capabilities.claims_keys for step in steps)
     # Lost keys repeat past work only if the process reads the old records again.
     needs_keys = has_keys and (trigger.is_schedule or own_source.find(definition) is not None)
     return {
+        version_traits.KEEPS_POSITION: has_cursor or (has_table and needs_keys),
+        version_traits.HAS_ONCE_PER: has_once_per,
         version_traits.KEEPS_WATERMARK: trigger.can_start_at_end,
         version_traits.KEEPS_PROGRESS: is_sync or is_unknown or has_cursor or needs_keys,
     }

@@ -216,7 +216,9 @@ def on_prepared(run: Run, frame: Effects, event: RequestsPrepared) -> None:
 
 def send(run: Run, frame: Effects) -> None:
     """Send the current request as soon as everything it depends on is committed."""
-    if run.facts.assume == "verify":
+    if run.facts.assume == "verify" or (
+        run.facts.primary_lost_at_ms and restored_writes.may_have_lost_key(run, frame)
+    ):
         restored_writes.delay_verification(run, frame)
     if frame.due_ms > run.now_ms:
         waits.hold(run, frame, until_ms=frame.due_ms, reason=frame.held_by)
@@ -248,7 +250,7 @@ def perform(run: Run, frame: Effects) -> None:
         if frame.may_be_done and frame.node.polls_outcome:
             _mark_in_doubt(run, frame, is_fresh=True)
             return
-        if run.facts.assume:
+        if run.facts.assume or (frame.record and restored_writes.may_have_lost_key(run, frame)):
             _resolve_after_restore(run, frame)
             return
     frame.stage, may_repeat = Stage.PERFORMING, _may_repeat(run, frame)

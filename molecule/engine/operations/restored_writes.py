@@ -24,6 +24,19 @@ def guard(run: Run, frame: Effects) -> None:
         frame.is_guarded, frame.batching = True, None
 
 
+def may_have_lost_key(run: Run, frame: Effects) -> bool:
+    """Return whether the request may have been sent although the cluster grants its key."""
+    key, facts = frame.record, run.facts
+    if key is None:
+        return False
+    if facts.doubts_unknown_keys:
+        return True
+    # A key from `diff` covers one change, which the first complete run has settled.
+    if not facts.keys_lost_at_ms or frame.node.verify is None or key.version:
+        return False
+    return run.now_ms < facts.keys_lost_at_ms + key.keep_ms
+
+
 def delay_verification(run: Run, frame: Effects) -> None:
     """Delay an effect until its `verify` cannot overtake a request of the lost primary."""
     lost_at_ms = run.facts.primary_lost_at_ms

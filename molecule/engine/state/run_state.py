@@ -102,6 +102,10 @@ class ExecutionFacts:
     """The time of the cluster's latest restore, or 0."""
     has_new_keys: bool = field(default=False, kw_only=True)
     """True if a run that the restore lost may have written the same data under other keys."""
+    keys_lost_at_ms: int = field(default=0, kw_only=True)
+    """The end of a data-loss window whose record keys the cluster lacks, or 0."""
+    doubts_unknown_keys: bool = field(default=False, kw_only=True)
+    """Whether even a step without `verify` must not rely on the absence of a record's key."""
     skipped: frozenset[str] = field(default=frozenset(), kw_only=True)
     """The writes that a repair leaves out, each as `STEP` or `STEP DOCUMENT`."""
     batches: bool = False
@@ -139,7 +143,8 @@ class ExecutionFacts:
 
     def may_have_sent_since(self, restored_at_ms: int) -> bool:
         """Return True if a later restore may have lost the record of a request that was sent."""
-        return bool(self.assume) and restored_at_ms < self.restored_at_ms
+        is_cautious = self.assume or self.keys_lost_at_ms or self.doubts_unknown_keys
+        return bool(is_cautious) and restored_at_ms < self.restored_at_ms
 
 
 @dataclass(frozen=True, slots=True)

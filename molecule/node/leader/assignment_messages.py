@@ -136,6 +136,7 @@ def run_message(
     )
     if whole := child_executions.parent_or_self(state, execution).progress:
         run.skipped.extend(whole.skipped)
+    run.keys_lost_at_ms, run.doubts_unknown_keys = data_loss_window.missing_keys(state, execution)
     run.writes_exclusively = writers.is_exclusive(state, execution)
     if age := child_executions.parent_or_self(state, execution).data_age:
         run.may_overwrite, run.set_aside_from = age.may_overwrite, age.set_aside_from

@@ -6881,6 +6881,7 @@ class ReleaseProcess(_message.Message):
     ACTOR_FIELD_NUMBER: _builtins.int
     REASON_FIELD_NUMBER: _builtins.int
     VERIFY_FOR_MS_FIELD_NUMBER: _builtins.int
+    TRUSTS_KEYS_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     process: _builtins.str
     assume: _builtins.str
@@ -6892,6 +6893,8 @@ class ReleaseProcess(_message.Message):
     reason: _builtins.str
     verify_for_ms: _builtins.int
     """How long input of unknown age is verified. Absent: the process's dedup window."""
+    trusts_keys: _builtins.bool
+    """Stop verifying the records whose keys the cluster does not have."""
     @_builtins.property
     def actor(self) -> Global___Actor: ...
     def __init__(
@@ -6904,10 +6907,11 @@ class ReleaseProcess(_message.Message):
         actor: Global___Actor | None = ...,
         reason: _builtins.str = ...,
         verify_for_ms: _builtins.int | None = ...,
+        trusts_keys: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["_verify_for_ms", b"_verify_for_ms", "actor", b"actor", "verify_for_ms", b"verify_for_ms"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["_verify_for_ms", b"_verify_for_ms", "actor", b"actor", "assume", b"assume", "environment", b"environment", "process", b"process", "reason", b"reason", "triggers", b"triggers", "verify_for_ms", b"verify_for_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_verify_for_ms", b"_verify_for_ms", "actor", b"actor", "assume", b"assume", "environment", b"environment", "process", b"process", "reason", b"reason", "triggers", b"triggers", "trusts_keys", b"trusts_keys", "verify_for_ms", b"verify_for_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType__verify_for_ms: _TypeAlias = _typing.Literal["verify_for_ms"]  # noqa: Y015
     _WhichOneofArgType__verify_for_ms: _TypeAlias = _typing.Literal["_verify_for_ms", b"_verify_for_ms"]  # noqa: Y015

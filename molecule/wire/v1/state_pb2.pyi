@@ -789,6 +789,8 @@ class DeploymentRow(_message.Message):
     DELETED_AT_MS_FIELD_NUMBER: _builtins.int
     VERIFY_PERIOD_FIELD_NUMBER: _builtins.int
     INTERVAL_SINCE_MS_FIELD_NUMBER: _builtins.int
+    KEYS_LOST_AT_MS_FIELD_NUMBER: _builtins.int
+    FIRST_RUN_UNTIL_MS_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     process: _builtins.str
     version: _builtins.str
@@ -808,6 +810,10 @@ class DeploymentRow(_message.Message):
     """0: the process is deployed."""
     interval_since_ms: _builtins.int
     """Start of the interval of `deadline.every`; 0: it has none."""
+    keys_lost_at_ms: _builtins.int
+    """End of a data-loss window whose record keys are missing, or 0."""
+    first_run_until_ms: _builtins.int
+    """End of the first complete run after that window."""
     @_builtins.property
     def pause(self) -> Global___PauseRow:
         """Absent if the process is not paused."""
@@ -847,10 +853,12 @@ class DeploymentRow(_message.Message):
         deleted_at_ms: _builtins.int = ...,
         verify_period: Global___VerifyPeriodRow | None = ...,
         interval_since_ms: _builtins.int = ...,
+        keys_lost_at_ms: _builtins.int = ...,
+        first_run_until_ms: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["held", b"held", "pause", b"pause", "verify_period", b"verify_period"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["activated_at_ms", b"activated_at_ms", "actor", b"actor", "breaches", b"breaches", "deleted_at_ms", b"deleted_at_ms", "due_ms", b"due_ms", "environment", b"environment", "former", b"former", "held", b"held", "interval_since_ms", b"interval_since_ms", "pause", b"pause", "process", b"process", "purged_before_ms", b"purged_before_ms", "repeats", b"repeats", "replaced", b"replaced", "trigger_on", b"trigger_on", "trigger_since_ms", b"trigger_since_ms", "verify_period", b"verify_period", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["activated_at_ms", b"activated_at_ms", "actor", b"actor", "breaches", b"breaches", "deleted_at_ms", b"deleted_at_ms", "due_ms", b"due_ms", "environment", b"environment", "first_run_until_ms", b"first_run_until_ms", "former", b"former", "held", b"held", "interval_since_ms", b"interval_since_ms", "keys_lost_at_ms", b"keys_lost_at_ms", "pause", b"pause", "process", b"process", "purged_before_ms", b"purged_before_ms", "repeats", b"repeats", "replaced", b"replaced", "trigger_on", b"trigger_on", "trigger_since_ms", b"trigger_since_ms", "verify_period", b"verify_period", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -51,6 +51,8 @@ def execution_facts(
         primary_lost_at_ms=order.primary_lost_at_ms,
         restored_at_ms=order.restored_at_ms,
         has_new_keys=order.has_new_keys,
+        keys_lost_at_ms=order.keys_lost_at_ms,
+        doubts_unknown_keys=order.doubts_unknown_keys,
         waits_for_targets=order.waits_for_targets,
         batches=order.batches,
         batches_in_blocks=order.rules >= _BATCHES_IN_BLOCKS_RULES,

@@ -173,6 +173,16 @@ async def test_a_record_that_the_old_primary_paid_is_not_paid_again(both, has_er
     assert both.targets.rows("mirror") == [(1, 6), (2, 6)]
 
 
+async def test_payments_despite_protected_mode_make_the_keys_incomplete(both):
+    await both.deploy("pay", key="id")
+    await both.promote()
+    await both.old.node.commit_command(set_standby_protection=c.SetStandbyProtection(mode="off"))
+    await both.strand(row(1, 5), run=True)
+    assert not both.new.node.state.deployments["dev", "job"].keys_lost_at_ms
+    await both.import_all()
+    assert both.new.node.state.deployments["dev", "job"].keys_lost_at_ms
+
+
 async def test_a_record_whose_payment_was_in_flight_is_in_doubt(both):
     async def die_after_paying(_commands):
         if both.targets.payments:

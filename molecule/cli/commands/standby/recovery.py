@@ -10,6 +10,7 @@ from cyclopts import Parameter
 from molecule.cli.client import output
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions
+from molecule.cli.commands.backup import UNKNOWN_KEYS
 from molecule.client import routes
 
 _COLUMNS: Final = ("id", "environment", "process", "state", "accepted_at_ms", "idempotency_key")
@@ -66,6 +67,7 @@ def _consequences(report: Mapping[str, Any]) -> Iterator[str]:
             "becomes IN_DOUBT if its step has no `verify`; missed schedule times are skipped"
         )
         yield "each `verify` waits until the step's timeout has passed since the last contact"
+        yield UNKNOWN_KEYS
     if report["verifies_until_ms"]:
         yield (
             "new input that may be a retry is verified until "

@@ -198,6 +198,8 @@ def standby_promotion(_state: ClusterState, command: wire.PromoteStandby) -> Des
 
 def process_release(_state: ClusterState, command: wire.ReleaseProcess) -> Description:
     text = f"released, assumed of its effects: {command.assume}"
+    if command.trusts_keys:
+        text += "; its record keys are trusted"
     return "restore", f"process {command.environment}/{command.process}", text
 
 

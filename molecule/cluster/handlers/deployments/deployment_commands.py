@@ -12,7 +12,7 @@ from typing import Final
 from molecule.cluster.lifecycle import completion_events, deadline_breaches
 from molecule.cluster.rules import listener_routes, trigger_starts
 from molecule.cluster.rules.data import document_refs, retention, version_numbers
-from molecule.cluster.rules.executions import step_records
+from molecule.cluster.rules.executions import lost_keys, step_records
 from molecule.cluster.rules.scheduling import connection_gates, run_queues, trigger_index
 from molecule.cluster.rules.scheduling.overlap_policy import ON_PARK, OVERLAPS
 from molecule.cluster.state import row_codec
@@ -225,6 +225,8 @@ def activate_version(
         held=held,
         repeats=current.repeats if current is not None else 0,
         verify_period=current.verify_period if current is not None else None,
+        keys_lost_at_ms=lost_keys.lost_at_activation(state, command.environment, current),
+        first_run_until_ms=current.first_run_until_ms if current is not None else 0,
     )
     replace_deployment(state, activated, changes)
     connection_gates.configure(state, command.environment, version.gates, changes)

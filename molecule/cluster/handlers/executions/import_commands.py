@@ -15,6 +15,7 @@ from molecule.cluster.rules.data import document_refs, once_per_record, retentio
 from molecule.cluster.rules.executions import (
     data_loss_window,
     imported_executions,
+    lost_keys,
     repairs,
     stored_keys,
 )
@@ -92,6 +93,8 @@ def import_execution(
         state, execution, changes, is_closed=is_closed, may_have_duplicate=may_have_duplicate
     )
     _update_write_log(state, execution, imported, changes)
+    if effects.get("once"):
+        lost_keys.on_effects_imported(state, (execution.environment, execution.process), changes)
     audit_log.append(state, wire.AppendAudit(events=[imported.audit]), changes)
     return Applied(0, {"execution": execution.id})
 

@@ -23,6 +23,7 @@ from molecule.cluster.rules.executions import (
     event_reruns,
     fencing,
     imported_executions,
+    lost_keys,
     repairs,
     resume_points,
     stored_keys,
@@ -154,6 +155,7 @@ def submit_execution(
         imported_executions.flag_repair(state, execution)
         or data_loss_window.flag_submission(state, execution, command, taken)
         or (is_external and data_loss_window.flag_unknown_age(state, execution, command, changes))
+        or lost_keys.flag_first_run(state, execution)
     ):
         facts |= data_loss_window.FACT
     event_reruns.on_accepted(state, execution, command, changes)

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Final
 
-from molecule.cluster.rules.executions import imported_executions
+from molecule.cluster.rules.executions import child_executions, imported_executions, lost_keys
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, DeploymentName, Version
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, ensure_progress
@@ -95,8 +95,48 @@ def may_repeat_lost_submission(state: ClusterState, command: wire.SubmitExecutio
     version = state.versions[process, VersionId(command.version) or deployment.version]
     if not _is_verifying(state, deployment, version, is_trigger=command.trigger_token != 0):
         return False
-    # The restore also lost the `dedup` claims and `diff` baselines, whatever the key says.
-    return version_traits.SKIPS_SEEN_INPUT in version.traits or not _has_known_age(state, command)
+    # The restore also rolled back claims, baselines and cursors, whatever the key says.
+    is_rolled_back = version_traits.SKIPS_SEEN_INPUT in version.traits
+    is_rolled_back = is_rolled_back or lost_keys.keeps_position(state, version)
+    return is_rolled_back or not _has_known_age(state, command)
+
+
+def missing_keys(state: ClusterState, execution: Execution) -> tuple[int, bool]:
+    """Return until when record keys may have been lost, or 0, and whether an operator is asked.
+
+    A step with `verify` checks each record whose key the cluster lacks. A step without it can only
+    ask an operator, so it does that only for input from the verification period.
+    """
+    if not state.generation.number:
+        return 0, False
+    whole = child_executions.parent_or_self(state, execution)
+    deployment = state.deployments.get((whole.environment, whole.process))
+    # `verify` would find the first request, and so cancel the repeat that an operator asked for.
+    if deployment is None or (whole.progress is not None and whole.progress.repeats_records):
+        return 0, False
+    lost_at_ms = deployment.keys_lost_at_ms
+    if not lost_at_ms and _may_repeat(state, whole):
+        return 0, False
+    accepted_at_ms = min(whole.accepted_at_ms, created_at_ms(whole.origin) or whole.accepted_at_ms)
+    version = state.versions[whole.process, whole.version]
+    return lost_at_ms, accepted_at_ms < _verifies_keys_until_ms(state, deployment, version)
+
+
+def _verifies_keys_until_ms(state: ClusterState, deployment: Deployment, version: Version) -> int:
+    period = deployment.verify_period
+    until_ms = 0
+    if period is None:
+        until_ms = _default_period_end_ms(state, version)
+    elif period.duration_ms:
+        until_ms = max(period.callers_until_ms, period.trigger_until_ms)
+    # A process that reads its own source meets the lost records in its first run, however late.
+    reads_again = version_traits.KEEPS_PROGRESS in version.traits and version.listener is None
+    return max(until_ms, deployment.first_run_until_ms) if reads_again else until_ms
+
+
+def _default_period_end_ms(state: ClusterState, version: Version) -> int:
+    window_ms = version.dedup_window_ms or state.bounds.dedup_window_ms
+    return state.generation.restored_at_ms + window_ms
 
 
 def _has_known_age(state: ClusterState, command: wire.SubmitExecution) -> bool:
@@ -117,8 +157,7 @@ def _is_verifying(
     period = deployment.verify_period
     if period is None:
         # The process was not in the backup, or was released under an older rules version.
-        window_ms = version.dedup_window_ms or state.bounds.dedup_window_ms
-        return state.time_ms < state.generation.restored_at_ms + window_ms
+        return state.time_ms < _default_period_end_ms(state, version)
     until_ms = period.trigger_until_ms if is_trigger else period.callers_until_ms
     return state.time_ms < until_ms if until_ms else period.duration_ms > 0
 

@@ -16,7 +16,7 @@ from molecule.component.contract import Request
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.engine.flow import step_contexts
 from molecule.engine.flow.failures import error_catching
-from molecule.engine.operations import record_keys
+from molecule.engine.operations import record_keys, restored_writes
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Effects, IntentGroup, Paths, Try
 from molecule.engine.state.run_state import Run
@@ -100,6 +100,7 @@ def _may_group(run: Run, frame: Effects) -> bool:
     node, facts = frame.node, run.facts
     is_supported = facts.batches and facts.batches_in_blocks and facts.batches_writes
     is_recovering = facts.assume or frame.intended or frame.is_guarded
+    is_recovering = is_recovering or restored_writes.may_have_lost_key(run, frame)
     is_first_try = not (frame.tries or frame.delays or frame.pages or frame.sequence.dropped)
     # The commits of concurrent work would end each group early.
     is_alone = len(run.waiting) == 1 and not run.calls

@@ -87,12 +87,14 @@ class ReleaseProcessArguments(ProcessArguments):
 
     `assume` says how to treat `once` effects that may have happened in the data-loss window:
     `done`, `verify` or `repeat`. `triggers` also resumes the process's trigger. `verify_for_ms` is
-    how long input of unknown age is verified.
+    how long input of unknown age is verified. `trust_keys` ends the verification of records whose
+    keys the cluster does not have.
     """
 
     assume: str
     triggers: NotRequired[bool]
     verify_for_ms: NotRequired[int | None]
+    trust_keys: NotRequired[bool]
 
 
 GET_CLUSTER = ReadOperation(

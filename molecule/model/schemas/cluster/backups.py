@@ -27,6 +27,13 @@ class LetGoBody(Body):
             "sent. Default: the process's `dedup_window`."
         ),
     )
+    trust_keys: bool = Field(
+        False,
+        description=(
+            "If true, a step with a record key stops verifying the records that the cluster does "
+            "not know. A record that was sent in the data-loss window is then sent again."
+        ),
+    )
     environment: str = ""
     reason: str = ""
 
@@ -119,6 +126,10 @@ class LetGoShape(BaseModel):
     )
     trigger_period_ms: int = Field(
         0, description="How long the trigger's input is verified, counted from its first input."
+    )
+    verifies_unknown_keys: bool = Field(
+        False,
+        description="Whether steps with a record key and `verify` check each unknown record first.",
     )
     stops_at: list[str] = Field(
         default_factory=list,

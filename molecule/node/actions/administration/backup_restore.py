@@ -139,6 +139,11 @@ class BackupRestoreActions:
                 old = feature_gates.old_nodes(state, rules=data_loss_window.RULES)
                 raise upgrade_guard.needs_finalize_error("verify_for_ms", old)
             release.verify_for_ms = verify_for_ms
+        if fields.get("trust_keys"):
+            if state.rules_version < feature_gates.RELEASE_0_8:
+                old = feature_gates.old_nodes(state, rules=feature_gates.RELEASE_0_8)
+                raise upgrade_guard.needs_finalize_error("trust_keys", old)
+            release.trusts_keys = True
         command = c.Command(version=1, release_process=release)
         result = await self._forwarder.propose_with_retry([command], within_s=within_s)
         return {

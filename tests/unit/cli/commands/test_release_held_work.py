@@ -46,6 +46,7 @@ def released(service: FakeGatewayService, monkeypatch: pytest.MonkeyPatch) -> li
     [
         (["--triggers"], ["prod/poll", "test/orders", "prod/pay"]),
         (["--environment", "test", "--verify-for", "0s"], ["test/orders", "test/released"]),
+        (["--environment", "test", "--trust-keys"], ["test/orders", "test/released"]),
         (["--environment", "prod"], ["prod/pay"]),
     ],
 )
