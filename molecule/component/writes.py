@@ -75,6 +75,10 @@ class Writes:
     """The expression or template by which the target keeps messages in the order of arrival."""
     ordered_within: tuple[object, ...] = ()
     """The templates that name a message's destination. Each destination has its own order."""
+    version_column: str = ""
+    """The column of each row by which the target itself leaves out an older source version."""
+    remembers_deletes: bool = False
+    """True if the cluster must also keep those versions, because a deleted row has none."""
 
 
 APPENDS: Final = Writes(WriteKind.APPEND)

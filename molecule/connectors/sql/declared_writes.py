@@ -28,14 +28,18 @@ def of_table(kind: WriteKind, table: str, match: tuple[str, ...] = ()) -> Writes
     return Writes(kind, (canonical(table),), records, key, by_row=True)
 
 
-def of_rows(kind: WriteKind, table: TargetTable, source: RowSource) -> Writes:
+def of_rows(
+    kind: WriteKind, table: TargetTable, source: RowSource, *, remembers_deletes: bool = False
+) -> Writes:
     """Return the declaration of an insert, an upsert or a delete."""
     return replace(
         of_table(kind, table.name, source.match),
         key_sources=source.key_sources,
         is_tabular=True,
         skipped_result=({"rows": 0, "repeated": False},) if source.match else (),
-        stored_keys=partial(match_keys.stored_keys, table),
+        stored_keys=partial(match_keys.stored_keys, replace(table, version="")),
+        version_column=source.version,
+        remembers_deletes=bool(source.version) and (remembers_deletes or kind is WriteKind.DELETE),
     )
 
 

@@ -5,6 +5,7 @@ from molecule.component.contract import Receipt, Request, StepContext
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import declared_writes, time_rules
+from molecule.connectors.sql.bulk import versions
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.table_writer import Refusals
 from molecule.connectors.sql.bulk.target_table import TargetTable
@@ -36,6 +37,7 @@ from molecule.model.errors import StepError
                 required=False,
             ),
             "exactly_once": EXACTLY_ONCE,
+            "source_version": versions.SOURCE_VERSION,
             **time_rules.FIELDS,
         },
         effect=None,
@@ -65,9 +67,10 @@ class SqlDelete(WriteOperation):
 
     def __init__(self, config: Config) -> None:
         # A key must find the row that a write with `rounding: allow` has stored for it.
-        target = TargetTable(check_table_name(config.text("table")), rounding="allow")
+        name, version = config.text("table"), config.optional_text("source_version") or ""
+        target = TargetTable(check_table_name(name), rounding="allow", version=version)
         super().__init__(config, target)
-        self._source = RowSource(config)
+        self._source = RowSource(config, version=version)
         match = tuple(self._source.match)
         self.table_action = self.table_action._replace(match=match, deletes=True)
         self.row_mapping = self._source.mapping

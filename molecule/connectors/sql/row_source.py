@@ -15,6 +15,7 @@ from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import Expressions, data_error
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
+from molecule.model.records import source_versions
 from molecule.model.types.field_types import FieldTypes, unnest
 
 Row = dict[str, Any]
@@ -24,9 +25,13 @@ _Cell = TypeVar("_Cell")
 class RowSource:
     """Builds rows for one document, or for a batch if all of its rows are certainly valid."""
 
-    def __init__(self, config: Config, *, has_match: bool = True, field: str = "values") -> None:
+    def __init__(
+        self, config: Config, *, has_match: bool = True, field: str = "values", version: str = ""
+    ) -> None:
         named = dict.fromkeys(config.texts("match") if has_match else ())
         self.match = tuple(check_column_name(name, "match") for name in named)
+        self.version = version and check_column_name(version, "source_version")
+        self._required = (*self.match, version) if version else self.match
         self._values, self._expression = None, None
         if config.has(field) and config.is_one_expression(field):
             self._expression = config.expression(field)
@@ -36,6 +41,13 @@ class RowSource:
             raise InvalidConfig("match: must name at least one column")
         if self._values and not set(self.match) <= set(self._as_in_match(dict(self._values.items))):
             raise InvalidConfig("match: each of its columns must also be in values")
+        if version and version.casefold() in map(str.casefold, self.match):
+            raise InvalidConfig("source_version: must not be one of the columns of match")
+        if version and self._values and version not in self._as_in_match(dict(self._values.items)):
+            raise InvalidConfig(
+                f"source_version: must name the column that stores the version; add {version} "
+                "to values, or name another of its columns"
+            )
 
     @property
     def mapping(self) -> Expressions | None:
@@ -57,10 +69,10 @@ class RowSource:
         return rows, types
 
     def key(self, document: Document, context: StepContext) -> tuple[Row, FieldTypes]:
-        """Return the values of the `match` columns with their types, or raise a data error."""
+        """Return the `match` columns and the version with their types, or raise a data error."""
         value, types = self._evaluate(document, context)
         row = self._with_key(value if isinstance(value, dict) else {})
-        return {name: row[name] for name in self.match}, types
+        return {name: row[name] for name in self._required}, types
 
     def describe(self, row: Mapping[str, Any]) -> str:
         """Return a row's `match` values as a readable string."""
@@ -113,7 +125,7 @@ class RowSource:
         if rows.columns is None and set(map(type, rows.values())) != {dict}:
             return None
         columns = {}
-        for name in self.match:
+        for name in self._required:
             column = rows.columns.get(name) if rows.columns else rows.as_column().field(name)
             if column is None or None in column.values:
                 return None
@@ -134,11 +146,15 @@ class RowSource:
         for name in self.match:
             if row.get(name) is None:
                 raise data_error(f"{name}: this match column has no value", field=name)
+        if self.version and row.get(self.version) is None:
+            message = f"{self.version}: {source_versions.why_invalid(None)}"
+            raise data_error(message, field=self.version)
         return row
 
     def _as_in_match(self, fields: dict[str, _Cell]) -> dict[str, _Cell]:
         """Rename the fields that `match` spells in another case."""
-        if all(map(fields.__contains__, self.match)):
+        if all(map(fields.__contains__, self._required)):
             return fields
-        names = {field: name for name, field in column_names.resolve(self.match, fields).items()}
+        resolved = column_names.resolve(self._required, fields)
+        names = {field: name for name, field in resolved.items()}
         return {names.get(field, field): cell for field, cell in fields.items()}

@@ -6,13 +6,14 @@ from molecule.component.data_flow import DataFlow
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import declared_writes, time_rules
-from molecule.connectors.sql.bulk import target_table
+from molecule.connectors.sql.bulk import target_table, versions
 from molecule.connectors.sql.bulk.writing import Written
 from molecule.connectors.sql.row_source import RowSource
 from molecule.connectors.sql.rows import ROW_LISTS
 from molecule.connectors.sql.write_operation import TableWriteOperation
 from molecule.model.document import Document
 from molecule.model.effect import Effect, WriteKind
+from molecule.model.errors import InvalidConfig
 
 
 @operation(
@@ -35,6 +36,12 @@ from molecule.model.effect import Effect, WriteKind
                 "Record the write's idempotency key (the effect key) in the database, in "
                 "the same transaction as the write, so that a retry cannot overwrite "
                 "later changes."
+            ),
+            "source_version": versions.SOURCE_VERSION,
+            "remember_deletes": Field.boolean(
+                "With `source_version`, do not insert a row again that another process has deleted "
+                "at the same or a newer version. The cluster then keeps each row's version too, "
+                "which costs a commit."
             ),
             "row_lists": ROW_LISTS,
             **target_table.FIELDS,
@@ -71,9 +78,14 @@ class SqlUpsert(TableWriteOperation):
     effect = Effect.IDEMPOTENT
 
     def __init__(self, config: Config) -> None:
-        super().__init__(config, RowSource(config))
+        version = config.optional_text("source_version") or ""
+        if (remembers_deletes := config.boolean("remember_deletes")) and not version:
+            raise InvalidConfig("remember_deletes: requires source_version")
+        super().__init__(config, RowSource(config, version=version))
         self.data_flow = DataFlow(reads_document=not config.has("values"))
-        self.writes = declared_writes.of_rows(WriteKind.OVERWRITE, self._target, self._source)
+        self.writes = declared_writes.of_rows(
+            WriteKind.OVERWRITE, self._target, self._source, remembers_deletes=remembers_deletes
+        )
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the row or list of rows."""
@@ -88,6 +100,8 @@ class SqlUpsert(TableWriteOperation):
             summary = f"{request.target}: already done"
         elif isinstance(request.body, list):
             summary = f"{len(request.body)} rows"
+        elif self._target.version and written.receipt and written.receipt.skipped:
+            summary = request.target
         else:
             summary = f"{request.target}: {written.updated or 'inserted'}"
         return Reply(detail=written.detail(summary), receipt=written.receipt)

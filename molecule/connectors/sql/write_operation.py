@@ -24,7 +24,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Receipt, Reply, Request, StepContext
 from molecule.component.purposes import TransactionRole
 from molecule.connectors.sql import stored_results
-from molecule.connectors.sql.bulk import effect_ledger, interleaving, tables, writing
+from molecule.connectors.sql.bulk import effect_ledger, interleaving, tables, versions, writing
 from molecule.connectors.sql.bulk.claims import Claims
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.request_rows import RequestRows, bodies_of
@@ -176,7 +176,10 @@ class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
                 results = await stored_results.complete(client.dialect, connection, claims, results)
             receipt = await self._receipt(write, len(given.rows))
         is_repeat = not new.bodies
-        return Written(receipt, counts.changed, counts.updated, write.detail(), is_repeat, results)
+        notes = write.detail()
+        if self._target.key and write.writer.version and counts.uncounted:
+            notes = write.detail(versions.LEFT_OUT.format(counts.uncounted))
+        return Written(receipt, counts.changed, counts.updated, notes, is_repeat, results)
 
     async def _try_each(self, write: TableWrite, rows: Rows, cause: StepError) -> None:
         """Write the rows strictly in order, or raise an error with all that are refused."""
@@ -195,7 +198,7 @@ class TableWriteOperation(WriteOperation):
     writes_in_order = True
 
     def __init__(self, config: Config, source: RowSource) -> None:
-        super().__init__(config, TargetTable.of(config, source.match))
+        super().__init__(config, TargetTable.of(config, source.match, source.version))
         self.declare_dates(config, "values")
         self._source = source
         self.batches_lists = config.text("row_lists") == "shared"

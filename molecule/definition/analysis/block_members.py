@@ -16,7 +16,7 @@ def describe(members: Sequence[StepNode]) -> tuple[Member, ...]:
     every = list(step_roles.nested(members))
     return tuple(
         Member(
-            (step.type, step.when, step.output, step.record_key, step.config),
+            (step.type, step.when, step.output, step.record_key, step.source_version, step.config),
             step.component,
             step.kind == "operation",
             _is_independent(step, every[:at]),

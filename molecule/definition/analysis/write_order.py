@@ -126,6 +126,16 @@ class _Analysis:
             is_opaque=(sender is not step and self._is_indivisible(sender))
             or self._is_opaque(step)
             or (parent is not None and self._is_opaque(parent)),
+            version_column=declared.version_column.casefold(),
+            stores_versions=step.source_version is not None or self._remembers_deletes(step),
+        )
+
+    def _remembers_deletes(self, step: StepNode) -> bool:
+        """Return whether the version of a row must outlive the row."""
+        return bool(step.writes.version_column) and any(
+            one.writes.remembers_deletes
+            and (one.connection, one.writes.targets) == (step.connection, step.writes.targets)
+            for one in self._every
         )
 
     def _parent(self, step: StepNode) -> StepNode | None:

@@ -140,6 +140,11 @@ _COMMON: Final[dict[str, Schema]] = {
         "maxProperties": 1,
         "description": "A name, such as `order`, with the key of the record that is overwritten.",
     },
+    "source_version": {
+        **_EXPRESSION,
+        "description": "The record's version in its source, such as `updated_at`. An older version "
+        "never replaces a newer one.",
+    },
     "write_kind": {
         "enum": list(WRITE_KINDS),
         "description": "What the step does to its target's data, so that repairs can be planned.",
@@ -391,6 +396,8 @@ def common_field_names(component: Component) -> list[str]:
     left_out = set() if component.kind == "operation" else set(_OPERATION_ONLY_FIELDS)
     if component.kind != "operation" and not spec.has_timeout:
         left_out.add("timeout")
+    if "source_version" in spec.fields:
+        left_out.add("source_version")
     return [name for name in _COMMON if name not in left_out]
 
 

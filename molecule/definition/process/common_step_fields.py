@@ -26,6 +26,7 @@ OPERATION_FIELDS: Final = (
     "intents_per_commit",
     "write_kind",
     "record_key",
+    "source_version",
 )
 """The common fields that only steps with an external effect may have."""
 COMMON_FIELDS: Final = frozenset(
@@ -254,6 +255,11 @@ class CommonFieldReader:
             return None
         ((name, source),) = node.items.items()
         return self.reader.expression(source, f"{where}.{name}", "record_key")
+
+    def source_version(self) -> Expression | None:
+        """Return the expression for the source's version of the record that the step writes."""
+        node, where = self.node.items.get("source_version"), f"{self.where}.source_version"
+        return self.reader.expression(node, where, "source_version") if node else None
 
     def effect(self, declared: Effect, *, is_operation: bool) -> Effect:
         """Return the effect class after applying `effect` and `target_honours_key`."""

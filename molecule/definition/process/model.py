@@ -155,6 +155,8 @@ class StepNode:
     once_per: OncePer | None = field(default=None, kw_only=True)
     record_key: Expression | None = field(default=None, kw_only=True)
     """The key of the record that the step overwrites. Its name is in `writes.targets`."""
+    source_version: Expression | None = field(default=None, kw_only=True)
+    """The version of that record in its source, unless `writes.version_column` has it."""
     intents_per_commit: int | None = field(default=None, kw_only=True)
     writes: Writes = field(default=UNDECLARED, kw_only=True)
     """The operation's declaration, after applying `write_kind`."""
@@ -198,6 +200,16 @@ class StepNode:
     def side_steps(self) -> tuple["StepNode", ...]:
         """The steps through which the sides of a sync write. `all_steps` skips them."""
         return self.component.declaration.own_steps if self.capabilities.synchronizes else ()
+
+    @property
+    def has_source_version(self) -> bool:
+        """Whether the step leaves out a record that is older than the one at its target."""
+        return self.source_version is not None or bool(self.writes.version_column)
+
+    @property
+    def names_own_records(self) -> bool:
+        """Whether the write log needs the value of an expression that the step has."""
+        return self.record_key is not None or self.source_version is not None
 
     @property
     def once_key(self) -> Expression | None:
@@ -641,6 +653,10 @@ class OrderedWrite:
     """Whether the later steps need nothing from its response."""
     is_opaque: bool
     """Whether it is unknown what a write replaces, whatever the operation declares."""
+    version_column: str = ""
+    """The case-folded column by which the target compares source versions."""
+    stores_versions: bool = False
+    """Whether the cluster keeps and compares the source versions of its records."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

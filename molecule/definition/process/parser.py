@@ -35,6 +35,7 @@ from molecule.definition.process.checks import (
     record_key_checks,
     replacement_checks,
     retry_checks,
+    source_version_checks,
     spread_checks,
     transaction_checks,
     volatile_checks,
@@ -126,6 +127,7 @@ def parse_process(
             if partial_writes := partial_replacements.check(definition, findings):
                 definition = replace(definition, partial_writes=partial_writes)
             replacement_checks.check_blocks(definition, findings)
+            source_version_checks.check(definition, findings)
         errors = findings.in_order()
         if definition is not None and not errors:
             not_found_checks.warn(definition, findings)

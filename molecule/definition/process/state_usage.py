@@ -31,9 +31,8 @@ def reads(step: StepNode) -> Iterator[Use]:
     if step.capabilities.reads_store is Store.EXECUTION_CACHE:
         yield Use(CACHE, step.config.text("cache"), step.config.optional_text("index"))
     conditions = (step.verify.done_if, step.verify.not_done_if) if step.verify else ()
-    yield from reads_in(
-        (step.when, step.effect_key, step.once_key, step.record_key, step.config, *conditions)
-    )
+    keys = (step.effect_key, step.once_key, step.record_key, step.source_version)
+    yield from reads_in((step.when, *keys, step.config, *conditions))
 
 
 def reads_in(settings: object) -> Iterator[Use]:

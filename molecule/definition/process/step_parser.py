@@ -232,7 +232,7 @@ class StepParser:
             keeps_input=component.keeps_input,
         )
         path = f"{scope.path}/{id_}" if scope.path else id_
-        fields = CommonFieldReader(self.reader, node, where)
+        fields = CommonFieldReader(self.reader, _without_own_fields(node, spec), where)
         self._check_fields(node, spec, where, scope)
         if "on_error" in node.items and node.items["on_error"].text in (
             OnError.CONTINUE,
@@ -331,6 +331,7 @@ class StepParser:
             )
             if "record_key" in node.items
             else None,
+            source_version=fields.source_version(),
             intents_per_commit=fields.intents_per_commit(),
             writes=fields.writes(block_members.writes_of(members) if members else writes),
             members=members,
@@ -693,6 +694,15 @@ def _effect(fields: CommonFieldReader, spec: Spec, instance: Any, *, is_operatio
     """Return the effect class from the step's override, its configuration or its spec."""
     declared = instance.effect if is_operation and instance is not None else spec.effect
     return fields.effect(declared or Effect.PURE, is_operation=is_operation)
+
+
+def _without_own_fields(node: YamlNode, spec: Spec) -> YamlNode:
+    """Hide `source_version` from the common fields if the component has a field of that name."""
+    if "source_version" not in node.items or "source_version" not in spec.fields:
+        return node
+    return replace(
+        node, items={at: one for at, one in node.items.items() if at != "source_version"}
+    )
 
 
 def _output(

@@ -40,6 +40,8 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("*", "intents_per_commit"): 10,
     ("*", "write_kind"): 10,
     ("*", "record_key"): 11,
+    ("*", "source_version"): 12,
+    ("sql.upsert", "remember_deletes"): 12,
     ("sql.execute", "detect_refresh"): 10,
     ("*", "keep_effects"): 8,
     ("*", "layout.line_end=keep"): 8,

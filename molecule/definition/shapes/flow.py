@@ -100,6 +100,7 @@ class _Walker:
         if step.once_per is not None:
             settings.shape(step.once_key, ("once_per", step.once_per.name), before.value)
         settings.shape(step.effect_key, ("effect_key",), before.value)
+        settings.shape(step.source_version, ("source_version",), before.value)
         result = step_results.result(step, settings, self.tables)
         self.sequence(step.members, before)
         self.sequence(step.undo, before)

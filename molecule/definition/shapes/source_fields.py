@@ -203,6 +203,7 @@ def _settings(step: StepNode) -> list[object]:
         step.effect_key,
         step.once_key,
         step.record_key,
+        step.source_version,
         *map(config.anything, own),
         *list(config.named.values())[:1],
     ]

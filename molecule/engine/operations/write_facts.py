@@ -38,7 +38,7 @@ def describe(run: Run, frame: Effects) -> WriteFacts | None:
     edit = document.id.partition(".")[0].partition("~")[2]
     return WriteFacts(
         document,
-        step_contexts.names(run, frame.sequence, document) if node.record_key else None,
+        step_contexts.names(run, frame.sequence, document) if node.names_own_records else None,
         edit + (("" if is_repeated else suffix) or renewal),
         suffix if is_repeated else "",
         run.is_redrive,

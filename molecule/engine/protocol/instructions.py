@@ -296,7 +296,7 @@ class WriteFacts:
     document: Document
     """The first document of the request."""
     names: Names | None
-    """Its variables, if the step has a `record_key`."""
+    """Its variables, if the step has a `record_key` or computes a `source_version`."""
     reading: str
     """Changes when the same input is read again or edited."""
     iteration: str

@@ -5,6 +5,8 @@ from typing import Final
 RULES: Final = 11
 GRANTED: Final = "granted"
 BUSY: Final = "busy"
+FULL: Final = "full"
+"""The answer if the keyed store has no room for new source versions."""
 DIGEST_BYTES: Final = 8
 SEARCHED_MAX: Final = 16
 """For more records, the worker searches the entries, so that the state machine need not."""

@@ -57,6 +57,7 @@ class WriteEntry(_message.Message):
     IS_NEWER_FIELD_NUMBER: _builtins.int
     RANK_FIELD_NUMBER: _builtins.int
     DUE_MS_FIELD_NUMBER: _builtins.int
+    UNWRITTEN_VERSIONS_FIELD_NUMBER: _builtins.int
     number: _builtins.int
     """Increases within an attempt."""
     records: _builtins.bytes
@@ -81,6 +82,10 @@ class WriteEntry(_message.Message):
     """The time for which the data has scheduled the write. The state machine clears it unless it
     has become `at_ms`.
     """
+    @_builtins.property
+    def unwritten_versions(self) -> _containers.RepeatedScalarFieldContainer[_builtins.bytes]:
+        """In the end of a claim: the records whose source versions it has certainly not written."""
+
     def __init__(
         self,
         *,
@@ -98,14 +103,75 @@ class WriteEntry(_message.Message):
         is_newer: _builtins.bool = ...,
         rank: _builtins.int = ...,
         due_ms: _builtins.int = ...,
+        unwritten_versions: _abc.Iterable[_builtins.bytes] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["at_ms", b"at_ms", "details", b"details", "due_ms", b"due_ms", "follows_read", b"follows_read", "group", b"group", "is_newer", b"is_newer", "is_shared", b"is_shared", "number", b"number", "origin", b"origin", "outcome", b"outcome", "rank", b"rank", "records", b"records", "serial", b"serial", "token", b"token"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["at_ms", b"at_ms", "details", b"details", "due_ms", b"due_ms", "follows_read", b"follows_read", "group", b"group", "is_newer", b"is_newer", "is_shared", b"is_shared", "number", b"number", "origin", b"origin", "outcome", b"outcome", "rank", b"rank", "records", b"records", "serial", b"serial", "token", b"token", "unwritten_versions", b"unwritten_versions"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___WriteEntry: _TypeAlias = WriteEntry  # noqa: Y015
+
+@_typing.final
+class RecordVersion(_message.Message):
+    """A source version, as model/records/source_versions.py encodes it."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    RECORD_FIELD_NUMBER: _builtins.int
+    VERSION_FIELD_NUMBER: _builtins.int
+    record: _builtins.bytes
+    version: _builtins.str
+    def __init__(
+        self,
+        *,
+        record: _builtins.bytes = ...,
+        version: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["record", b"record", "version", b"version"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___RecordVersion: _TypeAlias = RecordVersion  # noqa: Y015
+
+@_typing.final
+class SourceVersionRow(_message.Message):
+    """The newest source version of a record, and the claim that has stored it."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    VERSION_FIELD_NUMBER: _builtins.int
+    PREVIOUS_FIELD_NUMBER: _builtins.int
+    PROCESS_FIELD_NUMBER: _builtins.int
+    EXECUTION_FIELD_NUMBER: _builtins.int
+    TOKEN_FIELD_NUMBER: _builtins.int
+    NUMBER_FIELD_NUMBER: _builtins.int
+    version: _builtins.str
+    previous: _builtins.str
+    process: _builtins.str
+    execution: _builtins.str
+    token: _builtins.int
+    number: _builtins.int
+    def __init__(
+        self,
+        *,
+        version: _builtins.str = ...,
+        previous: _builtins.str = ...,
+        process: _builtins.str = ...,
+        execution: _builtins.str = ...,
+        token: _builtins.int = ...,
+        number: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["execution", b"execution", "number", b"number", "previous", b"previous", "process", b"process", "token", b"token", "version", b"version"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___SourceVersionRow: _TypeAlias = SourceVersionRow  # noqa: Y015
 
 @_typing.final
 class WritePage(_message.Message):
@@ -117,6 +183,7 @@ class WritePage(_message.Message):
     LAST_PAGE_FIELD_NUMBER: _builtins.int
     NEXT_PAGE_FIELD_NUMBER: _builtins.int
     IS_TRUNCATED_FIELD_NUMBER: _builtins.int
+    VERSIONS_FIELD_NUMBER: _builtins.int
     last_page: _builtins.int
     """The remaining fields belong to the answer to `ClaimWrites`."""
     next_page: _builtins.int
@@ -125,6 +192,10 @@ class WritePage(_message.Message):
     """Entries that may be newer have expired."""
     @_builtins.property
     def entries(self) -> _containers.RepeatedCompositeFieldContainer[Global___WriteEntry]: ...
+    @_builtins.property
+    def versions(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """For each of the command's `versions`, the one stored before."""
+
     def __init__(
         self,
         *,
@@ -132,10 +203,11 @@ class WritePage(_message.Message):
         last_page: _builtins.int = ...,
         next_page: _builtins.int = ...,
         is_truncated: _builtins.bool = ...,
+        versions: _abc.Iterable[_builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["entries", b"entries", "is_truncated", b"is_truncated", "last_page", b"last_page", "next_page", b"next_page"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["entries", b"entries", "is_truncated", b"is_truncated", "last_page", b"last_page", "next_page", b"next_page", "versions", b"versions"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -191,6 +263,8 @@ class ClaimWrites(_message.Message):
     WANTS_OWN_INPUT_FIELD_NUMBER: _builtins.int
     FROM_PAGE_FIELD_NUMBER: _builtins.int
     TO_PAGE_FIELD_NUMBER: _builtins.int
+    VERSIONS_FIELD_NUMBER: _builtins.int
+    SKIPS_SEARCH_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     stays_exclusive: _builtins.bool
@@ -203,6 +277,8 @@ class ClaimWrites(_message.Message):
     """The search runs from this page, or else the last one, backwards ..."""
     to_page: _builtins.int
     """... to this one."""
+    skips_search: _builtins.bool
+    """The command only adds `versions` to a claim."""
     @_builtins.property
     def report(self) -> Global___WriteReport: ...
     @_builtins.property
@@ -210,6 +286,10 @@ class ClaimWrites(_message.Message):
     @_builtins.property
     def in_flight(self) -> _containers.RepeatedCompositeFieldContainer[Global___WriteEntry]:
         """Unclaimed requests, which become claims."""
+
+    @_builtins.property
+    def versions(self) -> _containers.RepeatedCompositeFieldContainer[Global___RecordVersion]:
+        """Each record at most once per claim."""
 
     def __init__(
         self,
@@ -224,10 +304,12 @@ class ClaimWrites(_message.Message):
         wants_own_input: _builtins.bool = ...,
         from_page: _builtins.int = ...,
         to_page: _builtins.int = ...,
+        versions: _abc.Iterable[Global___RecordVersion] | None = ...,
+        skips_search: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["claim", b"claim", "report", b"report"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["claim", b"claim", "execution", b"execution", "from_page", b"from_page", "in_flight", b"in_flight", "report", b"report", "stays_exclusive", b"stays_exclusive", "to_page", b"to_page", "token", b"token", "wants_all", b"wants_all", "wants_own_input", b"wants_own_input"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["claim", b"claim", "execution", b"execution", "from_page", b"from_page", "in_flight", b"in_flight", "report", b"report", "skips_search", b"skips_search", "stays_exclusive", b"stays_exclusive", "to_page", b"to_page", "token", b"token", "versions", b"versions", "wants_all", b"wants_all", "wants_own_input", b"wants_own_input"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

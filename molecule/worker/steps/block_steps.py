@@ -189,7 +189,7 @@ class BlockRun:
         return replace(self._request(step, document), request=request)
 
     def _request(self, step: StepNode, first: Document) -> PerformRequest:
-        item, names = self._item, self._names_of(first) if step.record_key else None
+        item, names = self._item, self._names_of(first) if step.names_own_records else None
         key = EffectKey(f"{item.effect_key}/{first.id}")
         facts = item.facts and replace(item.facts, document=first, names=names)
         return PerformRequest(item.call, step, item.request, key, item.timeout_ms, 0, facts=facts)

@@ -10,6 +10,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from molecule.definition.process.model import OrderedWrite
+from molecule.model.records import source_versions
 from molecule.model.records.write_claims import split_digests
 from molecule.wire.v1.write_log_pb2 import WriteEntry
 from molecule.worker.write_order import write_entries
@@ -33,6 +34,8 @@ class Verdict(NamedTuple):
     action: Action
     newer: str
     replaced: frozenset[str] = frozenset()
+    is_older: bool = False
+    """Whether the record's source version, and not its arrival, shows that it is outdated."""
 
 
 class Logged(NamedTuple):
@@ -44,6 +47,8 @@ class Logged(NamedTuple):
     fields: Fields
     spelling: str
     values: Sequence[int]
+    version: str | None
+    """None if its step has no source version."""
 
 
 History = dict[bytes, list[Logged]]
@@ -62,7 +67,8 @@ def history(entries: Iterable[WriteEntry], digests: Iterable[bytes]) -> History:
         for at, digest in enumerate(split_digests(entry.records)):
             if digest in wanted:
                 facts = (own.documents[at], own.fields[at], own.spellings[at], own.values[at])
-                result[digest].append(Logged(entry, author, *facts))
+                version = own.versions[at] if own.versions else None
+                result[digest].append(Logged(entry, author, *facts, version))
     return result
 
 
@@ -88,6 +94,8 @@ class LateWrite:
             digest, spelling = records.digests[at], records.spellings[at]
             # After a deletion, the table cannot show whether two spellings are one key.
             same = [x for x in logged.get(digest, ()) if x.fields == () or self._has_key(at, x)]
+            if records.versions:
+                same = [one for one in same if self._is_ordered_by_arrival(at, one)]
             if not same:
                 continue
             verdict = self._verdict(at, same)
@@ -97,6 +105,12 @@ class LateWrite:
             elif not (verdict.replaced and verdict.replaced <= restored[digest, spelling]):
                 result[at] = verdict
         return result
+
+    def _is_ordered_by_arrival(self, at: int, other: Logged) -> bool:
+        """Return whether the source's versions cannot say which of two writes is newer."""
+        if other.version is None:
+            return self.plan.version_column not in (other.fields or ()) or other.fields == CHILD
+        return source_versions.are_equal(self.records.versions[at], other.version)
 
     def _has_key(self, at: int, other: Logged) -> bool:
         digest, own = self.records.digests[at], self.records.spellings[at]
@@ -176,7 +190,7 @@ class LateWrite:
             if is_certain and fields is not None and one.fields is not None
             if self._has_key(at, one)
         ]
-        own = frozenset(fields or ()) - plan.key
+        own = frozenset(fields or ()) - plan.key - {plan.version_column}
         replaced = own & {name for one in certain for name in one.fields or own}
         if certain and replaced == own and plan.can_skip:
             return Verdict(Action.SKIP, certain[-1].entry.origin, replaced)

@@ -2,16 +2,26 @@
 
 import asyncio
 import base64
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import Final
 
-from molecule.model.errors import MoleculeError
-from molecule.model.records.write_claims import DIGEST_BYTES, GRANTED, SEARCHED_MAX, split_digests
+from molecule.engine.operations.refused_records import STORE_FULL
+from molecule.model.effect import ErrorClass
+from molecule.model.errors import MoleculeError, StepError
+from molecule.model.records.source_versions import CLAIMED_MAX
+from molecule.model.records.write_claims import (
+    DIGEST_BYTES,
+    FULL,
+    GRANTED,
+    SEARCHED_MAX,
+    split_digests,
+)
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.wire.v1.write_log_pb2 import ClaimWrites, WriteEntry, WritePage
+from molecule.wire.v1.write_log_pb2 import ClaimWrites, RecordVersion, WriteEntry, WritePage
 from molecule.worker.node_client.assignment_client import AssignmentClient, CommandRejected
 from molecule.worker.node_client.kernel_lease import Fenced
 
@@ -19,6 +29,10 @@ CHECK_EVERY_S = 1.0
 """How long an attempt that is busy with something else can keep others from its records."""
 _SEARCHES_MAX: Final = 32
 """After this many claims, reading each page once is cheaper than a search for every request."""
+_FULL: Final = (
+    "source_version: the cluster has no room for the version of a new record; raise "
+    "`limits.stored_keys_max`, and repair the execution"
+)
 
 
 @dataclass(slots=True)
@@ -46,6 +60,8 @@ class WriteLogClient:
         """The entries of all records, by `follows_read` and `due_ms`."""
         self._held: list[tuple[WriteEntry, NewerEntries]] = []
         self._answers: dict[int, NewerEntries] = {}
+        self._versions: dict[int, dict[bytes, str]] = {}
+        """For each claim, the source versions that were stored before it, by record."""
         self._turn = asyncio.Lock()
         self._timer: asyncio.TimerHandle | None = None
         self._check: asyncio.Task[None] | None = None
@@ -62,12 +78,26 @@ class WriteLogClient:
         self._number = entry.number = self._number + 1
         self._unclaimed[entry.number] = entry
 
-    def end(self, entry: WriteEntry, outcome: "WriteEntry.Outcome.ValueType") -> None:
-        """Report a request's outcome with the next command."""
+    def end(
+        self,
+        entry: WriteEntry,
+        outcome: "WriteEntry.Outcome.ValueType",
+        written: Collection[bytes] = (),
+    ) -> None:
+        """Report a request's outcome with the next command.
+
+        A refused request gives back its source versions, except those of the `written` records.
+        """
         entry.outcome = outcome
         self._answers.pop(entry.number, None)
         if self._unclaimed.pop(entry.number, None) is None:
-            self._reports.ended[entry.number] = WriteEntry(number=entry.number, outcome=outcome)
+            ended = self._reports.ended[entry.number] = WriteEntry(
+                number=entry.number, outcome=outcome
+            )
+            claimed = self._versions.pop(entry.number, None)
+            if claimed and outcome == WriteEntry.REFUSED:
+                unwritten = (one for one in claimed if one not in written)
+                ended.unwritten_versions.extend(islice(unwritten, CLAIMED_MAX))
         else:
             self._reports.unclaimed[entry.number] = entry
         self._schedule_check()
@@ -104,8 +134,18 @@ class WriteLogClient:
             self.start_unclaimed(entry)
         return answers
 
-    async def claim(self, entry: WriteEntry, *, wants_own_input: bool) -> NewerEntries | None:
-        """Lock an entry's records, or return None if another request holds one."""
+    def stored_versions(self, entry: WriteEntry) -> Mapping[bytes, str]:
+        """Return the source versions that a claim has found, by record."""
+        return self._versions.get(entry.number, {})
+
+    async def claim(
+        self, entry: WriteEntry, versions: Mapping[bytes, str], *, wants_own_input: bool
+    ) -> NewerEntries | None:
+        """Lock an entry's records, or return None if another request holds one.
+
+        Raises `StepError` if the cluster cannot store the source versions.
+        """
+        wanted = [RecordVersion(record=name, version=one) for name, one in versions.items()]
         async with self._turn:
             self._number = entry.number = self._number + 1
             is_few = 0 < len(entry.records) <= SEARCHED_MAX * DIGEST_BYTES
@@ -121,13 +161,37 @@ class WriteLogClient:
                     from_page=pages[-1].next_page if pages else 0,
                     to_page=result.last_page,
                 )
-                if (outcome := await self._ask(command)).answer != GRANTED:
+                if (page := await self._request(command, entry, wanted)) is None:
                     return None
-                pages.append(WritePage.FromString(base64.b64decode(outcome.value)))
+                pages.append(page)
+            while wanted:
+                command = ClaimWrites(claim=WriteEntry(number=entry.number), skips_search=True)
+                if await self._request(command, entry, wanted) is None:
+                    return None
             self._claims += 1
             _add_pages(result, pages)
             self._answers[entry.number] = result
             return result
+
+    async def _request(
+        self, command: ClaimWrites, entry: WriteEntry, wanted: list[RecordVersion]
+    ) -> WritePage | None:
+        """Send a part of a claim, with the next versions of `wanted`, which it removes."""
+        command.versions.extend(wanted[:CLAIMED_MAX])
+        del wanted[:CLAIMED_MAX]
+        outcome = await self._ask(command)
+        if outcome.answer == GRANTED:
+            page = WritePage.FromString(base64.b64decode(outcome.value))
+            if page.versions:
+                names = (one.record for one in command.versions)
+                stored = self._versions.setdefault(entry.number, {})
+                stored.update(zip(names, page.versions, strict=True))
+            return page
+        if entry.number in self._versions:
+            self.end(entry, WriteEntry.REFUSED)
+        if outcome.answer == FULL:
+            raise StepError(_FULL, error_class=ErrorClass.LIMIT, error_code=STORE_FULL)
+        return None
 
     async def _ask(self, command: ClaimWrites) -> w.WordOutcome:
         command.execution, command.token = self._order.execution, self._order.token

@@ -24,7 +24,7 @@ from molecule.worker.spilling.batch_store import BatchStore
 from molecule.worker.steps import step_calls, write_preparation
 from molecule.worker.steps.extension_calls import adapted
 from molecule.worker.steps.row_steps import context_for
-from molecule.worker.write_order import request_records
+from molecule.worker.write_order import record_versions, request_records
 from molecule.worker.write_order.decisions import Action, Verdict
 from molecule.worker.write_order.write_entries import Records
 
@@ -104,13 +104,16 @@ class SingleRequest(RequestForm):
     ) -> None:
         self.item, self._plan, self._document, self._skipped = item, plan, document, 0
         if names is not None:
-            self.item = replace(item, upcoming=(), upcoming_keys=())
+            self.item = item = replace(item, upcoming=(), upcoming_keys=())
+        if names is not None and plan.step.record_key:
             declared = [_own_key(plan, document, names)]
             records = request_records.of_declared(plan, declared, [document.id])
         else:
             documents = [document.id, *(key.rpartition("/")[2] for key in item.upcoming_keys)]
             requests = [item.request, *item.upcoming][: len(documents)]
             records = request_records.of_requests(plan, requests, documents[: len(requests)])
+        if names is not None:
+            record_versions.evaluate(plan, records, [(document, names)], item.request.body)
         self.parts = [Part(plan, records)]
 
     def _properties(self) -> Sequence[Mapping[str, Any]]:
@@ -164,11 +167,10 @@ class BatchRequest(RequestForm):
             records = request_records.of_rows(plan, prepared.rows, documents)
         else:
             names_of = write.names_of or (lambda x: context_for(write.context, x.properties).names)
-            chosen = rows.take(prepared.indexes).documents()
-            declared = [
-                _named(plan, one, replace(write.context, names=names_of(one))) for one in chosen
-            ]
+            chosen = [(one, names_of(one)) for one in rows.take(prepared.indexes).documents()]
+            declared = [_named(plan, one, replace(write.context, names=own)) for one, own in chosen]
             records = request_records.of_declared(plan, declared, documents)
+            record_versions.evaluate(plan, records, chosen)
         is_distinct = bool(plan.step.effect_key) and len(set(prepared.keys.all())) == len(documents)
         self.parts = [Part(plan, records, is_distinct)]
 
@@ -224,6 +226,7 @@ class JointRequest(RequestForm):
         self._documents: list[str] = [first.id]
         self._own_properties = [first.properties]
         self._positions, requests, step = [0], [item.request], item.step
+        versioned = [(first, joint.names_of(first))] if step.source_version else []
         others = step_calls.expanded(joint.documents if step.writes.records else (), store)
         for position, document in enumerate(others, 1):
             context = replace(joint.context, names=joint.names_of(document))
@@ -233,7 +236,10 @@ class JointRequest(RequestForm):
                     self._documents.append(document.id)
                     self._own_properties.append(document.properties)
                     self._positions.append(position)
-        self.parts = [Part(plan, request_records.of_requests(plan, requests, self._documents))]
+                    versioned += [(document, context.names)] if versioned else ()
+        records = request_records.of_requests(plan, requests, self._documents)
+        record_versions.evaluate(plan, records, versioned)
+        self.parts = [Part(plan, records)]
 
     def _properties(self) -> Sequence[Mapping[str, Any]]:
         return self._own_properties

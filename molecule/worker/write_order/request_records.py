@@ -9,6 +9,7 @@ from molecule.component.writes import WrittenRecord
 from molecule.data.rows.row_batches import Rows
 from molecule.definition.process.model import OrderedWrite
 from molecule.model.effect import WriteKind
+from molecule.worker.write_order import record_versions
 from molecule.worker.write_order.write_entries import CHILD, Fields, Records, checksum
 
 
@@ -19,12 +20,15 @@ def of_rows(plan: OrderedWrite, bodies: Rows, documents: list[str]) -> Records:
     result, count = Records(), len(bodies)
     columns = {name.casefold(): one for name, one in bodies.columns.items()}
     for key, fields in _keys(plan, tuple(columns)):
-        cells = zip(*(columns[name].values for name in key), strict=True)
-        result.add_keys(f"{plan.target} {key}", list(cells), is_loose=True)
+        keys = zip(*(columns[name].values for name in key), strict=True)
+        result.add_keys(f"{plan.target} {key}", list(keys), is_loose=True)
         result.documents += documents
         result.fields += [fields] * count
         result.values += [()] * count
         result.rows += zip(range(count), repeat(0))
+        if plan.version_column:
+            cells = columns[plan.version_column].values if count else ()
+            result.versions += [record_versions.parsed(plan, one) for one in cells]
     return result
 
 
@@ -67,6 +71,8 @@ def _of_tables(plan: OrderedWrite, bodies: Sequence[Any], documents: list[str]) 
                 result.documents.append(document)
                 result.fields.append(fields)
                 result.values.append(())
+                if plan.version_column:
+                    result.versions.append(record_versions.parsed(plan, cells[plan.version_column]))
                 result.rows.append((at, member))
     return result
 

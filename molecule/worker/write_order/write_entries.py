@@ -32,7 +32,7 @@ class Author(NamedTuple):
 
 @dataclass(slots=True)
 class Records:
-    """The records of a request, by column. Only the last two lists are not logged."""
+    """The records of a request, by column. Only `keys` and `rows` are not logged."""
 
     digests: list[bytes] = field(default_factory=list)
     documents: list[str] = field(default_factory=list)
@@ -44,6 +44,8 @@ class Records:
     keys: list[tuple[object, ...]] = field(default_factory=list)
     rows: list[tuple[int, int]] = field(default_factory=list)
     """The index of each record's document in the request, and of its row in that document."""
+    versions: list[str] = field(default_factory=list)
+    """The source version of each record, or "" if it is unknown. Empty if the step has none."""
 
     def take(self, indexes: Sequence[int]) -> "Records":
         """Return some of the records."""
@@ -100,6 +102,8 @@ def encode(author: Author, records: Records, only: Sequence[int] | None = None) 
             [shapes[one] for one in records.fields] if len(shapes) > 1 else 0,
             records.spellings if any(records.spellings) else 0,
             records.values if any(records.values) else 0,
+            # Only a finalized upgrade allows versions, so no older worker reads this element.
+            *([records.versions] if records.versions else ()),
         ]
     )
     if len(details) >= _COMPRESSED_FROM:
@@ -110,9 +114,9 @@ def encode(author: Author, records: Records, only: Sequence[int] | None = None) 
 def decode(entry: WriteEntry) -> tuple[Author, Records]:
     """Reverse `encode`, except for the digests."""
     details = entry.details if entry.details[:1] == b"[" else zlib.decompress(entry.details)
-    author, documents, listed, numbers, spellings, values = orjson.loads(details)
+    author, documents, listed, numbers, spellings, values, *versions = orjson.loads(details)
     shapes, count = [None if one is None else tuple(one) for one in listed], len(documents)
     fields = [shapes[at] for at in numbers] if numbers else shapes * count
-    return Author(*author), Records(
-        [], documents, fields, spellings or [""] * count, values or [()] * count
-    )
+    records = Records([], documents, fields, spellings or [""] * count, values or [()] * count)
+    records.versions = versions[0] if versions else []
+    return Author(*author), records

@@ -32,7 +32,13 @@ from molecule.wire.v1.write_log_pb2 import WriteEntry
 from molecule.worker.runtime.opened_process import OpenedProcess
 from molecule.worker.spilling.batch_store import BatchStore
 from molecule.worker.steps.long_lists import LongLists
-from molecule.worker.write_order import decisions, request_forms, spellings, write_entries
+from molecule.worker.write_order import (
+    decisions,
+    record_versions,
+    request_forms,
+    spellings,
+    write_entries,
+)
 from molecule.worker.write_order.block_guard import GuardedBlock, MemberRequest
 from molecule.worker.write_order.decisions import Action, LateWrite, Verdict
 from molecule.worker.write_order.log_client import NewerEntries, WriteLogClient
@@ -50,6 +56,7 @@ _ENTRY_BYTES: Final = 512
 """Searching this much of the log costs about as much as listing one record."""
 _PAUSES_S: Final = (0.005, 0.015, 0.04, 0.1, 0.25)
 _LEFT_OUT: Final = "left out data that newer writes have replaced"
+_OLDER: Final = "left out records whose stored source version is newer"
 _UNORDERED: Final = (
     "warning: an execution with a newer input has already written to the same record, and this "
     "write may have replaced its data; set `options.concurrency.by` to run them in order"
@@ -103,7 +110,8 @@ class WriteGuard:
         count = _count(item)
         self._written += count
         is_long = self._written > _UNCONTESTED_MAX and not self._plans.has_messages
-        if plan and is_long and count and not (self._has_failed or self._needs_claim()):
+        may_go_unlisted = is_long and count and not (self._has_failed or self._needs_claim())
+        if plan and may_go_unlisted and not plan.stores_versions:
             return await self._send_unlisted(plan, item, facts, opened)
         store = self._lists.store if item.write or item.joint else None
         try:
@@ -113,7 +121,7 @@ class WriteGuard:
         except StepError as error:
             self._has_failed = True
             return self._refused(item, opened, failures.from_error(error))
-        if self._needs_claim():
+        if self._needs_claim() or _stores_versions(form):
             event = await self._claim_and_send(form, entries, facts, opened)
         else:
             for entry in entries:
@@ -185,11 +193,15 @@ class WriteGuard:
     async def _claim_and_send(
         self, form: RequestForm, entries: list[WriteEntry], facts: WriteFacts, opened: OpenedProcess
     ) -> Event:
+        if _stores_versions(form):  # The refused request may have had other versions.
+            self._log.release_held()
         item, verdicts, held = form.item, [], self._log.reuse_claims(entries)
         for at, (part, entry) in enumerate(zip(form.parts, entries, strict=True)):
-            newer = (
-                held[at] if held else await self._log.claim(entry, wants_own_input=self._is_repeat)
-            )
+            try:
+                newer = held[at] if held else await self._claim(part, entry)
+            except StepError as error:
+                del entries[at:]
+                return self._refused(item, opened, failures.from_error(error))
             if newer is None:
                 del entries[at:]
                 await asyncio.sleep(_PAUSES_S[min(self._waits, len(_PAUSES_S) - 1)])
@@ -197,6 +209,9 @@ class WriteGuard:
                 return RequestDelayed(item.call, self._now_ms())
             try:
                 verdicts.append(await self._decide(part, newer, facts, opened, item))
+                if part.plan.stores_versions:
+                    stored = self._log.stored_versions(entry)
+                    verdicts[-1] |= record_versions.verdicts(part.plan, part.records, stored)
             except StepError as error:
                 del entries[at + 1 :]
                 return self._refused(item, opened, failures.from_error(error))
@@ -204,6 +219,10 @@ class WriteGuard:
         if not any(verdicts):
             return await self._send(item, opened)
         return await self._send_remainder(form, verdicts, opened)
+
+    async def _claim(self, part: Part, entry: WriteEntry) -> NewerEntries | None:
+        versions = record_versions.newest(part.records) if part.plan.stores_versions else {}
+        return await self._log.claim(entry, versions, wants_own_input=self._is_repeat)
 
     async def _decide(
         self,
@@ -234,7 +253,7 @@ class WriteGuard:
         )
         verdicts = await self._computed(lambda: late.verdicts(logged), is_small=is_small)
         unknown = _unlisted_writer(plan, (one for one in entries if one.origin != self._origin))
-        if unknown or newer.is_truncated:
+        if (unknown or newer.is_truncated) and not plan.step.has_source_version:
             for at in range(len(records.digests)):
                 if at not in verdicts or verdicts[at].action is Action.NARROW:
                     verdicts[at] = Verdict(Action.UNCLEAR, unknown)
@@ -249,7 +268,9 @@ class WriteGuard:
             for at, verdict in _with_whole_documents(part, own).items():
                 document, row = part.records.rows[at]
                 if verdict.action in (Action.SKIP, Action.NARROW):
-                    notes[_LEFT_OUT] = None
+                    notes[_OLDER if verdict.is_older else _LEFT_OUT] = None
+                elif verdict.is_older:
+                    refused[document] = _older(part, at)
                 elif self._order.may_overwrite:
                     continue
                 elif self._must_refuse(verdict) or _replaces_in_block(part.plan):
@@ -304,11 +325,13 @@ class WriteGuard:
                 # The request comes again. An entry for each input of an outage would fill the log.
                 self._log.discard(entry, outcome)
                 continue
-            self._log.end(entry, WriteEntry.REFUSED if unwritten or items else outcome)
             rows = enumerate(part.records.rows if unwritten or items else ())
-            if written := [
+            written = [
                 at for at, (document, _) in rows if document not in unwritten and at not in items
-            ]:
+            ]
+            names = set(record_versions.names_of(part.records, written))
+            self._log.end(entry, WriteEntry.REFUSED if unwritten or items else outcome, names)
+            if written:
                 self._log.start_unclaimed(subset := _entry(part, facts, written))
                 self._log.end(subset, outcome)
 
@@ -319,6 +342,10 @@ def _when_final(item: PerformRequest, event: Event, end: Callable[[Event], None]
         item.endings.append(end)
     else:
         end(event)
+
+
+def _stores_versions(form: RequestForm) -> bool:
+    return any(part.plan.stores_versions for part in form.parts)
 
 
 def _replaces_in_block(plan: OrderedWrite) -> bool:
@@ -385,6 +412,16 @@ def _with_whole_documents(part: Part, verdicts: dict[int, Verdict]) -> dict[int,
         else one
         for at, one in verdicts.items()
     }
+
+
+def _older(part: Part, at: int) -> Failure:
+    record = " ".join(map(str, part.records.keys[at]))
+    message = (
+        f"the record {record} was not written, because its target has a newer source version. "
+        "The step cannot leave the write out and continue, because its response is used. Set "
+        "`output: keep` on the step, or close this failure with `molecule repair --dismiss`"
+    )
+    return Failure(ErrorClass.DATA, OUTDATED, message, part.plan.block or part.plan.step.path)
 
 
 def _outdated(part: Part, at: int, verdict: Verdict) -> Failure:

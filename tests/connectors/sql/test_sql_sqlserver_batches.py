@@ -308,3 +308,14 @@ async def test_watches_lookups_and_the_connection_test_read_rows(server, client)
     )
     assert [key for _, keys in server.containing("WHERE id = ") for key in keys] == [1, 2]
     assert "experimental" in await client.test()
+
+
+@pytest.mark.parametrize("count", [1, 3])
+async def test_a_source_version_is_compared_in_the_batch(server, client, count):
+    describe(server)
+    rows = [{"id": n, "Unit Price": 7, "name": "a"} for n in range(count)]
+    await write(client, "upsert, match: id, source_version: Unit Price", rows)
+    ((sql, values),) = server.containing("UPDATE [")
+    assert sql.count("AND ([Unit Price] IS NULL OR [Unit Price] <= ") == count
+    assert sql.count("IF @count = 0 AND NOT EXISTS") == count
+    assert len(values) == 8 * count

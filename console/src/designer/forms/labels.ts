@@ -74,6 +74,7 @@ const LABELS: Record<string, string> = {
   when_empty: "If there are no documents",
   accept_warnings: "Accepted warnings",
   record_key: "Record that it overwrites",
+  source_version: "Version in the source",
   write_kind: "What the step does to the target",
   "aggregate.count": "Field for the count",
   "aggregate.first": "First values",

@@ -4,7 +4,7 @@ import base64
 from typing import Final
 
 from molecule.cluster.rules.executions import fencing
-from molecule.cluster.rules.write_order import pages, writers
+from molecule.cluster.rules.write_order import pages, stored_versions, writers
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.cluster.state.entry_changes import Changes
@@ -42,13 +42,20 @@ def claim_writes(state: ClusterState, command: wire.ClaimWrites, changes: Change
             log.add_claim(writer, entry.number, writers.stamped(state, execution, entry))
     number = command.claim.number
     # A delayed copy of the command must not lock the records of a request that has ended.
-    if number > writer.last_claim and not _is_locked(state, log, execution, command.claim):
+    is_new = number > writer.last_claim and not _is_locked(state, log, execution, command.claim)
+    if not is_new and number not in writer.claims:
+        return Applied(0, {"answer": BUSY})
+    verdict, versions = stored_versions.claim(state, execution, number, command.versions)
+    if verdict != GRANTED:
+        return Applied(0, {"answer": verdict})
+    if is_new:
         writer.last_claim = number
         log.add_claim(writer, number, writers.stamped(state, execution, command.claim))
-    if number not in writer.claims:
-        return Applied(0, {"answer": BUSY})
-    answer = _newer_entries(state, log, execution, command, writer.claims[number])
+    answer = wire.WritePage()
+    if not command.skips_search:
+        answer = _newer_entries(state, log, execution, command, writer.claims[number])
     answer.last_page = log.last_page
+    answer.versions.extend(versions)
     encoded = base64.b64encode(answer.SerializeToString(deterministic=True)).decode()
     return Applied(0, {"answer": GRANTED, "value": encoded})
 

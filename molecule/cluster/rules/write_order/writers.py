@@ -10,7 +10,7 @@ from typing import Final
 
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.scheduling.list_queues import KEY_PREFIX
-from molecule.cluster.rules.write_order import pages
+from molecule.cluster.rules.write_order import pages, stored_versions
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
@@ -170,6 +170,7 @@ def apply_report(
     for ended in report.ended:
         if (claim := log.remove_claim(writer, ended.number)) is not None:
             claim.outcome = ended.outcome
+            stored_versions.take_back(state, execution, ended.number, ended.unwritten_versions)
             pages.append(state, name, log, claim)
     if report.has_read:
         changes.touch(execution)

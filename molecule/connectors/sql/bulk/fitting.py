@@ -1,12 +1,12 @@
 """Fit rows to the columns of their table: match the names, and check and convert the values."""
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
 from molecule.component.batches.contract import refuse_rows
-from molecule.connectors.sql.bulk import tables
+from molecule.connectors.sql.bulk import tables, versions
 from molecule.connectors.sql.bulk.table_rows import TableRows
 from molecule.connectors.sql.bulk.table_writer import Refusals, TableWriter
 from molecule.connectors.sql.dialects.mysql.values import MARIADB_JSON
@@ -55,11 +55,19 @@ class TableWrite:
                 raise self._no_column(name)
         return [resolved[name] for name in fields]
 
+    def compare_versions(self, name: str) -> None:
+        """Make the writer leave alone the rows that have a newer version in this field's column."""
+        (column,) = self.columns_of([name])
+        self.writer = replace(self.writer, version=column)
+        self.writer.check_version_column()
+
     def fit_row(self, row: Mapping[str, Any], types: FieldTypes) -> dict[str, Any]:
         """Do for one row what `fit` does, without the fixed cost of each column."""
         row, fitted, writer = marked_row(row, types), {}, self.writer
         for source, name in self.resolve(row).items():
             value = row[source]
+            if name == writer.version and writer.has_text_versions:
+                versions.checked(name, value)
             if is_unmarked_base64(value) and self._holds_bytes(name):
                 self._warn_of_base64(name)
             if source in types and self._holds_json(name):
@@ -85,6 +93,8 @@ class TableWrite:
         refused: Refusals = {}
 
         def convert(name: str, column: Column) -> Column:
+            if name == self.writer.version and self.writer.has_text_versions:
+                tables.converted_values(column.values, partial(versions.checked, name), refused)
             if limit := self._limit(name, column):
                 refused.update(limit.errors(name, column) | refused)
             if name in self.json_columns:
@@ -176,6 +186,8 @@ class TableWrite:
 
     def _limit(self, name: str, written: Any) -> Precision | None:
         """Return the limit to enforce on a value or a `Column`, and warn of permitted rounding."""
+        if name == self.writer.version:  # A rounded version could pass for a newer one.
+            return self.writer.precision_of(self.writer.columns[name])
         if self.rounding == "allow":
             return None
         limit = self.writer.precision_of(self.writer.columns[name])

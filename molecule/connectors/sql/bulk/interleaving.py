@@ -84,7 +84,7 @@ class _Part:
         writer = self.fitted.writer
         if not writer.counts.is_known:
             return dict.fromkeys(self.owners)
-        table, may_skip = writer.interception, self.action.deletes
+        table, may_skip = writer.interception, self.action.deletes or bool(writer.version)
         return {
             at: WriteCounts(uncounted=count).receipt(
                 changes[at].row_count, table, may_skip=may_skip

@@ -31,6 +31,7 @@ from molecule.model.errors import StepError
 
 _STAGE: Final = "`molecule staged rows`"
 _PLACE: Final = "`molecule row number`"
+_NO_DEFAULT: Final = 1364
 _STAGED_ROWS_MIN: Final = 16
 _DISTANT_S: Final = 0.001
 """With a shorter round trip, reading the warnings of a script costs more than the script saves."""
@@ -212,6 +213,17 @@ class MysqlWriter(TableWriter):
             raise self._data_error(failure) from None
 
     async def _until_matched(self, driver: Any, attempts: Attempts) -> int:
+        if not self.version or len(attempts) == 1:
+            return await self._first_count(driver, attempts)
+        try:
+            return await self._first_count(driver, attempts[:-1])
+        except self.connection.dialect.loaded_dbapi.Error as failure:
+            # An INSERT must name each required column, even if it selects no row.
+            if failure.args[0] == _NO_DEFAULT and await self._first_count(driver, attempts[-1:]):
+                return 0
+            raise
+
+    async def _first_count(self, driver: Any, attempts: Attempts) -> int:
         for number, (sql, values) in enumerate(attempts, 1):
             filled = sql % tuple(map(driver.escape, values))
             if count := await query(self.connection, driver, filled):
@@ -261,9 +273,12 @@ class MysqlWriter(TableWriter):
         }
         same = " AND ".join(f"kept.{names[name]} = {given[name]}" for name in match)
         rest = [name for name in names if name not in match] or names
+        where = ""
+        if version := self.version:
+            where = f" WHERE {self.version_condition(f'kept.{names[version]}', given[version])}"
         updated = await run(
             f"UPDATE {_STAGE} AS given STRAIGHT_JOIN {target} AS kept ON {same} "
-            f"SET {', '.join(f'kept.{names[name]} = {given[name]}' for name in rest)}"
+            f"SET {', '.join(f'kept.{names[name]} = {given[name]}' for name in rest)}{where}"
         )
         missing = (
             f"FROM {_STAGE} AS given LEFT JOIN {target} AS kept ON {same} "

@@ -30,7 +30,9 @@ class OracleWriter(TableWriter):
         """Upsert converted rows in order, or insert them if `match` is empty."""
         for run in rows.runs((), list(rows.present)):
             part = rows.take(run)
-            if part.count > 1 and self.has_uniform_values(part, match) and _are_short(part, match):
+            # The block cannot count the rows that a source version leaves out.
+            is_list = part.count > 1 and not self.version
+            if is_list and self.has_uniform_values(part, match) and _are_short(part, match):
                 await self._write_arrays(part, match)
             else:
                 await super().write(part, match)

@@ -21,6 +21,36 @@ def writes(
     writer: TableWriter, rows: TableRows, match: Sequence[str], mark: str
 ) -> Iterator[Attempts]:
     """Yield the statements that upsert each row, or insert it if `match` is empty."""
+    if writer.version:
+        return _versioned_upserts(writer, rows, match, mark)
+    return _writes(writer, rows, match, mark)
+
+
+def _versioned_upserts(
+    writer: TableWriter, rows: TableRows, match: Sequence[str], mark: str
+) -> Iterator[Attempts]:
+    """Yield an update and an insert that leave a newer row alone, and a query for that row."""
+    target = quoted_table(writer.connection, writer.table)
+    same = " AND ".join(_equal(writer, match, mark))
+    for row in rows.mappings():
+        rest, key = [name for name in row if name not in match], [row[name] for name in match]
+        changes, marks = ", ".join(_equal(writer, rest, mark)), ", ".join([mark] * len(row))
+        update = f"UPDATE {target} SET {changes} WHERE {same} AND {_not_newer(writer, mark)}"
+        stored = f"SELECT 1 FROM {target} WHERE {same}"
+        insert = (
+            f"INSERT INTO {target} ({quoted(writer.connection, *row)}) SELECT {marks} "
+            f"FROM (SELECT 1) AS one_row WHERE NOT EXISTS ({stored})"
+        )
+        yield (
+            (update, (*map(row.__getitem__, rest), *key, row[writer.version])),
+            (insert, (*row.values(), *key)),
+            (stored, key),
+        )
+
+
+def _writes(
+    writer: TableWriter, rows: TableRows, match: Sequence[str], mark: str
+) -> Iterator[Attempts]:
     target = quoted_table(writer.connection, writer.table)
 
     @cache
@@ -71,11 +101,18 @@ def deletes(
 ) -> Iterator[Attempts]:
     """Yield statements that delete the rows of `size` keys each."""
     target, listed = quoted_table(writer.connection, writer.table), list(keys.tuples())
-    same = " AND ".join(_equal(writer, list(keys.columns), mark))
+    same = " AND ".join(
+        _not_newer(writer, mark) if name == writer.version else _equal(writer, [name], mark)[0]
+        for name in keys.columns
+    )
     for start in range(0, len(listed), size):
         some = listed[start : start + size]
         values = tuple(value for key in some for value in key)
         yield ((f"DELETE FROM {target} WHERE {' OR '.join([same] * len(some))}", values),)
+
+
+def _not_newer(writer: TableWriter, mark: str) -> str:
+    return writer.version_condition(quoted(writer.connection, writer.version), mark)
 
 
 def _equal(writer: TableWriter, names: Sequence[str], mark: str) -> list[str]:

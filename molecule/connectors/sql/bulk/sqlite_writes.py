@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from molecule.component.batches.contract import REFUSED_ROWS_MAX, refuse_rows
-from molecule.connectors.sql.bulk import row_statements, tables
+from molecule.connectors.sql.bulk import row_statements, tables, versions
 from molecule.connectors.sql.bulk.row_statements import Attempts
 from molecule.connectors.sql.bulk.table_rows import TableRows
 from molecule.connectors.sql.bulk.table_writer import Refusals, TableWriter
@@ -20,6 +20,7 @@ from molecule.connectors.sql.typed_rows import typed_row
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.model.effect import ErrorClass
+from molecule.model.errors import StepError
 
 _RunRow = Callable[[sqlite3.Cursor, Attempts], int]
 _SHORT_NUMBER: Final = rb"-?[0-9]{1,11}+(?:\.[0-9]{1,4}+)?"
@@ -29,6 +30,18 @@ _DATE: Final = rb"[0-9]{4}-[-0-9T :.+Z]++"
 
 class SqliteWriter(TableWriter):
     """The `TableWriter` for SQLite. A write finds all of its refused rows by itself."""
+
+    @property
+    def has_text_versions(self) -> bool:
+        """True, because any column accepts any value."""
+        return True
+
+    def check_version_column(self) -> None:
+        """Accept any column, because `version_condition` parses its values."""
+
+    def version_condition(self, stored: str, given: str) -> str:
+        """Return a call of the function that `_run` defines."""
+        return f"{versions.SQLITE_FUNCTION}({stored}, {given})"
 
     def precision_of(self, declared: str) -> Precision | None:
         """Return the limit of a float column. SQLite ignores the sizes of all other types."""
@@ -50,7 +63,9 @@ class SqliteWriter(TableWriter):
     async def write(self, rows: TableRows, match: Sequence[str]) -> None:
         """Upsert converted rows in order, or insert them if `match` is empty."""
         writes = row_statements.writes(self, rows, match, "?")
-        if match and self.interception.may_skip_updates:
+        if self.version:
+            writes = (attempts[:2] for attempts in writes)
+        elif match and self.interception.may_skip_updates:
             pairs = zip(writes, row_statements.comparisons(self, rows, match), strict=True)
             writes = ((update, comparison, insert) for (update, insert), comparison in pairs)
         await self._run_all(writes, self._upsert if match else _execute)
@@ -113,14 +128,26 @@ class SqliteWriter(TableWriter):
         refused: Refusals = {}
         counts: list[int] = []
 
+        incomparable: list[StepError] = []
+
+        def is_replaceable(stored: object, given: object) -> bool:
+            try:
+                return versions.is_replaceable(stored, given)
+            except StepError as error:  # SQLite would replace its message.
+                incomparable.append(error)
+                raise
+
         def run(database: sqlite3.Connection) -> None:
+            if self.version:
+                database.create_function(versions.SQLITE_FUNCTION, 2, is_replaceable)
             cursor = database.cursor(sqlite3.Cursor)
             for index, attempts in enumerate(rows):
                 try:
                     counts.append(run_row(cursor, attempts))
                 except (sqlite3.Error, ValueError) as failure:
                     wrapped = exc.DBAPIError.instance("", None, failure, sqlite3.Error)
-                    error = refused[index] = self.dialect.classify_error(wrapped, committing=False)
+                    error = self.dialect.classify_error(wrapped, committing=False)
+                    refused[index] = error = incomparable.pop() if incomparable else error
                     if error.error_class is not ErrorClass.DATA:
                         raise error from failure
                     # After ON CONFLICT ROLLBACK, each further statement would commit by itself.

@@ -21,14 +21,16 @@ class SqlServerWriter(TableWriter):
 
     async def write(self, rows: TableRows, match: Sequence[str]) -> None:
         """Upsert converted rows in order, or insert them if `match` is empty."""
-        if self._facts.identity not in rows.columns and (rows.count <= 1 or not match):
+        if self._facts.identity not in rows.columns and (
+            not match or (rows.count <= 1 and not self.version)
+        ):
             await super().write(rows, match)
             return
         width, is_set = len(rows.columns), self._can_upsert_as_set(rows, match)
         for part in _parts(rows.mappings(), width):
             if is_set and await self._upsert_set(part, match):
                 continue
-            for some in _parts(part, 2 * width if match else width):
+            for some in _parts(part, (3 if self.version else 2 if match else 1) * width):
                 batch = self._batch()
                 await self._count_each(batch, batch.write_each(some, match))
 
@@ -63,7 +65,7 @@ class SqlServerWriter(TableWriter):
             and not self._facts.has_triggers
             and rows.count > 1
             and bool(match)
-            and not rows.present
+            and not (rows.present or self.version)
             and all(self.columns[name] for name in rows.columns)
             and self.has_uniform_values(rows, match)
         )
@@ -87,7 +89,7 @@ class SqlServerWriter(TableWriter):
         return await self.connection.exec_driver_sql(sql, tuple(batch.parameters))
 
     def _batch(self) -> WriteBatch:
-        return WriteBatch(self.table, self.columns, self._facts)
+        return WriteBatch(self.table, self.columns, self._facts, version=self.version)
 
     @property
     def _facts(self) -> TableFacts:

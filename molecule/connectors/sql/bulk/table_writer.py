@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from molecule.component.batches.contract import blame_row, refused_rows
 from molecule.component.contract import Receipt
-from molecule.connectors.sql.bulk import tables
+from molecule.connectors.sql.bulk import tables, versions
 from molecule.connectors.sql.bulk.table_rows import TableRows
 from molecule.connectors.sql.bulk.write_counts import WriteCounts, always_inserts, written_table
 from molecule.connectors.sql.dialects.base import ColumnType, Dialect, bound_row, is_identifier
@@ -58,6 +58,25 @@ class TableWriter:
     table: str
     columns: Mapping[str, ColumnType]
     counts: WriteCounts = field(default_factory=WriteCounts)
+    version: str = ""
+    """The column of the source's version. A row with a newer one is neither written nor counted."""
+
+    @property
+    def has_text_versions(self) -> bool:
+        """Whether the column of `version` would accept a value that is no version."""
+        return False
+
+    def check_version_column(self) -> None:
+        """Raise `StepError` if the column of `version` cannot be compared."""
+        versions.check_column(self.version, self.columns[self.version])
+
+    def version_condition(self, stored: str, given: str) -> str:
+        """Return the SQL for whether a row may be replaced, given the SQL of both versions."""
+        return versions.condition(stored, given)
+
+    def key_of(self, keys: TableRows) -> list[str]:
+        """Return the columns by which a deletion finds its rows."""
+        return [name for name in keys.columns if name != self.version]
 
     @property
     def interception(self) -> Interception:
@@ -66,7 +85,10 @@ class TableWriter:
 
     def receipt(self, sent: int, *, deletes: bool = False) -> Receipt | None:
         """Return the counts that the database has confirmed. Call this before the commit."""
-        return self.counts.receipt(sent, self.interception, may_skip=deletes)
+        is_versioned = bool(self.version) and not deletes
+        return self.counts.receipt(
+            sent, self.interception, may_skip=deletes, is_versioned=is_versioned
+        )
 
     async def statement_receipt(self, statement: Statement, sent: int) -> Receipt | None:
         """Like `receipt`, for a process's own statement."""
@@ -153,8 +175,14 @@ class TableWriter:
         target = table_clause(self.table, keys.columns)
         for key in keys.each():
             bound = bound_row(dict(zip(*key, strict=True)))
-            where = [target.c[name] == value for name, value in bound.items()]
-            await self._counted(1, target.delete().where(*where))
+            where = [target.c[name] == bound[name] for name in self.key_of(keys)]
+            await self._counted(1, target.delete().where(*where, *self._not_newer(target, bound)))
+
+    def _not_newer(self, target: Any, row: Mapping[str, Any]) -> list[Any]:
+        if not self.version:
+            return []
+        stored = target.c[self.version]
+        return [stored.is_(None) | (stored <= row[self.version])]
 
     async def interleave(
         self, steps: Sequence[StepRows], turns: Sequence[int], *, may_defer: bool
@@ -229,10 +257,14 @@ class TableWriter:
         where = [target.c[name] == row[name] for name in match]
         rest = {name: value for name, value in row.items() if name not in match}
         # A key is never updated, because an identity column would refuse that.
-        count = (await execute(target.update().where(*where).values(rest))).rowcount if rest else -1
-        if count < 0:
+        update = target.update().where(*where, *self._not_newer(target, row))
+        count = (await execute(update.values(rest))).rowcount if rest else -1
+        if count < 0 or (count == 0 and self.version):
             matching = select(func.count()).select_from(target).where(*where)
-            count = (await execute(matching)).scalar_one()
+            is_outdated, count = count == 0, (await execute(matching)).scalar_one()
+            if count and is_outdated:
+                self.counts.add(1, 0)
+                return 0
         if count == 0:
             await self._counted(1, target.insert().values(dict(row)))
         return count

@@ -82,9 +82,11 @@ class TargetTable:
     creates: bool = False
     new_columns: str = "fail"
     rounding: str = "fail"
+    version: str = ""
+    """The field that `source_version` names."""
 
     @classmethod
-    def of(cls, config: Config, key: Sequence[str] = ()) -> "TargetTable":
+    def of(cls, config: Config, key: Sequence[str] = (), version: str = "") -> "TargetTable":
         """Read `table` and the `FIELDS` of a step."""
         return cls(
             check_table_name(config.text("table")),
@@ -92,6 +94,7 @@ class TargetTable:
             config.boolean("create"),
             config.text("new_columns"),
             config.text("rounding"),
+            version,
         )
 
     @asynccontextmanager
@@ -145,7 +148,7 @@ class TargetTable:
     ) -> TableWrite:
         if self.name and not plan.columns and not self.creates:
             raise missing_table(self.name)
-        return TableWrite(
+        write = TableWrite(
             WRITERS[type(client.dialect)](client.dialect, connection, self.name, plan.columns),
             self.key,
             self.new_columns == "ignore",
@@ -153,6 +156,9 @@ class TargetTable:
             [name for name, own in plan.own.items() if own.name is Guess.JSON],
             notes,
         )
+        if self.version and plan.columns:
+            write.compare_versions(self.version)
+        return write
 
     @property
     def _lock(self) -> str:

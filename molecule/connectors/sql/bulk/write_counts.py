@@ -60,14 +60,17 @@ class WriteCounts:
         self.uncounted_at += (self._sent + index for index in indexes)
         self._sent += sent
 
-    def receipt(self, sent: int, table: Interception, *, may_skip: bool) -> Receipt | None:
+    def receipt(
+        self, sent: int, table: Interception, *, may_skip: bool, is_versioned: bool = False
+    ) -> Receipt | None:
         """Return the receipt for all records, including those that needed no statement.
 
-        `may_skip` means that a record need not change a row, as in a delete.
+        `may_skip` means that a record need not change a row, as in a delete. An upsert that
+        `is_versioned` need not either, but cannot say which records those were.
         """
         if not self.is_known or (self.uncounted and table.hides_counts):
             return None
-        is_explained = may_skip or table.ignores_duplicates
+        is_explained = may_skip or is_versioned or table.ignores_duplicates
         skipped = self.uncounted if is_explained else 0
         # Other writes may reorder their rows, or leave out repeated ones.
         is_located = may_skip and len(self.uncounted_at) == skipped

@@ -5,10 +5,10 @@
 import math
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, cast
 
 from molecule.component.contract import CallContext, Receipt
-from molecule.connectors.sql.bulk import effect_ledger, tables
+from molecule.connectors.sql.bulk import effect_ledger, tables, versions
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.postgresql import statements as postgresql_statements
 from molecule.connectors.sql.bulk.postgresql.encoding import parameter_rows
@@ -67,6 +67,23 @@ _UPDATE_FIRST: Final = f"""
 """For a row that omits columns. An INSERT would use up a sequence value or violate NOT NULL, even
 if the row exists.
 """
+_UPSERT_UNLESS_NEWER: Final = f"""
+    WITH "the changed" AS (
+        UPDATE {{table}} AS "the kept" SET {{changes}}
+        WHERE {{is_current}} AND (SELECT {_IS_LOCKED}) AND {{same}}{{not_newer}}
+        RETURNING true, {_CHECK_TIME}
+    ), "the added" AS (
+        INSERT INTO {{table}} AS "the kept" ({{columns}}) SELECT {{given}}
+        WHERE {{is_current}} AND {_IS_LOCKED} AND NOT EXISTS (TABLE "the changed") AND NOT EXISTS (
+            SELECT FROM {{table}} AS "the kept" WHERE {{same}} AND NOT (true{{not_newer}})
+        )
+        ON CONFLICT ({{match}}) DO UPDATE SET {{changes}} WHERE true{{not_newer}}
+        RETURNING xmax <> 0, {_CHECK_TIME}
+    ), "the done" AS (TABLE "the changed" UNION ALL TABLE "the added")
+    TABLE "the done" UNION ALL
+    SELECT NULL, NULL WHERE {{is_current}} AND NOT EXISTS (TABLE "the done")
+"""
+"""Returns null for a row that it leaves out, because no result means that the plan is outdated."""
 
 
 async def write_rows(
@@ -110,8 +127,8 @@ class _Write:
         # Parsing a write locks the table's definition until the transaction ends.
         await session.driver.prepare(f"INSERT INTO {quoted_name(name)} DEFAULT VALUES", name="")
         columns = await session.dialect.read_columns(connection, name)
-        write = self._fitting(session, columns)
         try:
+            write = self._fitting(session, columns)
             written, match = list(write.resolve(self.fields).values()), write.match
         except StepError:
             return None
@@ -120,12 +137,14 @@ class _Write:
         if not is_suitable or any(columns[each].has_fields for each in written):
             return None
         upsert = _UPSERT if len(written) == len(columns) else _UPDATE_FIRST
+        version = cast("PostgresqlWriter", write.writer).version_column
         sql = postgresql_statements.for_one(
-            upsert if match else _INSERT,
+            _UPSERT_UNLESS_NEWER if version else upsert if match else _INSERT,
             name,
             tuple((each, columns[each].cast_target) for each in written),
             tuple(match),
             Interception(),
+            version=version,
             is_current=current_check(len(written) + 1),
             lock=f"${len(written) + 2}",
             until=f"${len(written) + 3}",
@@ -153,8 +172,15 @@ class _Write:
                 results = await plan.prepared.fetchmany([(*row, *more) for row in values])
             if len(results) < len(values):
                 raise OutdatedError
-            updated = sum(result[0] for result in results)
-            return Written(Receipt(len(values), len(values)), updated=updated, notes=write.detail())
+            matched = [result[0] for result in results]
+            receipt, notes = Receipt(len(values), len(values)), write.detail()
+            if None in matched:
+                older = tuple(at for at, one in enumerate(matched) if one is None)
+                receipt = Receipt(
+                    len(values), len(values) - len(older), len(older), skipped_at=older
+                )
+                notes = write.detail(versions.LEFT_OUT.format(len(older)))
+            return Written(receipt, updated=matched.count(True), notes=notes)
 
         # A separate commit keeps a failure definite, which a write that cannot be repeated needs.
         if len(values) > 1 or not plan.match or session.call.is_once or self.exactly_once:
@@ -173,4 +199,7 @@ class _Write:
     def _fitting(self, session: Session, columns: Mapping[str, PostgresqlType]) -> TableWrite:
         table = self.table
         writer = PostgresqlWriter(session.dialect, session.connection, table.name, columns)
-        return TableWrite(writer, table.key, table.new_columns == "ignore", table.rounding)
+        write = TableWrite(writer, table.key, table.new_columns == "ignore", table.rounding)
+        if table.version:
+            write.compare_versions(table.version)
+        return write

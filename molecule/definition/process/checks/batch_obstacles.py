@@ -199,7 +199,8 @@ def _ordering_problems(step: StepNode, first: StepNode) -> _Problems:
 
 
 def _expression_problems(step: StepNode, varying: Collection[str]) -> _Problems:
-    for expression in state_usage.expressions_in((step.when, step.effect_key, step.config)):
+    settings = (step.when, step.effect_key, step.source_version, step.config)
+    for expression in state_usage.expressions_in(settings):
         program = expression.program
         used = [token.text for token in tokenize(expression.source) if token.text in varying]
         facts = program.fields.get("execution")

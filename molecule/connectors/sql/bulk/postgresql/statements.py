@@ -9,8 +9,9 @@ columns are named by position, so their names cannot collide with any other.
 
 from collections.abc import Collection, Mapping, Sequence
 from functools import lru_cache
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
+from molecule.connectors.sql.bulk import versions
 from molecule.connectors.sql.bulk.postgresql import loops as postgresql_loops
 from molecule.connectors.sql.bulk.postgresql.encoding import string_array
 from molecule.connectors.sql.bulk.postgresql.loops import COUNT, ROW
@@ -22,10 +23,15 @@ from molecule.data.rows.columns import Column, Kind
 
 INSERT_ONE: Final = "INSERT INTO {table} ({columns}){overriding} VALUES ({given});"
 INSERT_RETURNING: Final = INSERT_ONE.removesuffix(";") + " RETURNING {returned}"
-UPDATE_ONE: Final = 'UPDATE {table} AS "the kept" SET {changes} WHERE {same};'
-DELETE_ONE: Final = 'DELETE FROM {table} AS "the kept" WHERE {same};'
+UPDATE_ONE: Final = 'UPDATE {table} AS "the kept" SET {changes} WHERE {same}{not_newer};'
+DELETE_ONE: Final = 'DELETE FROM {table} AS "the kept" WHERE {same}{not_newer};'
+INSERT_NEW: Final = """
+    INSERT INTO {table} ({columns}){overriding} SELECT {given}
+    WHERE NOT EXISTS (SELECT FROM {table} AS "the kept" WHERE {same});
+"""
 COMPARE_ONE: Final = 'SELECT bool_and({unchanged}) FROM {table} AS "the kept" WHERE {same}'
 _UPSERT_ONE: Final = f"{UPDATE_ONE} IF NOT FOUND THEN {INSERT_ONE} END IF;"
+_UPSERT_UNLESS_NEWER: Final = f"{UPDATE_ONE} IF NOT FOUND THEN {INSERT_NEW} END IF;"
 _UPSERT_UNLESS_STORED: Final = f"""
     {UPDATE_ONE}
     IF NOT FOUND THEN
@@ -44,20 +50,20 @@ INSERT: Final = """
 """
 DELETE: Final = """
     DELETE FROM {table} AS "the kept"
-    USING (SELECT {casts} FROM ({sent}) AS "as sent") AS "the given" WHERE {same}
+    USING (SELECT {casts} FROM ({sent}) AS "as sent") AS "the given" WHERE {same}{not_newer}
 """
 DELETE_AND_LIST: Final = """
     WITH "the done" AS (
         DELETE FROM {table} AS "the kept" USING (
             SELECT {casts}, row_number() OVER () - 1 "its index" FROM ({sent}) AS "as sent"
-        ) AS "the given" WHERE {same} RETURNING "the given"."its index"
+        ) AS "the given" WHERE {same}{not_newer} RETURNING "the given"."its index"
     )
     SELECT json_agg(DISTINCT "its index") FROM "the done"
 """
 MERGE: Final = """
     MERGE INTO {table} AS "the kept"
     USING (SELECT {casts} FROM ({sent}) AS "as sent") AS "the given" ON {same}
-    WHEN MATCHED THEN UPDATE SET {changes}
+    WHEN MATCHED{not_newer} THEN UPDATE SET {changes}
     WHEN NOT MATCHED THEN INSERT ({columns}){overriding} VALUES ({given})
 """
 # Sets of rows are JSON objects, because `NOT IN` takes quadratic time if the planner expects many.
@@ -66,12 +72,13 @@ UPDATE_OR_INSERT: Final = """
         SELECT {casts}, row_number() OVER () AS "its place" FROM ({sent}) AS "as sent"
     ), "the replaced" AS MATERIALIZED (
         SELECT "its place" FROM (
-            SELECT "its place", lead(1) OVER (PARTITION BY {match} ORDER BY "its place") AS "a twin"
+            SELECT "its place",
+                lead(1) OVER (PARTITION BY {match} ORDER BY {by_version}"its place") AS "a twin"
             FROM "the given"
         ) AS "the ranked" WHERE "a twin" IS NOT NULL
     ), "the changed" AS (
         UPDATE {table} AS "the kept" SET {changes} FROM "the given"
-        WHERE {same} AND (
+        WHERE {same}{not_newer} AND (
             (SELECT jsonb_object_agg("its place", true) FROM "the replaced") ? "its place"::text
         ) IS NOT TRUE
         RETURNING "its place"
@@ -97,6 +104,13 @@ UPDATE_OR_INSERT: Final = """
 """
 
 
+class VersionColumn(NamedTuple):
+    """The column of the source's version, as in `TableWriter.version`."""
+
+    name: str
+    is_text: bool
+
+
 class Statements:
     """The statements for converted rows. Building them takes time in proportion to the rows."""
 
@@ -107,8 +121,10 @@ class Statements:
         rows: TableRows,
         match: Sequence[str] = (),
         interception: Interception = _NOT_INTERCEPTED,
+        *,
+        version: VersionColumn | None = None,
     ) -> None:
-        self._interception = interception
+        self._interception, self._version = interception, version
         self._table, self._rows, self._match = quoted_name(table), rows, match
         self._aliases = {name: f"c{number}" for number, name in enumerate(rows.columns)}
         self._sent = {self._aliases[name]: column for name, column in rows.columns.items()}
@@ -125,9 +141,14 @@ class Statements:
         sent, parameters = self.query()
         casts = [f"{self.casts[name]} {alias}" for name, alias in self._aliases.items()]
         given = {name: f'"the given".{alias}' for name, alias in self._aliases.items()}
+        by_version = ""
+        if version := self._version:
+            rank = versions.postgresql_rank(self._aliases[version.name], is_text=version.is_text)
+            by_version = f"{rank}, "
         sql = template.format(
             sent=sent,
-            may_skip=self._interception.may_skip_updates,
+            may_skip=self._interception.may_skip_updates or bool(version),
+            by_version=by_version,
             casts=", ".join([*casts, *self._flags.values()]),
             match=", ".join(self._aliases[name] for name in self._match),
             **self.clauses(given, '"the given"'),
@@ -168,7 +189,7 @@ class Statements:
 
     def _write_one(self, omitted: Collection[str]) -> str:
         upsert = _UPSERT_UNLESS_STORED if self._interception.may_skip_updates else _UPSERT_ONE
-        sql = upsert if self._match else INSERT_ONE
+        sql = _UPSERT_UNLESS_NEWER if self._version else upsert if self._match else INSERT_ONE
         given = {name: cast for name, cast in self.casts.items() if name not in omitted}
         return sql.format(**self.clauses(given, ROW))
 
@@ -187,7 +208,15 @@ class Statements:
         can_compare = self._interception.may_skip_updates and self._interception.is_readable
         stored = '"the kept".{}' if can_compare else "NULL::text"
         unchanged = (_EQUAL.format(stored.format(_quoted(name)), new_value(name)) for name in rest)
+        not_newer = ""
+        if version := self._version:
+            kept, new = (
+                versions.postgresql_rank(one, is_text=version.is_text)
+                for one in (f'"the kept".{_quoted(version.name)}', given[version.name])
+            )
+            not_newer = f" AND ({kept} > {new}) IS NOT TRUE"
         return {
+            "not_newer": not_newer,
             "table": self._table,
             "columns": ", ".join(map(_quoted, given)),
             "overriding": " OVERRIDING SYSTEM VALUE" * self._interception.overrides_identity,
@@ -205,6 +234,8 @@ def for_one(
     types: tuple[tuple[str, str], ...],
     match: tuple[str, ...],
     interception: Interception,
+    *,
+    version: VersionColumn | None = None,
     **parts: str,
 ) -> str:
     """Return a statement for one row, with a string parameter for each column and its type."""
@@ -212,7 +243,7 @@ def for_one(
         name: f"CAST(CAST(${number} AS text) AS {type_})"
         for number, (name, type_) in enumerate(types, 1)
     }
-    empty = Statements(table, {}, TableRows(0, {}), match, interception)
+    empty = Statements(table, {}, TableRows(0, {}), match, interception, version=version)
     return template.format(
         **empty.clauses(given, ROW), match=", ".join(map(_quoted, match)), **parts
     )

@@ -9,7 +9,7 @@ from functools import cache, partial
 from typing import Any, Final, NamedTuple, cast
 
 from molecule.component.batches.contract import blame_row, refuse_rows
-from molecule.connectors.sql.bulk import tables
+from molecule.connectors.sql.bulk import tables, versions
 from molecule.connectors.sql.bulk.postgresql import interleaved_loop, loops, statements
 from molecule.connectors.sql.bulk.postgresql.constraints import find_violations
 from molecule.connectors.sql.bulk.postgresql.description import find_ineffective
@@ -19,7 +19,7 @@ from molecule.connectors.sql.bulk.postgresql.encoding import (
     parameter_rows,
 )
 from molecule.connectors.sql.bulk.postgresql.keys import stored_keys
-from molecule.connectors.sql.bulk.postgresql.statements import Statements
+from molecule.connectors.sql.bulk.postgresql.statements import Statements, VersionColumn
 from molecule.connectors.sql.bulk.table_rows import TableRows
 from molecule.connectors.sql.bulk.table_writer import Refusals, StepRows, TableWriter
 from molecule.connectors.sql.bulk.write_counts import written_table
@@ -123,6 +123,16 @@ class PostgresqlWriter(TableWriter):
 
     dialect: Postgresql
 
+    @property
+    def has_text_versions(self) -> bool:
+        """Whether the column of `version` holds strings."""
+        return self.columns[self.version].name in versions.POSTGRESQL_TEXT
+
+    @property
+    def version_column(self) -> VersionColumn | None:
+        """The column of `version`, as the statements need it."""
+        return VersionColumn(self.version, self.has_text_versions) if self.version else None
+
     def precision_of(self, declared: PostgresqlType) -> Precision | None:
         """Return the limit of a type, or of the elements of an array."""
         declared = declared.element or declared
@@ -198,7 +208,7 @@ class PostgresqlWriter(TableWriter):
 
     async def delete(self, keys: TableRows) -> None:
         """Delete the rows that equal one of the converted `keys` in all of its columns."""
-        match, every = list(keys.columns), range(keys.count)
+        match, every = self.key_of(keys), range(keys.count)
         if keys.count == 1:
             self.counts.add(1, (await self._run_one(statements.DELETE_ONE, keys, match)).rowcount)
             return
@@ -229,12 +239,12 @@ class PostgresqlWriter(TableWriter):
 
     async def loop_of(self, step: StepRows) -> tuple[str, list[Any], str] | None:
         """Return the loop that writes a step's rows, or None if the user may not run loops."""
-        match = list(step.rows.columns) if step.deletes else step.match
+        match = self.key_of(step.rows) if step.deletes else step.match
         traits = await self._prepare_planner(step.rows.take([0]), match)
         if not traits.can_loop:
             return None
         if step.deletes:
-            return Statements(self.table, self.columns, step.rows, match).delete_loop()
+            return self._statements(step.rows, match).delete_loop()
         return await self._write_loop(step.rows, match, traits)
 
     def value(self, name: str, value: Any, declared: PostgresqlType) -> str | None:
@@ -275,6 +285,9 @@ class PostgresqlWriter(TableWriter):
         if match and (count := (await self._run_one(statements.UPDATE_ONE, row, match)).rowcount):
             self.counts.updated += count
             return
+        if self.version:
+            self.counts.add(1, (await self._run_one(statements.INSERT_NEW, row, match)).rowcount)
+            return
         if match and self.interception.may_skip_updates:
             is_unchanged = (await self._run_one(statements.COMPARE_ONE, row, match)).scalar()
             if is_unchanged is not None:
@@ -290,7 +303,13 @@ class PostgresqlWriter(TableWriter):
     def _for_one(self, template: str, rows: TableRows, match: Sequence[str], **parts: str) -> str:
         types = tuple((name, self.columns[name].cast_target) for name in rows.columns)
         return statements.for_one(
-            template, self.table, types, tuple(match), self.interception, **parts
+            template,
+            self.table,
+            types,
+            tuple(match),
+            self.interception,
+            version=self.version_column,
+            **parts,
         )
 
     async def _execute_many(self, statement: Statement, rows: Rows) -> None:
@@ -328,12 +347,10 @@ class PostgresqlWriter(TableWriter):
 
     async def find_refused_deletes(self, keys: TableRows, /) -> Refusals | None:
         """Return the keys for which `delete` fails."""
-        match = list(keys.columns)
+        match = self.key_of(keys)
         if not (await self._prepare_planner(keys, match)).can_loop:
             return None
-        return await self._try_each(
-            *Statements(self.table, self.columns, keys, match).delete_loop()
-        )
+        return await self._try_each(*self._statements(keys, match).delete_loop())
 
     async def find_refused_executions(self, statement: Statement, rows: Rows, /) -> Refusals | None:
         """Return the rows for which `execute` fails."""
@@ -427,7 +444,7 @@ class PostgresqlWriter(TableWriter):
     ) -> tuple[str, list[Any], str]:
         if match:  # The loop keeps its first plan, although it may be filling an empty table.
             self._disable("enable_seqscan")
-        sent = Statements(self.table, self.columns, rows, match, self.interception)
+        sent = self._statements(rows, match)
         return await tables.computed(rows.count, partial(sent.write_loop, traits.uniform(rows)))
 
     async def _try_each(self, query: str, parameters: Sequence[Any], body: str) -> Refusals:
@@ -447,13 +464,19 @@ class PostgresqlWriter(TableWriter):
     async def _statement(
         self, template: str, rows: TableRows, match: Sequence[str], run: Sequence[int]
     ) -> tuple[str, list[Any]]:
-        interception = self.interception
+        interception, version = self.interception, self.version_column
 
         def build() -> tuple[str, list[Any]]:
-            sent = Statements(self.table, self.columns, rows.take(run), match, interception)
+            some = rows.take(run)
+            sent = Statements(self.table, self.columns, some, match, interception, version=version)
             return sent.for_all(template)
 
         return await tables.computed(len(run), build)
+
+    def _statements(self, rows: TableRows, match: Sequence[str]) -> Statements:
+        return Statements(
+            self.table, self.columns, rows, match, self.interception, version=self.version_column
+        )
 
     async def _prepare_planner(self, rows: TableRows, match: Sequence[str]) -> _Traits:
         """Make the server look up each row in an index if that is safe.

@@ -26,6 +26,8 @@ class WriteBatch:
     columns: Mapping[str, str]
     facts: TableFacts
     parameters: list[Any] = field(default_factory=list)
+    version: str = ""
+    """As in `TableWriter`."""
 
     def upsert_set(self, rows: Sequence[Row], match: Sequence[str]) -> str:
         """Upsert rows that have the same columns, with one UPDATE and one INSERT.
@@ -68,7 +70,8 @@ class WriteBatch:
     def delete_each(self, keys: Sequence[Row]) -> str:
         """Delete the rows of each key with its own statement."""
         return _counting(
-            f"DELETE FROM {quoted(self.table)} {self._where(key, key)}; SET @count = @@ROWCOUNT;"
+            f"DELETE FROM {quoted(self.table)} {self._where(key, key)}{self._not_newer(key)}; "
+            "SET @count = @@ROWCOUNT;"
             for key in keys
         )
 
@@ -87,14 +90,23 @@ class WriteBatch:
         changes = ", ".join(
             f"{bracketed(name)} = {self._value(row[name])}" for name in row if name not in match
         )
-        where = self._where(row, match)
+        where = self._where(row, match) + self._not_newer(row)
         find = (
             f"UPDATE {target} SET {changes} {where}; SET @count = @@ROWCOUNT;"
             if changes
             else f"SELECT @count = COUNT(*) FROM {target} {where};"
         )
+        is_new = "@count = 0"
+        if self.version:
+            is_new += f" AND NOT EXISTS (SELECT 1 FROM {target} {self._where(row, match)})"
         insert = self._insert(row, self._values(row))
-        return f"{find} SET @matched += @count; IF @count = 0 BEGIN {insert} END;"
+        return f"{find} SET @matched += @count; IF {is_new} BEGIN {insert} END;"
+
+    def _not_newer(self, row: Row) -> str:
+        if not self.version:
+            return ""
+        stored = bracketed(self.version)
+        return f" AND ({stored} IS NULL OR {stored} <= {self._value(row[self.version])})"
 
     def _insert(self, names: Row, source: str) -> str:
         target, listed = quoted(self.table), ", ".join(map(bracketed, names))
@@ -107,6 +119,7 @@ class WriteBatch:
         return "WHERE " + " AND ".join(
             f"{bracketed(name)} {'IS' if row[name] is None else '='} {self._value(row[name])}"
             for name in names
+            if name != self.version
         )
 
     def _definitions(self, names: Iterable[str]) -> str:

@@ -5,8 +5,8 @@ import sqlite3
 
 import pytest
 
-from molecule.cluster.rules.feature_gates import RECORD_GUARANTEES
 from molecule.cluster.rules.write_order import pages
+from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.config import Limits
 from molecule.model.errors import Conflict
 from molecule.node.actions.repair import neighbours, pre_upgrade_writes
@@ -277,7 +277,7 @@ async def test_only_an_input_from_before_the_upgrade_is_predicted(tmp_path, monk
             node.at_ms += 10
             names.append(await shop.run({"id": id_, "n": 1}, refusing=[1]))
         upgrades, at_ms = node.state.upgrades, node.state.time_ms
-        upgrades[RECORD_GUARANTEES] = upgrades[RECORD_GUARANTEES]._replace(at_ms=at_ms - 5)
+        upgrades[RULES_VERSION] = upgrades[RULES_VERSION]._replace(at_ms=at_ms - 5)
         await shop.node.bulk("repair")
         assert (shop.rows(), set(predicted)) == ([(1, 1), (2, 1)], {names[0]})
 

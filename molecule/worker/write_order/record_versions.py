@@ -1,0 +1,95 @@
+"""Find the source version of each record of a request, and decide which records are older."""
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from molecule.definition.process.model import OrderedWrite
+from molecule.expression.expression import data_error
+from molecule.expression.names import Names
+from molecule.expression.nothing import NOTHING
+from molecule.model.document import Document
+from molecule.model.effect import WriteKind
+from molecule.model.records import source_versions
+from molecule.worker.write_order.decisions import Action, Verdict
+from molecule.worker.write_order.write_entries import Records
+
+
+def parsed(plan: OrderedWrite, value: object) -> str:
+    """Return the version of one record. It is "" only if the target alone can judge the value."""
+    if not (version := source_versions.parse(value)) and plan.stores_versions:
+        reason = source_versions.why_invalid(None if value is NOTHING else value)
+        raise data_error(f"source_version: {reason}", field=source_versions.FIELD)
+    is_deletion = bool(version) and plan.step.writes.kind is WriteKind.DELETE
+    return source_versions.of_deletion(version) if is_deletion else version
+
+
+def evaluate(
+    plan: OrderedWrite,
+    records: Records,
+    documents: Sequence[tuple[Document, Names]],
+    body: Any = None,
+) -> None:
+    """Give the records the versions that the step's expression finds in their documents.
+
+    With the `body` of a request for a list, each record has the version of its own element.
+    """
+    if (expression := plan.step.source_version) is None:
+        return
+    items = plan.step.writes.items
+    positions = items.positions(body) if items and body is not None else ()
+    for at, member in records.rows:
+        document, names = documents[at]
+        if positions and isinstance(document.value, list):
+            document = replace(document, value=document.value[positions[member]])
+        records.versions.append(parsed(plan, expression.value(document, names)))
+    if plan.takes_list:
+        # The rows of one record replace it together, so all have the version of the newest.
+        highest = newest(records)
+        records.versions = [highest[name] for name in names_of(records, range(len(records.rows)))]
+
+
+def names_of(records: Records, indexes: Iterable[int]) -> list[bytes]:
+    """Return the names under which the cluster keeps the versions of these records."""
+    return [records.digests[at] + records.spellings[at].encode() for at in indexes]
+
+
+def newest(records: Records) -> dict[bytes, str]:
+    """Return the highest version of each record, by its name."""
+    highest: dict[bytes, str] = {}
+    for name, version in zip(_names(records), records.versions, strict=True):
+        if version and source_versions.may_replace(highest.get(name, ""), version):
+            highest[name] = version
+    return highest
+
+
+def verdicts(
+    plan: OrderedWrite, records: Records, stored: Mapping[bytes, str]
+) -> dict[int, Verdict]:
+    """Return a verdict for each record that is older than the stored one or an earlier row."""
+    current, older = dict(stored), {}
+    for at, (name, version) in enumerate(zip(_names(records), records.versions, strict=True)):
+        known = current.get(name, "")
+        if not version:
+            continue
+        if known and not source_versions.are_comparable(known, version):
+            raise data_error(
+                f"source_version: the version of the record {_label(records, at)} is "
+                f"{source_versions.kind_of(version)}, but its last one was "
+                f"{source_versions.kind_of(known)}; give all of its writes the same kind, or "
+                "start again under a new name with `record_key`",
+                field=source_versions.FIELD,
+            )
+        if source_versions.may_replace(known, version):
+            current[name] = version
+        else:
+            older[at] = Verdict(Action.SKIP if plan.can_skip else Action.REFUSE, "", is_older=True)
+    return older
+
+
+def _names(records: Records) -> Collection[bytes]:
+    return names_of(records, range(len(records.digests)))
+
+
+def _label(records: Records, at: int) -> str:
+    return " ".join(map(str, records.keys[at]))
