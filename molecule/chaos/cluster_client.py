@@ -21,6 +21,9 @@ _REQUEST_TIMEOUT_S: Final = 5.0
 _SUBMIT_TIMEOUT_S: Final = 2.0
 """Submission timeout. When it expires, the client does not know the outcome."""
 
+_OPEN_SUBMISSIONS_MAX: Final = 64
+"""Fewer than the HTTP client's 100 connections, so that no request waits for one."""
+
 _NOTHING_SENT: Final = (httpx2.ConnectError, httpx2.ConnectTimeout, httpx2.PoolTimeout)
 
 
@@ -31,6 +34,8 @@ class Submission:
     process: str
     environment: str
     value: Any = None
+    pays: bool = False
+    """Whether each submission's input is an invoice for the built-in process, and not `value`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,18 +143,20 @@ async def submit(
     client: str,
     url: str,
     key: str,
+    invoice: str = "",
 ) -> Answered:
     """Send one submission to `url`, and record the request and its outcome."""
+    value = {"invoice": invoice, "submission": key} if invoice else work.value
 
     async def send() -> httpx2.Response:
         return await cluster.http.post(
             f"{url}/api/v1/executions",
-            json={"process": work.process, "environment": work.environment, "input": work.value},
+            json={"process": work.process, "environment": work.environment, "input": value},
             headers={"idempotency-key": key},
             timeout=_SUBMIT_TIMEOUT_S,
         )
 
-    ask = Submit(process=work.process, idempotency_key=key)
+    ask = Submit(process=work.process, idempotency_key=key, about=invoice)
     return await recorder.record_operation(client, ask, lambda: send_for_outcome(send), url=url)
 
 
@@ -184,41 +191,60 @@ def parse_state(body: dict[str, Any]) -> ExecutionState | None:
 
 @dataclass(slots=True)
 class WorkloadClients:
-    """Concurrent clients that submit work until stopped, retrying with the same key."""
+    """Submits work to each address in turn until stopped, retrying with the same key.
+
+    No submission waits for an earlier one. Otherwise one frozen node would soon hold up all
+    clients, which would look like an outage of the whole cluster.
+    """
 
     cluster: ClusterClient
     recorder: HistoryRecorder
     work: Submission
     stopping: asyncio.Event
-    count: int = 3
-    pause_s: float = 0.2
+    every_s: float = 0.1
+    retry_pause_s: float = 0.2
     tries_max: int = 8
     _run_id: str = field(default_factory=lambda: secrets.token_hex(6))
+    _open: int = 0
 
     async def run(self) -> None:
-        """Run all clients until `stopping` is set."""
-        async with asyncio.TaskGroup() as group:
-            for number in range(1, self.count + 1):
-                group.create_task(self._client(number))
-
-    async def _client(self, number: int) -> None:
+        """Submit until `stopping` is set."""
         sequence = 0
-        while not self.stopping.is_set():
-            sequence += 1
-            key = f"chaos-{self._run_id}-{number}-{sequence}"
-            for attempt in range(self.tries_max):
-                # Rotate through the addresses, so that one failed node does not block a client.
-                url = self.cluster.urls[(number + sequence + attempt) % len(self.cluster.urls)]
-                answered = await submit(
-                    self.cluster, self.recorder, self.work, client=f"c{number}", url=url, key=key
-                )
-                await self._pause()
-                if answered.outcome is Outcome.OK or self.stopping.is_set():
-                    break
+        async with asyncio.TaskGroup() as group:
+            while not self.stopping.is_set():
+                if self._open < _OPEN_SUBMISSIONS_MAX:
+                    self._open += 1
+                    group.create_task(self._submit(sequence))
+                    sequence += 1
+                await self._pause(self.every_s)
 
-    async def _pause(self) -> None:
+    async def _submit(self, sequence: int) -> None:
+        urls = self.cluster.urls
+        for attempt in range(self.tries_max):
+            answered = await submit(
+                self.cluster,
+                self.recorder,
+                self.work,
+                client=f"c{sequence}",
+                url=urls[(sequence + attempt) % len(urls)],
+                key=f"chaos-{self._run_id}-{sequence}",
+                invoice=self._invoice(sequence) if self.work.pays else "",
+            )
+            if answered.outcome is Outcome.OK:
+                break
+            await self._pause(self.retry_pause_s)
+            if self.stopping.is_set():
+                break
+        self._open -= 1
+
+    def _invoice(self, sequence: int) -> str:
+        """Name a new invoice, or one that is being paid now, or one from about 5 s ago."""
+        repeats = {1: sequence - 1, 3: max(0, sequence - 49)}
+        return f"invoice-{self._run_id}-{repeats.get(sequence % 4, sequence)}"
+
+    async def _pause(self, seconds: float) -> None:
         try:
-            async with asyncio.timeout(self.pause_s):
+            async with asyncio.timeout(seconds):
                 await self.stopping.wait()
         except TimeoutError:
             return

@@ -55,7 +55,7 @@ async def read_all(
     answering = tuple(probe.node for probe in history.each(Probed) if probe.answered)
     deadline_s = time.monotonic() + ended_within_s
     for url in answering:
-        await _record_endings(cluster, recorder, url, executions, deadline_s=deadline_s)
+        await record_endings(cluster, recorder, url, executions, deadline_s=deadline_s)
     if answering:
         await _record_keys(ClusterClient(answering, cluster.http), recorder, keys)
     for url in answering:
@@ -91,7 +91,7 @@ async def _rows_if_all_up(cluster: ClusterClient, nodes: tuple[str, ...]) -> dic
     return rows if all(rows.get(node, {}).get("up") is True for node in nodes) else None
 
 
-async def _record_endings(
+async def record_endings(
     cluster: ClusterClient,
     recorder: HistoryRecorder,
     url: str,

@@ -57,6 +57,9 @@ async def test_a_node_is_killed_and_one_frozen_and_every_promise_is_kept(
     assert seen["kill"]["processes_left"] == 0
     assert seen["freeze"]["until_the_end"] > 0
     assert result["acknowledged"] == result["ended"]["COMPLETED"]
+    assert {one["result"] for one in result["guarantees"]} == {"held"}
+    payments, fees = result["effects"]
+    assert fees["received"] >= fees["expected"] == result["acknowledged"] > payments["expected"]
     assert not Path(f"{context}.chaos-unhealed").exists()
 
 
@@ -76,3 +79,21 @@ async def test_a_hook_that_does_nothing_makes_the_run_prove_nothing(
     assert code == 3, result
     assert re.search("not confirmed: timed out .* the cluster to detect the fault", result), result
     assert "proves nothing" in result, result
+
+
+async def test_a_restore_drill_pays_each_invoice_once_and_ignores_the_users_settings(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    live = tmp_path / "live"
+    live.mkdir()
+    for variable in ("MOLECULE_DATA", "MOLECULE_BACKUP__TO", "MOLECULE_CONTEXT"):
+        monkeypatch.setenv(variable, str(live))
+
+    code, printed = await molecule("drill", "--out", "drill", folder=tmp_path)
+    assert code == 0, printed
+    await molecule("report", "drill", folder=tmp_path)
+
+    payments, fees = report(tmp_path / "drill")["effects"]
+    assert (payments["received"], fees["received"]) == (25, 35)
+    assert payments["verified"] >= 15, "the payments after the backup were looked up"
+    assert list(live.iterdir()) == []

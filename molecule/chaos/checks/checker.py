@@ -6,7 +6,7 @@ evidence is inconclusive (`proves nothing`) and is never reported as `kept`.
 
 from collections.abc import Callable, Iterable
 
-from molecule.chaos.checks import acknowledged_work, evidence_gaps, recovery
+from molecule.chaos.checks import acknowledged_work, evidence_gaps, payments, recovery
 from molecule.chaos.checks.result import CheckResult, CoverageGap, Violation
 from molecule.chaos.history.external_records import Trouble
 from molecule.chaos.history.queries import History
@@ -24,7 +24,9 @@ def check_history(
 
     The harness adds the checks that need its privileged records, and its own coverage rules.
     """
-    checks = (acknowledged_work.violations, recovery.violations, *extra_checks)
+    checks: list[Check] = [payments.violations, *extra_checks]
+    if not history.header.is_drill:
+        checks[:0] = (acknowledged_work.violations, recovery.violations)
     return CheckResult(
         tuple(violation for check in checks for violation in check(history)),
         tuple(find_gaps(history)),

@@ -3,10 +3,11 @@
 from collections.abc import Iterator
 from typing import Final
 
+from molecule.chaos.checks import payments
 from molecule.chaos.checks.acknowledged_work import states_that_may_remain
 from molecule.chaos.checks.result import CoverageGap
 from molecule.chaos.history.queries import History
-from molecule.chaos.history.records import Books, Ending, KeyRead, NodeSeen, NotFound, Probed
+from molecule.chaos.history.records import Books, Ending, KeyRead, NodeSeen, NotFound, Phase, Probed
 from molecule.model.runtime.execution_states import ExecutionState
 
 ACCEPTED_MIN: Final = 10
@@ -18,7 +19,7 @@ def find_gaps(history: History) -> list[CoverageGap]:
     if history.header.is_from_harness:
         rule = "the project's harness recorded this run, and most of its checks were not applied"
         return [CoverageGap(rule, "use `./dev chaos report`")]
-    return [CoverageGap(text) for text in _coverage_gaps(history)]
+    return [*map(CoverageGap, _coverage_gaps(history)), *payments.coverage_gaps(history)]
 
 
 def kinds_never_injected(history: History) -> list[str]:
@@ -51,7 +52,25 @@ def _coverage_gaps(history: History) -> Iterator[str]:
             "required"
         )
     if history.is_complete:
-        yield from _missing_final_reads(history)
+        find_missing = _unfinished_resends if history.header.is_drill else _missing_final_reads
+        yield from find_missing(history)
+
+
+def _unfinished_resends(history: History) -> Iterator[str]:
+    """Describe the work after a restore that did not complete, and so could still pay twice."""
+    restored = history.phase(Phase.CALM)
+    if restored is None:
+        yield "nothing was resent after the restore"
+        return
+    states = {one.execution: one.state for one in history.each(Ending) if one.line > restored.line}
+    resent = {
+        operation.answered.execution
+        for _, operation in history.submissions
+        if operation.is_ok and operation.invoked.line > restored.line
+    }
+    for execution in sorted(resent | states.keys()):
+        if (state := states.get(execution)) is not ExecutionState.COMPLETED:
+            yield f"{execution} did not complete after the restore: it is {state or 'unknown'}"
 
 
 def _missing_final_reads(history: History) -> Iterator[str]:

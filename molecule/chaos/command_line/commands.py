@@ -1,29 +1,33 @@
 """The `molecule chaos` commands: inject faults into a cluster and report what held."""
 
+import contextlib
 import json
 import secrets
+import time
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Annotated, Any, Final
 
 from cyclopts import App, Parameter
 
-from molecule.chaos import fault_selection
+from molecule.chaos import fault_selection, load_process
 from molecule.chaos.checks.checker import check_history
 from molecule.chaos.cluster_client import Submission
-from molecule.chaos.command_line import preflight, runner
+from molecule.chaos.command_line import preflight, runner, target_setup
 from molecule.chaos.command_line.runner import ChaosTarget
 from molecule.chaos.fault_selection import Membership
 from molecule.chaos.faults import DESCRIPTIONS
 from molecule.chaos.history.files import FILE, read_history
 from molecule.chaos.history.validation import BrokenHistory
 from molecule.chaos.report.html_report import render_page
-from molecule.chaos.report.report_data import build_report_data
+from molecule.chaos.report.report_data import EFFECT_COLUMNS, build_report_data
 from molecule.chaos.run import RunOptions
 from molecule.cli.client import output
 from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions
+from molecule.cli.local.cluster_folder import HOST
 from molecule.client import routes
 
 app = App(
@@ -106,14 +110,24 @@ def run(
         str,
         Parameter(
             help=(
-                "Process to submit as load. Default: a built-in process, which is deployed for "
-                "the run."
+                "Process to submit as load. Its effects are not checked. Default: a built-in "
+                "process that pays a recording target."
             )
         ),
     ] = "",
     environment: Annotated[str, Parameter(help="Environment in which --process is deployed.")] = "",
     input_: Annotated[
         str, Parameter(name="--input", help="JSON input for each submission of --process.")
+    ] = "",
+    target: Annotated[
+        str,
+        Parameter(
+            help=(
+                "HOST or HOST:PORT of this machine, on which the recording target listens and "
+                "the nodes reach it. Default: loopback if the nodes run here, and otherwise no "
+                "effects are checked."
+            )
+        ),
     ] = "",
     lose_majority: LoseMajority = False,
     production: Annotated[
@@ -129,12 +143,19 @@ def run(
 ) -> int:
     """Submit work while injecting and healing faults, then check the cluster's guarantees.
 
-    Exits with 0 if every guarantee held and every fault was confirmed. Exits with 1 if a guarantee
-    was violated or the run could not start. Exits with 3 if the run is inconclusive, because too
-    little happened or a fault could not be confirmed.
+    Exits with 0 if every checked guarantee held and every fault was confirmed. Exits with 1 if a
+    guarantee was violated or the run could not start. Exits with 3 if the run is inconclusive,
+    because too little happened or a fault could not be confirmed.
     """
     preflight.check_minutes(minutes)
     work = _workload(process, environment, input_)
+    if target and process:
+        raise preflight.usage_failure(
+            "--target cannot be used with --process",
+            why="only the built-in process pays the recording target",
+            hint="omit one of the two",
+        )
+    requested_target = target_setup.parse_target(target) if target else None
     cluster_context = shared.find_context()
     local = preflight.local_cluster(cluster_context)
     preflight.read_hooks(cluster_context)
@@ -157,24 +178,40 @@ def run(
         chosen_seed = seed if seed is not None else secrets.randbits(32)
         if process:
             preflight.check_deployed(work, _process(client, process))
-        folder = preflight.create_output_folder(out, chosen_seed)
-        if not process:
-            runner.deploy_load_process(client)
+        folder = preflight.create_output_folder(out, f"chaos-{chosen_seed}")
+        bank = None if process else target_setup.deploy_load(client, status, requested_target)
     if down := sorted(_down_nodes(status)):
         output.print_status(f"skipping nodes that are already down: {', '.join(down)}")
-    order = RunOptions(chosen_seed, minutes, kinds, work)
+    order = RunOptions(chosen_seed, minutes, kinds, replace(work, pays=bank is not None))
     output.print_status(
         f"seed {chosen_seed}; faults {', '.join(kinds)}; writing the history to {folder}"
     )
     stage = ChaosTarget(
-        cluster_context, local, capabilities, members, str(status.get("cluster", ""))
+        cluster_context, local, capabilities, members, str(status.get("cluster", "")), bank
     )
-    stopped = runner.execute_run(stage, order, folder)
-    code = _show(_load_results(folder), shared)
-    if stopped is not None:
-        return 128 + stopped
-    output.print_status(f"next: molecule chaos report {folder}")
-    return code
+    with contextlib.closing(bank) if bank else contextlib.nullcontext():
+        stopped = runner.execute_run(stage, order, folder)
+    return _conclude(folder, stopped, shared.output)
+
+
+@app.command
+def drill(
+    *,
+    out: Annotated[
+        Path | None, Parameter(help="Folder for the drill's history. Default: drill-TIME.")
+    ] = None,
+    form: output.OutputOption = "table",
+) -> int:
+    """Rehearse a restore on a temporary cluster, and count the lost and doubled payments.
+
+    The drill pays a recording target, takes a backup, pays more, restores the backup, releases the
+    held work and resends invoices. It uses none of your clusters, settings, backups or targets. The
+    exit codes are the same as for `molecule chaos run`.
+    """
+    folder = preflight.create_output_folder(out, time.strftime("drill-%Y%m%d-%H%M%S"))
+    with contextlib.closing(target_setup.open_target(HOST, 0)) as bank:
+        stopped = runner.execute_drill(bank, folder)
+    return _conclude(folder, stopped, form)
 
 
 @app.command
@@ -197,7 +234,7 @@ def report(
             f"cannot write the report to {folder}", why=error.strerror or str(error)
         ) from None
     output.print_status(f"wrote {folder / 'report.json'} and {folder / 'report.html'}")
-    return _show(results, shared)
+    return _show(results, shared.output)
 
 
 @app.command
@@ -231,7 +268,9 @@ def _workload(process: str, environment: str, input_json: str) -> Submission:
                 "--environment and --input require --process",
                 hint="add --process, or omit these options",
             )
-        return Submission(runner.PROCESS, runner.ENVIRONMENT, {"from": "molecule chaos"})
+        return Submission(
+            load_process.PROCESS, load_process.ENVIRONMENT, {"from": "molecule chaos"}
+        )
     if not environment:
         raise preflight.usage_failure(
             f"--process {process} needs an environment", hint="add --environment"
@@ -263,14 +302,22 @@ def _load_results(folder: Path) -> dict[str, Any]:
     return build_report_data(history, check_history(history))
 
 
-def _show(results: dict[str, Any], shared: CommonOptions) -> int:
+def _conclude(folder: Path, stopped: int | None, form: output.OutputFormat) -> int:
+    code = _show(_load_results(folder), form)
+    if stopped is not None:
+        return 128 + stopped
+    output.print_status(f"next: molecule chaos report {folder}")
+    return code
+
+
+def _show(results: dict[str, Any], form: output.OutputFormat) -> int:
     """Print the result of a run and return the matching exit code."""
     code = _EXIT_CODES[results["verdict"]]
-    if shared.output != "table":
-        output.show(results, form=shared.output)
+    if form != "table":
+        output.show(results, form=form)
         return code
     faults = results["faults"]
-    outages = [fault["outage_ms"] for fault in faults]
+    outages = [fault["outage_ms"] for fault in faults if fault["outage_ms"] is not None]
     summary = {
         "verdict": results["verdict"],
         "seed": results["seed"],
@@ -280,7 +327,16 @@ def _show(results: dict[str, Any], shared: CommonOptions) -> int:
         "answers": results["answers"],
         "ended": results["ended"],
     }
+    if results["is_drill"]:
+        del summary["seed"], summary["longest_outage"]
     output.print_fields(summary)
+    for rows, columns in (
+        (results["guarantees"], ("guarantee", "result", "statement")),
+        (results["effects"], EFFECT_COLUMNS),
+    ):
+        if rows:
+            print()  # noqa: T201
+            output.print_table(rows, columns)
     for text in results["violations"]:
         output.print_status(f"violation: {text}")
     for text in results["lacks"]:

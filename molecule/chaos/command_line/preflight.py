@@ -169,9 +169,9 @@ def select_faults(
     return kinds
 
 
-def create_output_folder(out: Path | None, seed: int) -> Path:
+def create_output_folder(out: Path | None, default: str) -> Path:
     """Create the output folder for a run, rejecting one that already contains a history."""
-    folder = out if out is not None else Path(f"chaos-{seed}")
+    folder = out if out is not None else Path(default)
     if (folder / FILE).exists():
         raise usage_failure(
             f"{folder} contains the history of an earlier run",

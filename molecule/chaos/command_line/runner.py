@@ -1,42 +1,35 @@
-"""Execute one `molecule chaos` run, and heal the faults that an earlier run left behind.
+"""Execute one `molecule chaos` run or drill, and heal the faults that an earlier run left behind.
 
 Invariant: however a run ends, its faults are healed before the command returns.
 """
 
 import asyncio
 import contextlib
+import secrets
+import shutil
 import signal
+import tempfile
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
 
 from molecule import __version__
-from molecule.chaos import cluster_client, unhealed_faults
+from molecule.chaos import cluster_client, load_process, restore_drill, unhealed_faults
 from molecule.chaos.cluster_client import ClusterClient
 from molecule.chaos.fault_selection import InjectionMethods, Membership
 from molecule.chaos.faults import NotHealed
+from molecule.chaos.history.external_records import Trouble
 from molecule.chaos.history.files import FILE
 from molecule.chaos.history.header import Header
 from molecule.chaos.history.recorder import HistoryRecorder
+from molecule.chaos.recording_target import RecordingTarget
+from molecule.chaos.restore_drill import DrillStopped, RestoreDrill
 from molecule.chaos.run import Run, RunOptions
 from molecule.chaos.unhealed_faults import Busy, FaultFile, UnhealedFault
 from molecule.cli.client import output
-from molecule.cli.client.api_client import ClusterClient as Cluster
 from molecule.cli.client.failures import Failure
 from molecule.cli.local.interrupts import InterruptHandler
 from molecule.cli.local.local_cluster import LocalCluster
-from molecule.client import routes
 from molecule.client.context_file import Context
-
-ENVIRONMENT: Final = "molecule-chaos"
-PROCESS: Final = "molecule-chaos"
-_FILES: Final = {
-    f"processes/{PROCESS}.yaml": (
-        f"molecule: 1\nprocess: {PROCESS}\ntrigger: {{type: manual}}\n"
-        "steps:\n  - {id: answer, type: map, to: {asked: $}}\n"
-    ),
-    f"environments/{ENVIRONMENT}.yaml": f"environment: {ENVIRONMENT}\n",
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,17 +41,7 @@ class ChaosTarget:
     means: InjectionMethods
     members: Membership
     cluster: str
-
-
-def deploy_load_process(cluster: Cluster) -> None:
-    """Deploy the built-in load process to its own environment."""
-    cluster.request(
-        routes.APPLY.request(
-            f"deploy the process {PROCESS}",
-            query={"environment": ENVIRONMENT},
-            body={"files": _FILES},
-        )
-    )
+    recording_target: RecordingTarget | None = None
 
 
 def execute_run(target: ChaosTarget, order: RunOptions, folder: Path) -> int | None:
@@ -67,7 +50,11 @@ def execute_run(target: ChaosTarget, order: RunOptions, folder: Path) -> int | N
 
     async def run_until_done(recording: HistoryRecorder, sheet: FaultFile) -> None:
         with interrupts.cancelling():
-            async with cluster_client.create_http_client(target.context) as http:
+            bank = target.recording_target
+            async with (
+                bank.serving(recording) if bank else contextlib.nullcontext(),
+                cluster_client.create_http_client(target.context) as http,
+            ):
                 site = ClusterClient(target.context.urls, http)
                 chaos_run = Run(
                     order,
@@ -111,6 +98,55 @@ def execute_run(target: ChaosTarget, order: RunOptions, folder: Path) -> int | N
     return None
 
 
+def execute_drill(bank: RecordingTarget, folder: Path) -> int | None:
+    """Execute a restore drill, and return the number of the signal that interrupted it, if any."""
+    interrupts = InterruptHandler(lambda: _report("stopping; removing the temporary cluster first"))
+    name = f"drill-{secrets.token_hex(4)}"
+
+    async def run_until_done(drill: RestoreDrill, recording: HistoryRecorder) -> None:
+        with interrupts.cancelling():
+            async with bank.serving(recording):
+                try:
+                    await drill.execute()
+                except DrillStopped as error:
+                    recording.add(Trouble, what=str(error))
+
+    try:
+        with (
+            tempfile.TemporaryDirectory(prefix="molecule-drill-") as scratch,
+            (folder / FILE).open("x", encoding="utf-8") as file,
+        ):
+            _report(f"the temporary cluster is in {scratch}; writing the history to {folder}")
+            recording = HistoryRecorder(file)
+            recording.add(
+                Header,
+                writer="command",
+                is_drill=True,
+                seed=0,
+                software=__version__,
+                cluster=name,
+                nodes=(restore_drill.NODE,),
+                process=load_process.PROCESS,
+                environment=load_process.ENVIRONMENT,
+                target=bank.address,
+                kinds=(restore_drill.FAULT,),
+            )
+            drill = RestoreDrill(
+                Path(scratch), name=name, target_url=bank.url, recorder=recording, report=_report
+            )
+            stopped = None
+            try:
+                asyncio.run(run_until_done(drill, recording))
+            except (asyncio.CancelledError, KeyboardInterrupt):
+                stopped = int(interrupts.first or signal.SIGINT)
+            recording.close(interrupted=stopped is not None)
+            if drill.log.exists():
+                shutil.copyfile(drill.log, folder / "node-log.jsonl")
+            return stopped
+    except OSError as error:
+        raise Failure("the drill cannot use its files", why=str(error)) from None
+
+
 def _report(text: str) -> None:
     """Print a status message, ignoring errors so that a closed terminal cannot abort healing."""
     with contextlib.suppress(OSError):
@@ -136,6 +172,7 @@ def _record_header(recording: HistoryRecorder, order: RunOptions, target: ChaosT
         process=order.work.process,
         environment=order.work.environment,
         minutes=order.minutes,
+        target=target.recording_target.address if target.recording_target else "",
         kinds=kinds,
         kinds_demanded=kinds,
     )

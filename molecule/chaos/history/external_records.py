@@ -74,4 +74,13 @@ class Lost(Record):
     reason: str
 
 
-ExternalRecord = Due | Trouble | Held | Deployed | Lost
+class EffectQueried(Record):
+    """A `verify` step asked the recording target whether an effect has happened."""
+
+    kind: Literal["effect_queried"] = "effect_queried"
+    step: str
+    about: str
+    found: bool
+
+
+ExternalRecord = Due | Trouble | Held | Deployed | Lost | EffectQueried

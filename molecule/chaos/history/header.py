@@ -137,6 +137,10 @@ class Header(Record):
     process: str = ""
     environment: str = ""
     minutes: float = 0.0
+    target: str = ""
+    """The address of the recording target that `molecule chaos` had paid, if there was one."""
+    is_drill: bool = False
+    """Whether the run is a restore drill, which loses acknowledged work on purpose."""
     commit: str = ""
     workload: str = ""
     processes: dict[str, DeclaredProcess] = Field(default_factory=dict)

@@ -7,11 +7,13 @@ Invariant: every string that comes from a history is escaped.
 
 import html
 import json
+import re
 import time
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
 from molecule.chaos.report.charts import format_ms, render_histograms, render_timeline
+from molecule.chaos.report.report_data import EFFECT_COLUMNS
 
 _STYLE: Final = """
 :root { color-scheme: light dark; --ink: #1b1f24; --soft: #5c6670; --line: #d5dae0;
@@ -47,11 +49,27 @@ _TIMELINE: Final = (
     "mark faults.</p>"
 )
 _OUTAGE: Final = (
-    "<p>Outage: the longest interval around the fault in which no address accepted a "
-    "submission.</p>"
+    "<p>Outage: the longest interval around the fault in which none of the run's submissions "
+    "was acknowledged.</p>"
+)
+_GUARANTEE_CLASSES: Final = {"held": "kept", "violated": "broken", "inconclusive": "nothing"}
+_SCOPE: Final = (
+    "<p>This run checks nothing else, such as the order of writes or the effects of your own "
+    "processes.</p>"
+)
+_EFFECTS: Final = (
+    "<p>Expected: ordered by an acknowledged submission. A submission whose response was lost may "
+    "also pay. Unrequested: paid although every submission was rejected. Unsettled: not paid, and "
+    "its execution failed or has not finished. Verified: looked up by a <code>verify</code> "
+    "step.</p>"
+)
+_DRILL: Final = (
+    "<p>A drill pays invoices on a temporary cluster, backs it up and pays more. It then deletes "
+    "the data, restores the backup, releases the work with <code>--assume verify</code> and "
+    "resends invoices. It does not test your own backups.</p>"
 )
 _RESULT_SUMMARIES: Final = {
-    "kept": "All guarantees held, and the run had sufficient coverage.",
+    "kept": "Every guarantee that this run checked held, and its coverage was sufficient.",
     "broken": "A guarantee was violated.",
     "proves nothing": "No violation was found, but the run is inconclusive.",
 }
@@ -65,16 +83,21 @@ def render_page(
     `notes` are plain text for the top of the page. `sections` are HTML, placed before the faults.
     """
     verdict = report["verdict"]
+    title = "Restore drill" if report["is_drill"] else "Chaos run"
+    number = "" if report["is_drill"] else f" {report['seed']}"
     return "\n".join(
         (
             "<!doctype html>",
             '<html lang="en"><head><meta charset="utf-8">',
             '<meta name="viewport" content="width=device-width, initial-scale=1">',
-            f"<title>Chaos run {report['seed']}: {verdict}</title>",
+            f"<title>{title}{number}: {verdict}</title>",
             f"<style>{_STYLE}</style></head><body>",
-            f'<h1>Chaos run: <span class="{_CLASSES[verdict]}">{verdict}</span></h1>',
+            f'<h1>{title}: <span class="{_CLASSES[verdict]}">{verdict}</span></h1>',
             *(f'<p class="about">{html.escape(text)}</p>' for text in (_about(report), *notes)),
             f"<p>{_RESULT_SUMMARIES[verdict]}</p>",
+            _DRILL if report["is_drill"] else "",
+            _guarantees(report["guarantees"]),
+            _effects(report),
             _list("Violations", report["violations"]),
             _list("Coverage gaps", report["lacks"]),
             "<h2>Timeline</h2>",
@@ -83,10 +106,7 @@ def render_page(
             render_timeline(report),
             "<h2>Summary</h2>",
             _summary_table(report),
-            "<h2>Recovery</h2>",
-            _OUTAGE,
-            _RECOVERY,
-            render_histograms(report["recovery"], "outage_ms", bins_from_ms=report["bins_from_ms"]),
+            "" if report["is_drill"] else _recovery(report),
             *sections,
             "<h2>Faults</h2>",
             _fault_table(report["faults"]),
@@ -100,14 +120,48 @@ def _about(report: dict[str, Any]) -> str:
     """Describe the run in one line, omitting what its history does not record."""
     parts = (
         report["cluster"] and f"cluster {report['cluster']}",
-        f"{len(report['nodes'])} nodes, {len(report['voters'])} voters",
-        f"seed {report['seed']}",
+        "one node"
+        if len(report["nodes"]) == 1
+        else f"{len(report['nodes'])} nodes, {len(report['voters'])} voters",
+        "" if report["is_drill"] else f"seed {report['seed']}",
         report["software"] and f"Molecule {report['software']}",
         time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(report["began_wall_ms"] / 1000)),
         f"{report['lasted_ms'] / 1000:.0f} s",
         report["process"] and f"process {report['process']} in {report['environment']}",
     )
     return " · ".join(part for part in parts if part)
+
+
+def _guarantees(guarantees: list[dict[str, str]]) -> str:
+    if not guarantees:
+        return ""
+    rows = (
+        (
+            html.escape(one["guarantee"]),
+            f'<b class="{_GUARANTEE_CLASSES.get(one["result"], "")}">{one["result"]}</b>',
+            re.sub("`(.+?)`", r"<code>\1</code>", html.escape(one["statement"])),
+        )
+        for one in guarantees
+    )
+    heads = [(name, False) for name in ("guarantee", "result", "statement")]
+    return f"<h2>Guarantees</h2>{render_table(heads, rows)}{_SCOPE}"
+
+
+def _effects(report: dict[str, Any]) -> str:
+    effects = report["effects"]
+    if not effects:
+        return ""
+    heads = [(name, isinstance(effects[0][name], int)) for name in EFFECT_COLUMNS]
+    rows = ([html.escape(str(one[name])) for name in EFFECT_COLUMNS] for one in effects)
+    return (
+        f"<h2>Effects</h2><p>Counted by the recording target at {html.escape(report['target'])}."
+        f"</p>{render_table(heads, rows)}{_EFFECTS}"
+    )
+
+
+def _recovery(report: dict[str, Any]) -> str:
+    charts = render_histograms(report["recovery"], "outage_ms", bins_from_ms=report["bins_from_ms"])
+    return f"<h2>Recovery</h2>{_OUTAGE}{_RECOVERY}{charts}"
 
 
 def _list(heading: str, texts: list[str]) -> str:
@@ -154,7 +208,7 @@ def _fault_row(fault: dict[str, Any]) -> tuple[str, ...]:
         fault["means"] or "harness",
         f"{fault['began_ms'] / 1000:.1f} s",
         lasted,
-        format_ms(fault["outage_ms"]),
+        "" if fault["outage_ms"] is None else format_ms(fault["outage_ms"]),
         evidence,
     )
     return tuple(html.escape(text) for text in cells)

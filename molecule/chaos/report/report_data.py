@@ -9,12 +9,18 @@ from collections.abc import Iterable
 from statistics import median
 from typing import Any, Final
 
+from molecule.chaos.checks.guarantees import list_guarantees
 from molecule.chaos.checks.outages import isolated_faults, outages_ms
+from molecule.chaos.checks.payments import GUARANTEES, count_payments
 from molecule.chaos.checks.result import CheckResult
 from molecule.chaos.history.queries import History, InjectedFault
 from molecule.chaos.history.records import Ending, Outcome, Phase
 
 _SECOND_US: Final = 1_000_000
+EFFECT_COLUMNS: Final = (
+    *("step", "guarantee", "expected", "received"),
+    *("lost", "doubled", "unrequested", "unsettled", "verified"),
+)
 BINS_FROM_MS: Final = (0, 100, 200, 300, 500, 1_000, 2_000, 4_000, 8_000, 16_000)
 """Lower bounds of the histogram bins; the last bin is open-ended. All reports use the same bins so
 that runs can be compared.
@@ -24,14 +30,21 @@ that runs can be compared.
 def build_report_data(history: History, result: CheckResult) -> dict[str, Any]:
     """Return all report data as JSON-serializable values."""
     header = history.header
-    outages, isolated = outages_ms(history), isolated_faults(history)
+    # A drill submits nothing while it restores, so it cannot measure an outage.
+    outages, isolated = (
+        ({}, set()) if header.is_drill else (outages_ms(history), isolated_faults(history))
+    )
     outcomes = Counter(one.answered.outcome.value for one in history.operations)
     states = {one.execution: one.state for one in history.each(Ending)}
-    faults = [_describe_fault(fault, outages[fault.began.fault]) for fault in history.faults]
+    faults = [_describe_fault(fault, outages.get(fault.began.fault)) for fault in history.faults]
     return {
         "verdict": result.verdict.value,
         "violations": [str(violation) for violation in result.violations],
         "lacks": [*result.trouble, *map(str, result.coverage_gaps)],
+        "guarantees": [one._asdict() for one in list_guarantees(history, result)],
+        "effects": _effects(history),
+        "target": header.target,
+        "is_drill": header.is_drill,
         "seed": header.seed,
         "software": header.software,
         "cluster": header.cluster,
@@ -51,6 +64,24 @@ def build_report_data(history: History, result: CheckResult) -> dict[str, Any]:
         "recovery": _recovery_by_kind([fault for fault in faults if fault["fault"] in isolated]),
         **_time_series(history),
     }
+
+
+def _effects(history: History) -> list[dict[str, Any]]:
+    """Return the counts at the recording target for each step, or nothing without a target."""
+    return [
+        {
+            "step": count.step,
+            "guarantee": GUARANTEES[count.step],
+            "expected": count.expected,
+            "received": count.received,
+            "lost": len(count.lost),
+            "doubled": len(count.doubled),
+            "unrequested": len(count.unrequested),
+            "unsettled": len(count.unsettled),
+            "verified": count.verified,
+        }
+        for count in count_payments(history)
+    ]
 
 
 def distribution(values_ms: Iterable[int | None]) -> dict[str, Any] | None:
@@ -79,7 +110,7 @@ def _recovery_by_kind(faults: list[dict[str, Any]]) -> list[dict[str, Any]]:
     ]
 
 
-def _describe_fault(fault: InjectedFault, outage_ms: int) -> dict[str, Any]:
+def _describe_fault(fault: InjectedFault, outage_ms: int | None) -> dict[str, Any]:
     ended = fault.ended
     return {
         "fault": fault.began.fault,

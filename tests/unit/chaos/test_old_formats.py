@@ -46,7 +46,8 @@ def test_the_report_is_the_same_except_for_its_wording(name: str) -> None:
 
     for messages in ("violations", "lacks"):
         assert len(new.pop(messages)) == len(old.pop(messages))
-    assert new == old
+    assert {name: new[name] for name in old} == old
+    assert new["effects"] == []
 
 
 def test_the_same_violations_are_found() -> None:

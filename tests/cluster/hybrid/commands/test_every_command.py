@@ -41,7 +41,7 @@ WITHOUT_API = {
 NEED_OWN_PROCESSES = {
     *("up", "console", "demo", "cluster join", "server create", "server join", "server restore"),
     *("pod drain", "standby rejoin", "standby import", "chaos run", "chaos report"),
-    "server install-requested",
+    *("server install-requested", "chaos drill"),
 }
 """These start, stop or break nodes, or serve until interrupted. Other tests cover them."""
 

@@ -2,13 +2,15 @@
 
 import json
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from molecule.chaos import unhealed_faults
-from molecule.chaos.command_line import preflight
+from molecule.chaos.command_line import preflight, target_setup
 from molecule.chaos.history.files import FILE, to_line
+from molecule.cli.client.failures import Failure
 from molecule.cli.local import cluster_folder
 from molecule.cli.local.cluster_folder import Layout
 from molecule.cli.local.local_cluster import LocalCluster
@@ -93,6 +95,11 @@ def test_a_run_without_a_length_is_refused(shell: Shell, minutes: str) -> None:
             "--input is not valid JSON",
         ),
         (["--minutes", "many"], "many"),
+        (["--target", "127.0.0.1:port"], "is not HOST or HOST:PORT"),
+        (["--target", "http://127.0.0.1"], "is not HOST or HOST:PORT"),
+        (["--target", "127.0.0.1:99999"], "is not HOST or HOST:PORT"),
+        (["--target", "0.0.0.0:80"], "the nodes cannot connect to"),
+        (["--target", "127.0.0.1", "--process", "p", "--environment", "e"], "with --process"),
     ],
 )
 def test_wrong_usage_is_refused_before_anything_is_broken(
@@ -119,6 +126,26 @@ def test_a_process_is_refused_where_it_is_not_deployed(
     assert "orders is not deployed to stagin" in result.stderr
     assert "it is deployed to staging" in result.stderr
     assert not list(shell.folder.glob("chaos-*"))
+
+
+def test_nodes_on_other_hosts_are_not_sent_to_a_loopback_address(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    requests: list[Any] = []
+    # A port forward makes a remote cluster's API look local.
+    client: Any = SimpleNamespace(
+        context=SimpleNamespace(urls=("https://127.0.0.1:7443",)), request=requests.append
+    )
+    remote = {"nodes": [{"id": "n1", "voter": True, "rpc_address": "n1.example:7444"}]}
+
+    with pytest.raises(Failure, match="loopback address, but the nodes run on other hosts"):
+        target_setup.deploy_load(client, remote, ("127.0.0.1", 0))
+    assert requests == []
+    assert target_setup.deploy_load(client, remote, None) is None
+
+    assert "this run checks no effects" in capsys.readouterr().err
+    assert len(requests) == 1
+    assert "type: map" in str(requests[0])
 
 
 def test_nothing_that_can_be_made_is_a_failure(shell: Shell) -> None:
