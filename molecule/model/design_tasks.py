@@ -33,9 +33,10 @@ class Task(StrEnum):
     CHECK_TOOL_INPUT = "check_tool_input"
     REPLAY = "replay"
     REPLAY_TEST_CASE = "replay_test_case"
+    PREVIEW_WRITES = "preview_writes"
 
 
-REPLAY_TASKS: Final = frozenset({Task.REPLAY, Task.REPLAY_TEST_CASE})
+REPLAY_TASKS: Final = frozenset({Task.REPLAY, Task.REPLAY_TEST_CASE, Task.PREVIEW_WRITES})
 """The tasks that run in a worker for loads, so that they delay no caller."""
 LIVE_TASKS: Final = frozenset(
     {

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from molecule.model.runtime.versions.repair_profile import PredictedWrite, RepairProfile
 from molecule.repair.other_runs import OtherRuns
 from molecule.repair.past_effects import PastEffects
+from molecule.repair.row_comparison import Difference
 
 
 class Way(StrEnum):
@@ -26,8 +27,17 @@ class Risk(Enum):
 
     REPEAT = auto()
     OVERWRITE = auto()
+    SOURCE = auto()
+    """The stored rows differ from the source's. An operator chooses between them."""
     BUSY = auto()
     IMPOSSIBLE = auto()
+
+
+class Rows(StrEnum):
+    """The rows that an operator wants delivered, if the source has changed since a failure."""
+
+    STORED = "stored"
+    CURRENT = "current"
 
 
 class Objection(NamedTuple):
@@ -52,6 +62,7 @@ class RepairRequest:
     """The acceptable ways. Empty leaves the choice to the planner."""
     may_repeat: bool = False
     may_overwrite: bool = False
+    rows: Rows | None = None
     has_new_keys: bool = False
     is_corrected: bool = False
     start: str | None = None
@@ -172,6 +183,8 @@ class Case:
     past: PastEffects = field(default_factory=PastEffects)
     newer: NewerWork = field(default_factory=NewerWork)
     others: OtherRuns = field(default_factory=OtherRuns)
+    difference: Difference | None = None
+    """The result of a new read, if a first plan has needed one."""
     whole: "Case | None" = None
     """For a dead letter or a part: the latest attempt at the whole input, if it was asked for."""
 
@@ -224,6 +237,8 @@ class Plan:
     """The writes that may undo those of a later document in the same list."""
     duplicating: tuple[str, ...] = ()
     """For `ASK`: the writes whose targets could get a record twice with `may_repeat`."""
+    drops_rows: bool = False
+    """Whether it leaves out the stored rows that have changed or left the source."""
     may_overwrite: bool = False
     objections: tuple[Objection, ...] = ()
     """The reasons for `ASK` or `WAIT`, or else the risks that the operator has accepted."""

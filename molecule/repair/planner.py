@@ -10,8 +10,8 @@ from typing import Final
 
 from molecule.model.effect import Effect
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.repair import continuations, lookups, reruns, shared_source
-from molecule.repair.facts import Case, Objection, Plan, RepairRequest, Risk, Way
+from molecule.repair import continuations, lookups, reruns, shared_source, source_changes
+from molecule.repair.facts import Case, Objection, Plan, RepairRequest, Risk, Rows, Way
 
 _CHANGED_SOURCE: Final = Objection(
     Risk.REPEAT,
@@ -23,6 +23,33 @@ _CHANGED_SOURCE: Final = Objection(
 
 def plan(case: Case, request: RepairRequest) -> Plan:
     """Return what the case still owes, and the safe way to deliver it."""
+    chosen = _choose(case, request)
+    if (objection := source_changes.objection(case, request, chosen)) is None:
+        return chosen
+    if request.rows is Rows.CURRENT:
+        if reread := _new_read(case, request):
+            return reread
+        if outdated := source_changes.without_outdated_rows(case):
+            return replace(chosen, skipped=(*chosen.skipped, *outdated), drops_rows=True)
+        objection = objection._replace(advice=source_changes.NO_NEW_READ)
+    return Plan(way=Way.ASK, execution=case.execution, objections=(objection,))
+
+
+def _new_read(case: Case, request: RepairRequest) -> Plan | None:
+    """Return the plan that reads the whole input again, if it has no risk."""
+    whole = case.whole if case.letter or case.is_part else case
+    if whole is None or (request.ways and Way.RERUN not in request.ways):
+        return None
+    if whole is not case and (whole.bulk_steps or not reruns.covers_parts(whole)):
+        return None
+    plan_of = reruns.new_run if shared_source.may_read_again(whole) else reruns.rerun
+    reread = plan_of(whole, request)
+    if any(one.risk is not Risk.BUSY for one in reread.objections):
+        return None
+    return replace(reread, way=Way.WAIT) if reread.objections else reread
+
+
+def _choose(case: Case, request: RepairRequest) -> Plan:
     if case.taken_over_by is not None:
         return Plan(way=Way.NOTHING, execution=case.taken_over_by)
     if later := shared_source.successor(case, request):
@@ -35,6 +62,9 @@ def plan(case: Case, request: RepairRequest) -> Plan:
                 return _question(case, request, Plan(way=Way.RERUN, objections=(_CHANGED_SOURCE,)))
             request = replace(request, ways=(Way.RERUN,), has_new_keys=True)
     candidates = list(_candidates(case, request))
+    if request.rows is Rows.STORED and case.is_load:
+        stored = filter(source_changes.uses_stored_rows, candidates)
+        candidates = [one for one in stored if not _severity(one)[0]] or candidates
     given = ((Risk.REPEAT, request.may_repeat), (Risk.OVERWRITE, request.may_overwrite))
     accepted = {risk for risk, is_accepted in given if is_accepted}
     for allowed in (set(), accepted):
@@ -66,8 +96,10 @@ def needs_whole(case: Case, request: RepairRequest) -> bool:
     """Return whether the plan depends on `Case.whole`, which takes longer to gather."""
     if request.ways or case.refused_write or not (case.letter or case.is_part):
         return False
-    own = plan(case, request)
-    return own.way is not Way.NOTHING and (bool(own.objections) or _prefers_rerun(case))
+    own, wants_current = _choose(case, request), request.rows is Rows.CURRENT
+    return own.way is not Way.NOTHING and (
+        wants_current or bool(own.objections) or _prefers_rerun(case)
+    )
 
 
 def explain(refused: Plan) -> str:
@@ -109,6 +141,12 @@ def summary(chosen: Plan) -> str:
         }.get(chosen.way, "to close, because nothing is owed any more")
     ]
     left_out = dict.fromkeys(entry.partition(" ")[0] for entry in chosen.skipped)
+    if chosen.drops_rows:
+        left_out = dict.fromkeys(entry for entry in chosen.skipped if " " not in entry)
+        parts.append(
+            "rows that have changed or left the source are left out, and only a later run that "
+            "reads them delivers them"
+        )
     described = {*left_out, *chosen.rewritten, *chosen.uncorrected}
     resent = [path for path in chosen.resent if path not in described]
     how = "as new work" if chosen.has_new_keys else "without a second effect"

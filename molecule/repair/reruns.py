@@ -30,7 +30,7 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
     if request.has_new_keys:
         objections += _with_new_keys(case, steps)
     else:
-        skipped += case.skipped
+        skipped += _still_skipped(case)
         objections += _with_same_keys(case, steps)
     objections += shared_source.check(case, request, steps, Way.RERUN)
     objections += ordering.later_reruns(case, [s for s in steps if s.path not in keyed])
@@ -73,6 +73,15 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
         uncompared=order.uncompared,
         objections=(*objections, *order.objections),
     )
+
+
+def _still_skipped(case: Case) -> list[str]:
+    """Return what the case has left out, except rows whose positions a new read gives to others."""
+    steps, source = case.profile.steps, case.profile.source
+    if source is None or case.begins_at:
+        return list(case.skipped)
+    later = {path for path, one in steps.items() if one.index > steps[source.step].index}
+    return [one for one in case.skipped if one in later or one.partition(" ")[0] not in later]
 
 
 def new_run(case: Case, request: RepairRequest) -> Plan:

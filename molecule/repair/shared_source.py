@@ -10,7 +10,7 @@ path may give other rows tomorrow.
 from collections.abc import Iterable, Iterator
 
 from molecule.model.runtime.versions.repair_profile import StepProfile
-from molecule.repair.facts import Case, Objection, RepairRequest, Risk, Way
+from molecule.repair.facts import Case, Objection, RepairRequest, Risk, Rows, Way
 from molecule.repair.other_runs import has_performed
 
 
@@ -61,10 +61,13 @@ def needs_stored_rows(case: Case) -> bool:
 
 def should_read_again(case: Case) -> bool:
     """Return whether a new read is right. A run that has sent rows must finish them instead."""
+    return may_read_again(case) and not needs_stored_rows(case)
+
+
+def may_read_again(case: Case) -> bool:
+    """Return whether an ordinary new run would repeat nothing that the case has sent."""
     former, past = case.former_profile or case.profile, case.past
     if former.source is None or not comes_again(case) or case.others.own.sent:
-        return False
-    if needs_stored_rows(case):
         return False
     recognised = case.guarded | (frozenset() if case.version else past.recorded)
     unknown = (path for path in former.source.adding if path not in recognised)
@@ -79,7 +82,7 @@ def successor(case: Case, request: RepairRequest) -> str:
     is_retry = Way.RERUN in request.ways and not (request.has_new_keys or case.has_completed)
     if request.ways and not (is_retry and source.unrepeatable):
         return ""
-    if needs_stored_rows(case):
+    if needs_stored_rows(case) or (request.rows is Rows.STORED and not source.is_certain):
         return others.same_read or others.same_failure
     return others.finished_read or ("" if others.own.unmarked else others.later_read)
 

@@ -20,7 +20,7 @@ const SOURCES = [
 ].filter((path) => path.endsWith(".py"));
 const WITHOUT_CONTROL = /`molecule (singer install|standby status)`/;
 const FLAG_WITH_CONTROL =
-  /--(repeat|overwrite|dismiss|skip|merge|on-conflict|remove-needed)(?![\w-])/;
+  /--(repeat|overwrite|dismiss|skip|rows|merge|on-conflict|remove-needed)(?![\w-])/;
 /** Wordings that the server has dropped, but that stored errors or older sites still have. */
 const FORMER_MESSAGES: string[] = [];
 const ID = "e01hzzzzzzzzzzzzzzzzz";
@@ -84,6 +84,10 @@ test.each([
     "the credential key is not set in dev",
   ],
   ["pay. With --repeat, step pay would", "pay. With “Allow repeats”, step pay would"],
+  [
+    "use `molecule repair --rows stored` or --dismiss",
+    "repair with “Changed rows” set to “Send the stored rows” or “Dismiss”",
+  ],
   ["pay. Use --version 4f2a", "pay. Roll back to the version that ran, then repair"],
   ["records. Repeat the command when it has finished", "records. Try again when it has finished"],
   ["HTTP 400: unknown option --repeat", "HTTP 400: unknown option --repeat"],

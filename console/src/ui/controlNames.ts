@@ -13,7 +13,10 @@ export const CONTROLS = {
   dismiss: "Dismiss",
   skip: "Leave out steps",
   from: "Start at",
+  rows: "Changed rows",
 };
+
+export const ROWS = { current: "Use the source as it is now", stored: "Send the stored rows" };
 
 export type Control = keyof typeof CONTROLS;
 
@@ -66,6 +69,10 @@ export const WORDING: [RegExp, Replacement][] = [
   [
     /`molecule execution retry` with its ID, or with --process NAME --state COMPLETED/g,
     "“Retry” on its page",
+  ],
+  [
+    /use `molecule repair --rows (stored|current)`/g,
+    (_, rows) => `repair with ${named("rows")} set to “${ROWS[rows as keyof typeof ROWS]}”`,
   ],
   [/(?:use|run) `molecule repair` with/g, "repair with"],
   [/use `molecule repair --dismiss`|use --dismiss/g, `repair with ${named("dismiss")}`],

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, Literal
 
 from cyclopts import Parameter
 
@@ -28,6 +28,8 @@ class Decisions:
     """Where no safe way exists, allow effects that have already happened to happen again."""
     overwrite: bool = False
     """Where no safe way exists, allow old or partial data to replace what a target holds."""
+    rows: Literal["stored", "current"] | None = None
+    """If the source has changed since a failure, deliver the rows that it stored or the current."""
     skip: tuple[str, ...] = ()
     """Leave out this write, because it is done or outdated. Repeat the option for several."""
     dismiss: bool = False
@@ -36,7 +38,8 @@ class Decisions:
     def options(self) -> dict[str, Any]:
         """Return the options of the bulk action."""
         flags = consent(repeat=self.repeat, overwrite=self.overwrite, dismiss=self.dismiss)
-        return {**flags, "skip": list(self.skip)} if self.skip else flags
+        skip = {"skip": list(self.skip)} if self.skip else {}
+        return {**flags, **skip, **non_empty(rows=self.rows or "")}
 
 
 _NO_DECISIONS: Final = Decisions()
@@ -90,7 +93,7 @@ def repair(
         )
     if decisions.dismiss and (not reason or decisions != Decisions(dismiss=True)):
         raise Failure(
-            "--dismiss needs --reason, and cannot be combined with --repeat, --overwrite or --skip",
+            "--dismiss needs --reason, and cannot be combined with --repeat or another answer",
             hint='for example: molecule repair ID --dismiss --reason "entered by hand"',
             code=ExitCode.WRONG_USAGE,
         )

@@ -8,7 +8,7 @@ from molecule.component.data_flow import Extent, Records
 from molecule.component.purposes import Purpose, Store
 from molecule.definition.process.model import OutputMode, StepNode
 from molecule.expression.expression import Expression
-from molecule.model.effect import Effect
+from molecule.model.effect import Effect, WriteKind
 
 
 def has_cursor(step: StepNode) -> bool:
@@ -30,6 +30,12 @@ def delivers(step: StepNode) -> bool:
     declared = step.capabilities
     only_tracks = declared.claims_keys or declared.compares_baseline or declared.leases_items
     return is_lasting and not only_tracks and declared.purpose is not Purpose.REPORT
+
+
+def is_final(step: StepNode) -> bool:
+    """Return whether the step delivers something that a later write cannot correct."""
+    is_single = step.effect is Effect.ONCE or step.once_per is not None
+    return delivers(step) and (is_single or step.writes.kind is WriteKind.SEND)
 
 
 def reads(step: StepNode) -> bool:

@@ -76,6 +76,7 @@ class _Analysis:
             batches_messages=definition.trigger.batches_messages,
             orders_writes=definition.batching.orders_writes,
             undoes=any(one.undo for one in self._every),
+            compares_baseline=any(one.capabilities.compares_baseline for one in self._every),
             needs_file=tuple(
                 one.path
                 for one in self._every
@@ -136,6 +137,11 @@ class _Analysis:
             once_key=once_key,
             reports_items=node.capabilities.reports_items,
             once_for_ms=once_for_ms,
+            has_once_per=node.once_per is not None,
+            is_final=step_roles.is_final(node),
+            joins_rows=node.joins_rows
+            or node.capabilities.reports_items
+            or any(map(step_roles.combines, earlier)),
             is_once_per_change=node.once_per is None
             and any(one.capabilities.compares_baseline for one in earlier),
             is_rewritable=path in plan.rewritable,

@@ -47,12 +47,13 @@ def key_of(run: Run, frame: Effects, document: Document) -> RecordKey | Failure 
                 "once_per: has a value for each item, but a bulk request has one key; use the "
                 "batch's id, or put a `dedup` step before `combine` to send each item once"
             )
-        return _declared_key(node.once_per, value)
+        return declared_key(node.once_per, value)
     except StepError as error:
         return failures.from_error(error).at(node.path)
 
 
-def _declared_key(declared: OncePer, value: Any) -> RecordKey:
+def declared_key(declared: OncePer, value: Any) -> RecordKey:
+    """Return the key for a value of `once_per`. Raises `StepError`."""
     parts = value if isinstance(value, list) and value else [value]
     # JSONata leaves a missing field out of an array, which would merge different records.
     missing = [None] * (declared.length - len(parts))

@@ -83,6 +83,7 @@ BulkOptions = TypedDict(
         "version": Metadata[str],
         "repeat": Metadata[bool],
         "overwrite": Metadata[bool],
+        "rows": Metadata[str],
         "skip": Metadata[list[str]],
         "dismiss": Metadata[bool],
     },
@@ -135,8 +136,8 @@ class BulkArguments(ReasonArguments, total=False):
         Field(
             default_factory=dict,
             description="Options of the action: `answer` for resolve, and `from` for redrive. "
-            "Retry, redrive and repair take `version`, `repeat`, `overwrite` and "
-            "`skip`, and repair `dismiss`.",
+            "Retry, redrive and repair take `version`, `repeat`, `overwrite`, `skip` and "
+            "`rows` (`stored` or `current`), and repair `dismiss`.",
         ),
     ]
     id: Annotated[

@@ -38,7 +38,7 @@ from molecule.model.replay_skips import NotReplayable, Skip
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.failures import failed_steps
 from molecule.rehearsal.case_files import Case
-from molecule.rehearsal.in_memory_cluster import InMemoryCluster
+from molecule.rehearsal.in_memory_cluster import InMemoryCluster, ReadRow
 from molecule.rehearsal.mock_approvers import MockApprovers
 from molecule.rehearsal.mock_targets import MissingAnswer, MockTargets
 from molecule.rehearsal.replay import generated_values
@@ -91,14 +91,21 @@ class Replayed:
         return self.skip is None and not (is_complete and not self.result.response_error)
 
 
-class _Cluster(InMemoryCluster):
+class ReplayCluster(InMemoryCluster):
     """Shares stored content between the versions, and starts only for a process that needs it."""
 
     def __init__(
-        self, version: Version, facts: ExecutionFacts, reads: SharedReads, state: StoredState | None
+        self,
+        version: Version,
+        facts: ExecutionFacts,
+        reads: SharedReads,
+        state: StoredState | None,
+        read_row: ReadRow | None = None,
     ) -> None:
         self._is_used, self._reads, self._state = version.uses_cluster, reads, state
-        super().__init__(facts.execution, reads.environment, at_ms=facts.submitted_at_ms)
+        super().__init__(
+            facts.execution, reads.environment, at_ms=facts.submitted_at_ms, read_row=read_row
+        )
 
     def _start(self) -> ClusterOperations:
         if self._is_used:
@@ -150,7 +157,7 @@ class ReplayedExecution(SimulatedExecution):
         world = Surroundings(
             MockTargets({}),
             MockApprovers({}, {}, {}),
-            _Cluster(version, facts, reads, state),
+            ReplayCluster(version, facts, reads, state),
             services.step_executor,
             LongLists,
         )
@@ -223,7 +230,7 @@ class ReplayedExecution(SimulatedExecution):
             return await self._perform_inside(item)
         try:
             batch = await self._lists.prepare(item, item.write) if item.write else None
-            if self._version.operations[step.path].is_read:
+            if self._is_read(step):
                 result = await self._read(item, batch)
             else:
                 result = await self._write(item, batch)
@@ -238,6 +245,9 @@ class ReplayedExecution(SimulatedExecution):
             batched = await self._lists.in_batches(result, item.earlier)
         has_batches = batched is not None
         return RequestPerformed(item.call, self._now_ms, 0, batched or result, (), has_batches)
+
+    def _is_read(self, step: StepNode) -> bool:
+        return self._version.operations[step.path].is_read
 
     async def _perform_inside(self, item: PerformRequest) -> Event:
         step = item.step

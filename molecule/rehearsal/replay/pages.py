@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.component.registry import Registry
+from molecule.engine.state.run_state import ExecutionFacts
 from molecule.model.codec import lossless_json
 from molecule.model.document import Document, is_batch
 from molecule.model.errors import InvalidInput, InvalidProcess, Unavailable
@@ -113,23 +114,7 @@ class Page:
         start = execution["begins_at"]
         if start and not (start in baseline.steps and start in candidate.steps):
             raise NotReplayable(Skip.NOT_REPRODUCED)
-        order = w.RunExecution(
-            execution=execution["id"],
-            origin=execution["origin"],
-            submitted_at_ms=execution["accepted_at_ms"],
-            begins_at=start,
-            batches=True,
-            rules=RULES_VERSION,
-        )
-        facts = attempt_start.execution_facts(order, settle_ms=self.services.settle_ms)
-        facts = replace(
-            facts,
-            spreads=False,
-            keeps_journal=False,
-            has_key_sets=False,
-            inherits_keys=False,
-            keeps_failures=True,
-        )
+        facts = facts_of(execution, self.services)
         reads, is_new = self._shared_reads(), baseline.trigger != candidate.trigger
         reads.recorded.update(recorded_responses.of_execution(baseline, execution, self.files))
         for state in states:
@@ -172,6 +157,26 @@ class Page:
         return await asyncio.to_thread(assignment_client.decode, content)
 
 
+def facts_of(execution: Mapping[str, Any], services: Services) -> ExecutionFacts:
+    """Return the facts that give a replay the ids, the clock and the seed of an execution."""
+    order = w.RunExecution(
+        execution=execution["id"],
+        origin=execution["origin"],
+        submitted_at_ms=execution["accepted_at_ms"],
+        begins_at=execution["begins_at"],
+        batches=True,
+        rules=RULES_VERSION,
+    )
+    return replace(
+        attempt_start.execution_facts(order, settle_ms=services.settle_ms),
+        spreads=False,
+        keeps_journal=False,
+        has_key_sets=False,
+        inherits_keys=False,
+        keeps_failures=True,
+    )
+
+
 async def _result(both: BothRuns) -> dict[str, Any]:
     is_large = both.reads.held_bytes > _ON_LOOP_BYTES_MAX or any(map(is_batch, both.inputs))
     return await asyncio.to_thread(both.result) if is_large else both.result()
@@ -182,7 +187,8 @@ async def opened(task: w.DesignTask, services: Services, registry: Registry) -> 
     """Open a task's versions, with clients of their own that close afterwards."""
     arguments = lossless_json.loads_stored(task.arguments)
     versions = {
-        side: await _version(task, side, services, registry) for side in ("baseline", "candidate")
+        side: await open_version(task, side, services, registry)
+        for side in ("baseline", "candidate")
     }
     credentials = services.packages.credentials
     clients = ConnectionClients(credentials)
@@ -206,9 +212,10 @@ async def opened(task: w.DesignTask, services: Services, registry: Registry) -> 
         await clients.close()
 
 
-async def _version(
+async def open_version(
     task: w.DesignTask, side: str, services: Services, registry: Registry
 ) -> Version:
+    """Return the version that a task's files hold for one side. Raises `InvalidInput`."""
     key = task.files[f"{side}/package"], task.files[f"{side}/settings"]
     if (version := _OPENED.get(key)) is None:
         try:

@@ -51,6 +51,8 @@ class SharedReads:
     """The reason to report if any other version needs to."""
     recorded: dict[tuple[str, str], Reply] = field(default_factory=dict)
     """The stored responses by step and document. Only the baseline may take them."""
+    interval_s: float = 1 / READS_PER_S
+    """The least time between two reads of a connection."""
     sent: int = 0
     is_current: bool = False
     """Whether a step has seen today's data instead of the execution's."""
@@ -153,7 +155,8 @@ class SharedReads:
         if self.services.overrides.get(f"{self.environment}/{step.connection}"):
             raise NotReplayable(Skip.READ_FAILED)
         if not step.built_in_type.startswith("data."):  # These need only their connection's key.
-            await _wait_for_turn((self.environment, step.connection), _interval_s(opened, item))
+            interval_s = max(self.interval_s, _interval_s(opened, item))
+            await _wait_for_turn((self.environment, step.connection), interval_s)
             self.sent, self.is_current = self.sent + 1, True
         reading = None
         if reads_batches(item):
@@ -201,4 +204,4 @@ def _interval_s(opened: OpenedProcess, item: PerformRequest) -> float:
     """Use at most a tenth of a rate limit, because a replay takes no permits from the cluster."""
     gates = (item.step.guard, opened.gate(item.step.connection))
     limited = (10 * gate.rate_per_ms / gate.rate_limit / 1_000 for gate in gates if gate.has_rate)
-    return max([1 / READS_PER_S, *limited])
+    return max(limited, default=0)

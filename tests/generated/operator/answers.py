@@ -45,6 +45,8 @@ class Person:
         source = self.plan.source
         if "could not be read" in advice:
             await self._correct_line(name)
+        elif "--rows current" in advice:  # No generated query selects a period.
+            await self._repair(name, rows="current")
         elif self.plan.archive:
             await self._answer_for_archive(name, advice)
         elif source == "watched exports" and "--overwrite" in advice:

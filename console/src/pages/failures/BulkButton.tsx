@@ -19,7 +19,7 @@ import {
   UnansweredSites,
 } from "@/ui";
 import type { ButtonProps } from "@/ui/Button";
-import { CONTROLS, missingControls, whereToFind } from "@/ui/controlNames";
+import { CONTROLS, missingControls, ROWS, whereToFind } from "@/ui/controlNames";
 import type { Control } from "@/ui/controlNames";
 import { formatCount, plural } from "@/ui/format";
 import { Advice } from "./Advice";
@@ -35,6 +35,11 @@ const RATES = [
   { value: "10/s", label: "10 per second" },
   { value: "1/s", label: "1 per second" },
   { value: "10/m", label: "10 per minute" },
+];
+
+const ROW_CHOICES = [
+  { value: "", label: "Ask me" },
+  ...Object.entries(ROWS).map(([value, label]) => ({ value, label })),
 ];
 
 interface Props {
@@ -82,10 +87,12 @@ function BulkDialog({
   const [consent, setConsent] = useState<Consent>({});
   const [dismiss, setDismiss] = useState(false);
   const [skip, setSkip] = useState<string[]>([]);
+  const [rows, setRows] = useState("");
   const isPlanned = ["repair", "retry", "redrive"].includes(action);
-  const offered: Control[] = ["repeat", "overwrite", "skip"];
+  const offered: Control[] = ["repeat", "overwrite", "skip", "rows"];
   if (action === "repair") offered.push("dismiss");
-  const options = dismiss ? { dismiss } : { ...consent, ...(skip.length > 0 && { skip }) };
+  const answers = { ...consent, ...(skip.length > 0 && { skip }), ...(rows && { rows }) };
+  const options = dismiss ? { dismiss } : answers;
   // Items that appear while the dialog is open must not join the selection.
   const [until] = useState(
     () => props.filter.until || (props.filter.execution ? "" : String(Date.now())),
@@ -138,6 +145,15 @@ function BulkDialog({
             <SkippedSteps steps={plan.data?.skippable} value={skip} onChange={setSkip} />
           )}
         </div>
+      )}
+      {isPlanned && !dismiss && (
+        <Select
+          label={CONTROLS.rows}
+          hint="Applies if rows have changed or left the source since a run read them."
+          value={rows}
+          onChange={setRows}
+          options={ROW_CHOICES}
+        />
       )}
       <Select
         label="Pace"

@@ -61,6 +61,11 @@ class StepProfile:
     once_key: str = ""
     """The name and the source of the key under which it sends each record once, if any."""
     once_for_ms: int = 0
+    has_once_per: bool = False
+    is_final: bool = False
+    """Whether it delivers something that a later write cannot correct, such as a payment."""
+    joins_rows: bool = False
+    """Whether one of its requests may hold several rows of the source."""
     is_once_per_change: bool = False
     """Whether that key comes from `diff`, and so recognises only a record's latest change."""
     reports_items: bool = False
@@ -110,6 +115,8 @@ class RepairProfile:
     orders_writes: bool = False
     """Whether a batch must leave the same data as its messages one at a time."""
     undoes: bool = False
+    compares_baseline: bool = False
+    """Whether a step outputs changes, which no later read returns again."""
     needs_file: tuple[str, ...] = ()
     """The steps that would take a record that the trigger set aside for its whole file."""
 

@@ -134,7 +134,7 @@ class BulkRunner:
     async def _process_batch(self, epoch: int, bulk_action: BulkAction, count: int) -> int:
         """Process up to `count` items, and return how many got an outcome."""
         steps: list[c.BulkStep] = []
-        size_bytes, planning = 0, self._repairs.start()
+        size_bytes, planning = 0, self._repairs.start(bulk_action.id)
         for item in bulk_commands.open_items(bulk_action, count):
             try:
                 step = await self._build_step(bulk_action, item, planning)

@@ -6,7 +6,6 @@ from typing import Final, Protocol, TypeVar
 
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.data import key_sets
-from molecule.cluster.rules.executions import resume_points
 from molecule.cluster.state.cluster_state import Version
 from molecule.model.effect import Effect
 from molecule.model.records.write_claims import OUTDATED
@@ -348,10 +347,7 @@ class CaseReader:
     def _position(self, view: View, point: c.ResumePoint | None) -> SavedPosition:
         if view["state"] != ExecutionState.FAILED:
             return SavedPosition(f"it is {view['state']}, so it has no failed step")
-        if self._sources.reads.executions.are_documents_purged(view) or (
-            point is not None
-            and not resume_points.is_retained(self._sources.state(), point.position)
-        ):
+        if not self._sources.has_documents(view, point):
             return SavedPosition("its documents were purged")
         if point is None:
             return SavedPosition("it ended without saving its documents, as after a timeout")

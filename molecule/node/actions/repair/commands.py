@@ -17,6 +17,7 @@ from molecule.model.operations.dead_letters import RedriveArguments
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.actions.repair import inputs
 from molecule.node.actions.repair.cases import CaseReader, Subject
+from molecule.node.actions.repair.source_reads import SourceReads
 from molecule.node.actions.repair.sources import RepairSources, letter_id, owner_of
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.operation_handlers import View
@@ -37,12 +38,23 @@ _CLOSED_AT_ONCE: Final = 1_000
 class RepairCommands:
     """Builds the commands of one round of planning."""
 
-    def __init__(self, sources: RepairSources, submitter: Submitter, cases: CaseReader) -> None:
+    def __init__(
+        self,
+        sources: RepairSources,
+        submitter: Submitter,
+        cases: CaseReader,
+        reads: SourceReads | None,
+    ) -> None:
+        self._reads = reads
         self._sources, self._submitter, self._cases = sources, submitter, cases
 
     async def fill(self, request: d.SubmitRequest, subject: Subject, plan: Plan) -> None:
         """Complete a request so that it resumes or reruns an execution."""
-        view, content, repair = subject.view or {}, subject.content, self._repair(subject, plan)
+        view, content, repair = (
+            subject.view or {},
+            subject.content,
+            await self._repair(subject, plan),
+        )
         request.version, (request.environment, request.process) = subject.version.id, subject.owner
         self._set_flags(repair, subject, plan)
         repair.is_whole = plan.way is Way.RERUN and not subject.case.is_part
@@ -124,13 +136,13 @@ class RepairCommands:
             command.concurrency_key = stamp.concurrency_key
             command.priority = subject.version.priority
             command.track.update(stamp.track)
-            command.repair.CopyFrom(self._repair(subject, plan))
+            command.repair.CopyFrom(await self._repair(subject, plan))
         else:
             command.origin, command.concurrency_key = view["origin"], view["concurrency_key"]
             command.priority = view["priority"]
             command.track.update(view["track"])
             command.came_at_ms = LONG_AGO_MS if view.get("assume") else 0
-            command.repair.CopyFrom(self._repair(subject, plan))
+            command.repair.CopyFrom(await self._repair(subject, plan))
         self._set_flags(command.repair, subject, plan)
         stored = await self._sources.payloads.payload(content, execution=command.execution)
         command.input.CopyFrom(stored)
@@ -183,7 +195,9 @@ class RepairCommands:
             seen_index=self._cases.seen_index,
         )
 
-    def _repair(self, subject: Subject, plan: Plan) -> c.Repair:
+    async def _repair(self, subject: Subject, plan: Plan) -> c.Repair:
+        if self._reads is not None:
+            await self._reads.note_start(subject, plan)
         if subject.neighbour is not None:
             self._cases.planned[subject.owner].append(subject.neighbour)
         if subject.view is not None:

@@ -15,6 +15,7 @@ from molecule.node.actions.repair.cases import CaseReader, Index, Subject
 from molecule.node.actions.repair.commands import RepairCommands
 from molecule.node.actions.repair.neighbours import Neighbours
 from molecule.node.actions.repair.run_history import Run
+from molecule.node.actions.repair.source_reads import RecentReads, SourceReads
 from molecule.node.actions.repair.sources import (
     Owner,
     RepairSources,
@@ -24,8 +25,8 @@ from molecule.node.actions.repair.sources import (
 )
 from molecule.node.operation_handlers import View
 from molecule.node.submission.submitter import Submitter
-from molecule.repair import planner
-from molecule.repair.facts import Plan, RepairRequest, Way
+from molecule.repair import planner, source_changes
+from molecule.repair.facts import Plan, RepairRequest, Rows, Way
 from molecule.storage.row_types import DeadLetterRow
 from molecule.wire.v1 import door_pb2 as d
 
@@ -45,10 +46,13 @@ def request_of(options: Mapping[str, Any], *ways: Way) -> RepairRequest:
     start, skipped = options.get("from") or None, options.get("skip") or []
     if not isinstance(skipped, list):
         raise InvalidInput("skip must be a list of step paths", field="skip")
+    if (rows := options.get("rows") or None) not in (None, *Rows):
+        raise InvalidInput("rows must be `stored` or `current`", field="rows")
     return RepairRequest(
         ways=ways,
         may_repeat=bool(options.get("repeat")),
         may_overwrite=bool(options.get("overwrite")),
+        rows=Rows(rows) if rows else None,
         is_corrected="document" in options,
         start="" if start == BEGINNING else start,
         skipped=tuple(map(str, skipped)),
@@ -61,19 +65,22 @@ class Repairs:
     def __init__(self, sources: RepairSources, submitter: Submitter) -> None:
         self.sources, self.submitter = sources, submitter
         self._runs: dict[str, Run] = {}
+        self._reads = RecentReads()
         self._indexes: dict[_IndexName, tuple[Neighbours, asyncio.TimerHandle]] = {}
 
-    def start(self) -> "Planning":
-        """Start a round on the replica's present state."""
-        return self._round(CaseReader(self.sources, self._neighbours, self._runs))
+    def start(self, bulk_action: str = "") -> "Planning":
+        """Start a round on the replica's present state, optionally for a running bulk action."""
+        cases = CaseReader(self.sources, self._neighbours, self._runs)
+        reads = SourceReads(self.sources, cases, self._reads, bulk_action or object())
+        return self._round(cases, reads)
 
     def start_preview(self) -> "Planning":
         """Start a round that does not look for newer data. Its plans must only be displayed."""
-        return self._round(CaseReader(self.sources, None, self._runs))
+        return self._round(CaseReader(self.sources, None, self._runs), None)
 
-    def _round(self, cases: CaseReader) -> "Planning":
-        commands = RepairCommands(self.sources, self.submitter, cases)
-        return Planning(self.sources, self.submitter, cases, commands)
+    def _round(self, cases: CaseReader, reads: SourceReads | None) -> "Planning":
+        commands = RepairCommands(self.sources, self.submitter, cases, reads)
+        return Planning(self.sources, self.submitter, cases, commands, reads)
 
     def _neighbours(self, kind: type[Index], owner: Owner) -> Index:
         name: _IndexName = (kind, owner)
@@ -102,6 +109,7 @@ class Planning:
     submitter: Submitter
     cases: CaseReader
     commands: RepairCommands
+    reads: SourceReads | None
 
     async def finished(self, name: str) -> View:
         """Return an execution that can be repaired, or raise the reason why it cannot."""
@@ -176,7 +184,11 @@ class Planning:
                 )
         if subject.view is not None and planner.needs_whole(case, request):
             whole = await self._whole(subject)
-        plan = planner.plan(replace(case, whole=whole.case if whole else None), request)
+        case = replace(case, whole=whole.case if whole else None)
+        plan = planner.plan(case, request)
+        if self.reads and (check := source_changes.required_check(case, request, plan)):
+            difference = await self.reads.compare(subject, plan, check)
+            plan = planner.plan(replace(case, difference=difference), request)
         if whole and plan.way is Way.RERUN and plan.execution == whole.case.execution:
             return whole, plan
         return subject, plan

@@ -8,7 +8,7 @@ from typing import Final
 
 from pydantic import TypeAdapter
 
-from molecule.cluster.rules.executions import repairs
+from molecule.cluster.rules.executions import repairs, resume_points
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.engine.protocol.failures import APPLIED_CODES, is_refusal
 from molecule.model.effect import PARTIAL_CODES
@@ -105,6 +105,11 @@ class RepairSources:
             return None
         row = await self.store.payload(execution["id"], RESUME_SLOT)
         return c.ResumePoint.FromString(await self.payloads.read_row(row)) if row else None
+
+    def has_documents(self, execution: View, point: c.ResumePoint | None) -> bool:
+        """Return whether nothing that a resume needs was purged."""
+        is_retained = point is None or resume_points.is_retained(self.state(), point.position)
+        return is_retained and not self.reads.executions.are_documents_purged(execution)
 
     async def ran_to_end(self, execution: View) -> bool:
         """Return whether each document of an execution has finished or become a dead letter."""

@@ -73,10 +73,10 @@ async def test_all_failed_runs_need_one_new_run(billing, kind):
     await deploy(billing, kind)
     for _ in range(3):
         await billing.run(refused=ALL)
-    billing.sql("DELETE FROM invoices WHERE id = 2")
+    billing.sql("INSERT INTO invoices (id) VALUES (5)")
     assert sum("1 to run again" in line for line in (await billing.plan())["effects"]) == 1
     assert await billing.repair() == []
-    assert billing.paid == [1, 3, 4]
+    assert billing.paid == [*ALL, 5]
     assert (len(billing.node.started), await billing.open_failures()) == (4, 0)
 
 
@@ -162,17 +162,17 @@ async def test_a_dead_letter_behind_a_cursor_stays_open(billing):
     assert (billing.paid, await billing.open_failures()) == ([1, 3, 4], 1)
 
 
-async def test_only_an_operator_closes_a_failure_whose_rows_have_left_a_worklist(billing):
+@pytest.mark.parametrize(("rows", "paid"), [("current", [1, 2, 3]), ("stored", ALL)])
+async def test_only_an_operator_closes_a_failure_whose_rows_have_left(billing, rows, paid):
     await deploy(billing, "key")
-    failed = await billing.run(refused=[4])
+    await billing.run(refused=[4])
     billing.sql("DELETE FROM invoices WHERE id = 4")
     await billing.run()
     assert await billing.open_failures() == 1
-    assert "stay undelivered" in (await billing.plan())["effects"][0]
-    assert (await billing.repair(), billing.paid) == ([], [1, 2, 3])
-    await billing.node.act("resume_execution", failed, overwrite=True)
-    await billing.node.settle()
-    assert billing.paid == ALL
+    (question,) = await billing.repair()
+    assert "row 4 left it" in question
+    assert (await billing.repair(rows=rows, overwrite=True), billing.paid) == ([], paid)
+    assert await billing.open_failures() == 0
 
 
 @pytest.mark.parametrize(("kind", "warns"), [("key", True), ("cursor with a key", False)])
@@ -192,7 +192,8 @@ async def test_each_day_of_a_moving_period_is_delivered(billing, write, has_late
     if has_later_run:
         await billing.run()
     assert await billing.open_failures() >= 2
-    assert await billing.repair() == []
+    assert len(await billing.repair()) == (2 if write is PAY_ONCE else 0)
+    assert write is not PAY_ONCE or await billing.repair(rows="stored") == []
     assert billing.paid == list(range(1, 13 if has_later_run else 9))
     assert await billing.open_failures() == 0
 

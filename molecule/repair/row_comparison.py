@@ -1,0 +1,87 @@
+"""Compare the writes that stored rows would cause with those of a new read of their source.
+
+A worker lists both without sending them. Comparing writes ignores the columns that no target gets.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+ROWS_MAX: Final = 20_000
+"""Longer lists are compared only by the digest of the whole read."""
+
+
+class PlannedWrite(NamedTuple):
+    """The request that a step would send for one document."""
+
+    step: str
+    document: str
+    content: str
+    """A digest of the request."""
+    key: str
+    """A digest of the key of its record, if the step declares one."""
+    logged: str = ""
+    """The digests under which the write log lists its records, in hexadecimal."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Preview:
+    """What one run would write."""
+
+    writes: tuple[PlannedWrite, ...] = ()
+    problem: str = ""
+    """Why the list may be incomplete."""
+    read_digests: Mapping[str, str] = field(default_factory=dict)
+    has_lookups: bool = False
+    """Whether the process also reads data that those digests do not cover."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Difference:
+    """The stored rows that a new read does not confirm, each as the first write that differs."""
+
+    changed: tuple[PlannedWrite, ...] = ()
+    left: tuple[PlannedWrite, ...] = ()
+    """Includes the rows without a key that may only have changed."""
+    unknown: str = ""
+    """Why the rows could not be compared."""
+
+
+def compare(
+    stored: Iterable[PlannedWrite],
+    current: Sequence[PlannedWrite],
+    *,
+    steps: Container[str],
+    mark: str,
+    is_delivered: Callable[[Sequence[PlannedWrite]], bool],
+) -> Difference:
+    """Return the rows for which a new run would send another request to `steps`, or none.
+
+    `mark` is the step that takes a delivered row out of the source, so its request names the row.
+    """
+    contents = Counter((one.step, one.content, one.key) for one in current)
+    keys = {(one.step, one.key) for one in current if one.key}
+    rows: defaultdict[str, list[PlannedWrite]] = defaultdict(list)
+    for write in stored:
+        rows[write.document].append(write)
+    in_place = {(one.step, one.document): one.content for one in current}
+    changed, left, has_kept_place = list[PlannedWrite](), list[PlannedWrite](), False
+    for writes in reversed(rows.values()):
+        differing = []
+        for write in writes:
+            # Equal rows without a key are separate records, so each needs its own counterpart.
+            contents[name := (write.step, write.content, write.key)] -= not write.key
+            if contents[name] < bool(write.key):
+                differing.append(write)
+        has_kept_place |= all(in_place.get((x.step, x.document)) == x.content for x in writes)
+        first = next((one for one in differing if one.step in steps), None)
+        if first is None or is_delivered(writes):
+            continue
+        if naming := [one for one in writes if one.key or one.step == mark]:
+            is_there = all(one not in differing or (one.step, one.key) in keys for one in naming)
+        else:
+            # A row that had left would have moved the later ones to other positions.
+            is_there = has_kept_place and (first.step, first.document) in in_place
+        (changed if is_there else left).append(first)
+    return Difference(changed=tuple(changed[::-1]), left=tuple(left[::-1]))

@@ -1,0 +1,171 @@
+"""Decide, from a new read, whether a plan may use its stored rows or give them up.
+
+A row that a source no longer returns was either withdrawn, or belongs to an earlier period. Only a
+person knows which.
+
+Invariant: without that person's answer, no stored row that a new read does not confirm reaches a
+step that cannot be taken back, and no failure is closed by a read that is known to lack its rows.
+"""
+
+from collections.abc import Sequence
+from enum import Enum, auto
+from typing import Final
+
+from molecule.model.effect import Effect, WriteKind
+from molecule.repair import shared_source
+from molecule.repair.facts import Case, Objection, Plan, RepairRequest, Risk, Rows, Way
+from molecule.repair.row_comparison import ROWS_MAX, Difference, PlannedWrite
+
+_ROWS_NAMED_MAX: Final = 5
+_CHANGED: Final = "the source has changed since the failed read"
+_ADVICE: Final = (
+    "if the source is right as it is now, use `molecule repair --rows current`; if the stored rows "
+    "are still owed, as those of an earlier period are, use `molecule repair --rows stored`"
+)
+NO_NEW_READ: Final = (
+    "a new read could repeat what was already sent, so check the target, and use `molecule repair "
+    "--rows stored` or --dismiss"
+)
+
+
+class Check(Enum):
+    """What a new read must show before a plan is carried out."""
+
+    UNCHANGED = auto()
+    """The plan sends stored rows."""
+    PRESENT = auto()
+    """The plan gives up stored rows for another read."""
+
+
+def required_check(case: Case, request: RepairRequest, chosen: Plan) -> Check | None:
+    """Return the comparison on which a plan depends, if any."""
+    source = case.profile.source
+    if source is None or request.rows is Rows.STORED or request.has_new_keys:
+        return None
+    if not case.is_load or case.profile.steps[source.step].effect is not Effect.PURE:
+        return None
+    if uses_stored_rows(chosen):
+        is_comparable = not (request.is_corrected or _has_taken_rows(case))
+        return Check.UNCHANGED if is_comparable and final_steps(case, chosen) else None
+    if (
+        request.rows is Rows.CURRENT
+        or source.is_certain
+        or case.past.passed[source.step] > ROWS_MAX
+    ):
+        return None
+    if chosen.way is Way.NOTHING:
+        is_assumed = not case.taken_over_by and shared_source.is_assumed(case, chosen.execution)
+        return Check.PRESENT if is_assumed else None
+    if chosen.repeats_records:
+        return None  # The operator has asked to send the whole source again.
+    is_owed = case.letter or case.has_letters or not case.ran_to_end
+    return Check.PRESENT if chosen.way is Way.RERUN and chosen.reads_again and is_owed else None
+
+
+def uses_stored_rows(chosen: Plan) -> bool:
+    """Return whether a plan starts with documents that an earlier attempt has produced."""
+    is_part = chosen.way is Way.RERUN and bool(chosen.begins_at)
+    return is_part or chosen.way in (Way.RESUME, Way.REDRIVE)
+
+
+def final_steps(case: Case, chosen: Plan) -> tuple[str, ...]:
+    """Return the steps that stored rows would reach, and whose effect no later run corrects."""
+    steps, source = case.profile.steps, case.profile.source
+    first = steps.get(chosen.begins_at)
+    if source is None or first is None or first.index <= steps[source.step].index:
+        return ()
+    # Other documents of a resume may be at any step of the block that failed.
+    start = steps[first.path.partition("/")[0]] if chosen.way is Way.RESUME else first
+    return tuple(
+        one.path
+        for one in steps.values()
+        if one.is_final and one.index >= start.index
+        if one.path != source.mark and one.path not in chosen.skipped
+    )
+
+
+def accumulating_steps(case: Case) -> tuple[str, ...]:
+    """Return the writes whose target keeps the rows of earlier runs, unlike a full refresh."""
+    steps, source = case.profile.steps.values(), case.profile.source
+    if source is None:
+        return ()
+    read = case.profile.steps[source.step]
+    # A deletion that follows the read may concern only the period of its rows.
+    is_emptied = any(
+        one.is_refreshed and (one.kind is WriteKind.CLEAR or one.index < read.index)
+        for one in steps
+    )
+    return tuple(
+        one.path
+        for one in steps
+        if one.kind and one.path != source.mark and not (one.is_refreshed and is_emptied)
+    )
+
+
+def _has_taken_rows(case: Case) -> bool:
+    """Return whether the process itself keeps the stored rows out of any new read."""
+    profile = case.former_profile or case.profile
+    early_marks = profile.source.early_marks if profile.source else ()
+    is_marked = any(case.past.passed[path] for path in early_marks)
+    return is_marked or profile.compares_baseline or shared_source.has_moved_bookmark(case)
+
+
+def objection(case: Case, request: RepairRequest, chosen: Plan) -> Objection | None:
+    """Return the question that the case's comparison raises about a plan."""
+    difference = case.difference
+    if difference is None or (check := required_check(case, request, chosen)) is None:
+        return None
+    if check is Check.PRESENT:
+        if not difference.left:
+            return None
+        lost = _describe(Difference(left=difference.left))
+        reason = f"{_CHANGED}: {lost}; a new read would not bring the stored values to"
+        steps = tuple(dict.fromkeys(one.step for one in difference.left))
+        return Objection(Risk.SOURCE, reason, steps, _ADVICE)
+    if difference.unknown:
+        reason = f"the stored rows cannot be compared with the source, because {difference.unknown}"
+    elif difference.changed or difference.left:
+        reason = f"{_CHANGED}: {_describe(difference)}"
+    else:
+        return None
+    reason += "; the stored values would reach"
+    return Objection(Risk.SOURCE, reason, final_steps(case, chosen), _ADVICE)
+
+
+def without_outdated_rows(case: Case) -> tuple[str, ...] | None:
+    """Return the entries that leave out the rows that differ, or None if none can."""
+    difference, steps = case.difference, case.profile.steps
+    if difference is None or difference.unknown:
+        return None
+    rows = (*difference.changed, *difference.left)
+    if any(steps[one.step].joins_rows for one in rows):
+        return None
+    return tuple(
+        f"{step.path} {row.document}"
+        for row in rows
+        for step in steps.values()
+        if step.index >= steps[row.step].index
+    )
+
+
+def _describe(difference: Difference) -> str:
+    groups = {
+        "changed": difference.changed,
+        "left it": [one for one in difference.left if one.key],
+        "changed or left it": [one for one in difference.left if not one.key],
+    }
+    return ", and ".join(f"{_rows(rows)} {verb}" for verb, rows in groups.items() if rows)
+
+
+def _rows(writes: Sequence[PlannedWrite]) -> str:
+    """Name rows by position, because the caller of a plan need not be able to read their keys."""
+    numbers = sorted(_position(one.document) for one in writes)
+    names = ", ".join(map(str, numbers[:_ROWS_NAMED_MAX]))
+    more = f" and {len(numbers) - _ROWS_NAMED_MAX} more" if numbers[_ROWS_NAMED_MAX:] else ""
+    return f"{'row' if len(numbers) == 1 else 'rows'} {names}{more}"
+
+
+def _position(document: str) -> int:
+    # A reply is the first child of its request's document, so zeros rarely stand for a list.
+    parts = (part.partition("~")[0] for part in reversed(document.split(".")))
+    return next((int(part) for part in parts if part.isdecimal() and int(part)), 0) + 1

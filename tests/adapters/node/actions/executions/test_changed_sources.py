@@ -1,0 +1,230 @@
+"""A repair compares its stored rows with a new read. The results are judged at the target."""
+
+import pytest
+
+from molecule.model.errors import Conflict, InvalidInput
+from molecule.node.actions.repair import source_reads
+from tests.adapters.node.actions.executions.test_repair_by_reading import (
+    AFTER_BOOKMARK,
+    ALL,
+    BOOK,
+    BOOKMARK,
+    CURSOR,
+    MARK,
+    PAY,
+    PAY_ONCE,
+    PUT,
+    READ,
+    SET_ASIDE,
+    UNPAID,
+    priced,
+    with_,
+)
+from tests.fakes.invoice_application import open_billing
+
+pytestmark = pytest.mark.slow
+
+ANSWERED = with_(PAY_ONCE, "output: {into: payment}")
+PAYING = {
+    "key": [READ, PAY_ONCE],
+    "no key": [READ, PAY],
+    "mapped": [READ, priced("price"), PAY_ONCE],
+    "foreach": [READ, f"{{id: each, type: foreach, steps: [{PAY_ONCE}]}}"],
+    "set aside": [READ, with_(PAY_ONCE, SET_ASIDE)],
+    "worklist": [UNPAID, PAY, MARK],
+    "keyed worklist": [UNPAID, PAY_ONCE, MARK],
+    "response": [UNPAID, ANSWERED, MARK],
+}
+CURRENT = [(1, 10), (2, 25), (4, 10)]
+
+
+@pytest.fixture
+async def billing(tmp_path):
+    async with open_billing(tmp_path) as opened:
+        yield opened
+
+
+def payments(billing):
+    return sorted((one["id"], one["price"]) for one in billing.records)
+
+
+def correct_and_cancel(billing):
+    billing.sql("UPDATE invoices SET price = 25 WHERE id = 2")
+    billing.sql("DELETE FROM invoices WHERE id = 3")
+
+
+@pytest.mark.parametrize("refused", [ALL, [2, 3]], ids=["none paid", "some paid"])
+@pytest.mark.parametrize("kind", PAYING)
+async def test_no_cancelled_invoice_or_old_amount_is_paid_unasked(billing, kind, refused):
+    await billing.deploy(*PAYING[kind])
+    await billing.run(refused=refused)
+    correct_and_cancel(billing)
+    assert "--rows current" in (await billing.repair())[0]
+    assert set(payments(billing)) <= set(CURRENT)
+    assert await billing.repair(rows="current") == []
+    assert set(payments(billing)) <= set(CURRENT)
+    assert await billing.open_failures() == 0
+    if kind != "no key":
+        await billing.run()
+        assert payments(billing) == CURRENT
+
+
+@pytest.mark.parametrize("kind", PAYING)
+async def test_the_operator_can_send_the_stored_rows(billing, kind):
+    await billing.deploy(*PAYING[kind])
+    await billing.run(refused=ALL)
+    correct_and_cancel(billing)
+    assert await billing.repair(rows="stored") == []
+    assert payments(billing) == [(id_, 10) for id_ in ALL]
+
+
+@pytest.mark.parametrize("batch_rows", [2, 1_000])
+@pytest.mark.parametrize("kind", PAYING)
+async def test_unchanged_rows_need_no_question(tmp_path, kind, batch_rows):
+    async with open_billing(tmp_path, batch_rows) as billing:
+        await billing.deploy(*PAYING[kind])
+        await billing.run(refused=[3])
+        billing.sql("INSERT INTO invoices (id) VALUES (0)")
+        billing.sql("UPDATE invoices SET price = 99 WHERE id = 1")  # It is already paid.
+        assert await billing.repair() == []
+        assert [one for one in payments(billing) if one[0]] == [(id_, 10) for id_ in ALL]
+
+
+async def test_the_question_names_the_rows(billing):
+    await billing.deploy(READ, PAY_ONCE)
+    await billing.run(refused=ALL)
+    correct_and_cancel(billing)
+    assert "row 2 changed, and row 3 left it" in (await billing.plan())["effects"][0]
+
+
+async def test_a_column_that_no_target_gets_may_change(billing):
+    read = READ.replace("id, price", "id, price, paid")
+    await billing.deploy(read, with_(PAY_ONCE, "body: {id: '${id}', price: '${price}'}"))
+    await billing.run(refused=ALL)
+    billing.sql("UPDATE invoices SET paid = 7")
+    assert (await billing.repair(), billing.paid) == ([], ALL)
+
+
+async def test_a_row_that_a_condition_now_excludes_has_left(billing):
+    await billing.deploy(READ, with_(PAY_ONCE, "when: price > 0"))
+    await billing.run(refused=ALL)
+    billing.sql("UPDATE invoices SET price = 0 WHERE id = 3")
+    assert "row 3 left" in (await billing.repair())[0]
+
+
+@pytest.mark.parametrize("way", ["resume", "retry", "redrive", "bulk retry", "bulk redrive"])
+async def test_every_command_compares(billing, way):
+    node = billing.node
+    await billing.deploy(*PAYING["set aside" if "redrive" in way else "key"])
+    failed = await billing.run(refused=[3])
+    billing.sql("DELETE FROM invoices WHERE id = 3")
+    if way.startswith("bulk"):
+        assert [one["outcome"] for one in await node.bulk(way.split()[1])] == ["conflict"]
+    else:
+        letters = [one["id"] for one in (await node.read("deadletters"))["items"]]
+        command = {
+            "resume": lambda: node.act("resume_execution", failed, overwrite=True),
+            "retry": lambda: node.retry(failed),
+            "redrive": lambda: node.act("redrive", *letters),
+        }[way]
+        with pytest.raises(Conflict, match="row 3 left"):
+            await command()
+    await node.settle()
+    assert 3 not in billing.paid
+
+
+@pytest.mark.parametrize("is_cancelled", [False, True])
+@pytest.mark.parametrize(
+    "steps", [[CURSOR], [AFTER_BOOKMARK, BOOKMARK]], ids=["cursor", "bookmark"]
+)
+async def test_a_dead_letter_behind_saved_progress_is_compared(billing, steps, is_cancelled):
+    variables = {"last": {"initial": 0, "persist": True}}
+    await billing.deploy(steps[0], with_(PAY_ONCE, SET_ASIDE), *steps[1:], variables=variables)
+    await billing.run(refused=[2])
+    billing.sql("INSERT INTO invoices (id) VALUES (5)")
+    billing.sql("DELETE FROM invoices WHERE id = 2 AND ?", [is_cancelled])
+    await billing.node.bulk("redrive")
+    await billing.run()  # The comparison has not moved the cursor past the new row.
+    assert billing.paid == ([1, 3, 4, 5] if is_cancelled else [*ALL, 5])
+
+
+async def test_a_source_that_cannot_be_read_confirms_nothing(billing):
+    await billing.deploy(READ, PAY_ONCE)
+    await billing.run(refused=ALL)
+    billing.sql("ALTER TABLE invoices RENAME TO archive")
+    assert "cannot be compared" in (await billing.repair())[0]
+    assert billing.paid == []
+    assert (await billing.repair(rows="stored"), billing.paid) == ([], ALL)
+
+
+@pytest.mark.parametrize("batch_rows", [2, 1_000])
+@pytest.mark.parametrize("has_changed", [False, True])
+async def test_a_long_list_is_compared_as_a_whole(tmp_path, monkeypatch, batch_rows, has_changed):
+    monkeypatch.setattr(source_reads, "ROWS_MAX", 3)
+    async with open_billing(tmp_path, batch_rows) as billing:
+        await billing.deploy(READ, PAY_ONCE)
+        await billing.run(refused=ALL)
+        billing.sql("DELETE FROM invoices WHERE id = 2 AND ?", [has_changed])
+        assert len(await billing.repair()) == has_changed
+        assert billing.paid == ([] if has_changed else ALL)
+
+
+@pytest.mark.parametrize("has_changed", [False, True])
+async def test_a_write_that_needs_an_earlier_response_relies_on_the_whole_read(
+    billing, has_changed
+):
+    book = "{id: book, type: sql.insert, connection: db, table: prices, values: {id: id, price: price - 10}}"  # noqa: E501
+    await billing.deploy(READ, ANSWERED, book)
+    await billing.run()
+    await billing.deploy(READ, ANSWERED, book.replace(" - 10", ""))
+    billing.sql("DELETE FROM invoices WHERE id = 2 AND ?", [has_changed])
+    assert len(await billing.repair()) == has_changed
+    assert len(billing.rows("prices")) == (0 if has_changed else 4)
+
+
+@pytest.mark.parametrize("write", [PUT, with_(PUT, SET_ASIDE)])
+async def test_a_new_read_does_not_lose_the_failed_period(billing, write):
+    await billing.deploy(READ, write)
+    await billing.run(refused=ALL)
+    billing.sql("UPDATE invoices SET id = id + 4")
+    await billing.deploy(READ, with_(write, "timeout: 9s"))
+    assert "rows 1, 2, 3, 4 left it" in (await billing.repair())[0]
+    assert billing.paid == []
+    assert (await billing.repair(rows="stored"), billing.paid) == ([], ALL)
+
+
+@pytest.mark.parametrize("write", [PUT, PAY, PAY_ONCE])
+async def test_a_new_read_delivers_the_changed_rows_of_a_worklist_unasked(billing, write):
+    await billing.deploy(UNPAID, write, MARK)
+    for price in (20, 30):
+        await billing.run(refused=range(99))
+        billing.sql("UPDATE invoices SET price = ? WHERE id = 2", [price])
+        billing.sql("INSERT INTO invoices (id) VALUES (?)", [price])
+    assert (await billing.repair(), await billing.open_failures()) == ([], 0)
+    assert (billing.paid, payments(billing)[1]) == ([*ALL, 20, 30], (2, 30))
+
+
+@pytest.mark.parametrize(("write", "asks"), [(PUT, False), (PAY_ONCE, False), (BOOK, True)])
+async def test_keys_show_that_a_later_run_has_delivered_the_rows(billing, write, asks):
+    await billing.deploy(UNPAID, with_(PUT, "id: first").replace("id: put, ", ""), write, MARK)
+    await billing.run(refused=ALL)
+    billing.sql("INSERT INTO invoices (id) VALUES (5)")
+    await billing.run()
+    assert len(await billing.repair()) == asks
+    assert await billing.open_failures() == asks
+
+
+async def test_a_row_without_a_key_that_was_corrected_in_place_needs_no_question(billing):
+    await billing.deploy(READ, BOOK.replace("ledger", "prices"))
+    billing.sql("UPDATE invoices SET price = 0 WHERE id = 2")
+    await billing.run()
+    billing.sql("UPDATE invoices SET price = 7 WHERE id = 2")
+    await billing.deploy(READ, with_(BOOK.replace("ledger", "prices"), "timeout: 9s"))
+    assert (await billing.repair(), billing.rows("prices")) == ([], billing.rows("invoices"))
+
+
+async def test_an_unknown_answer_is_refused(billing):
+    await billing.deploy(READ, PAY_ONCE)
+    await billing.run(refused=ALL)
+    with pytest.raises(InvalidInput, match="stored"):
+        await billing.repair(rows="old")
