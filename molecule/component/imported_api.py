@@ -26,7 +26,7 @@ STEP_FIELDS: Final = frozenset(
     {
         *("id", "type", "label", "when", "when_empty", "output", "retry", "timeout", "on_error"),
         *("effect", "effect_key", "target_honours_key", "verify", "undo", "connection"),
-        *("once_per", "once_for"),
+        *("once_per", "once_for", "if_request_differs"),
         *("intents_per_commit", "write_kind", "record_key"),
     }
 )

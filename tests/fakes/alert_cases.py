@@ -86,6 +86,12 @@ CASES: Final = (
         quiet=_voters("1x99", "0x99"),
     ),
     Case(
+        "RequestDiffers",
+        fires=(Line("request_differs_timestamp_seconds", "60x99", _DEPLOYED),),
+        quiet=(Line("request_differs_timestamp_seconds", "-90000x99", _DEPLOYED),),
+        labels=_DEPLOYED,
+    ),
+    Case(
         "ExecutionFailed",
         # The leader died before it was scraped.
         fires=(

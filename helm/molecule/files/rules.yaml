@@ -937,6 +937,20 @@ groups:
         again.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/SiteEventsMissing.md'
+  - alert: RequestDiffers
+    expr: min without (instance, pod) (time() - molecule_request_differs_timestamp_seconds) < 86400
+    for: 0s
+    keep_firing_for: 60s
+    labels:
+      severity: ticket
+      owner: processes
+      product: molecule
+    annotations:
+      summary: '{{ $labels.process }} in {{ $labels.environment }} left out a changed request for a record
+        that it had sent.'
+      first: Search the leader's log for `request_differs`, and correct that record in the target.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/RequestDiffers.md'
   - alert: SourceFieldMissing
     expr: max without (instance, pod) (molecule_source_field_missing) > 0
     for: 0s

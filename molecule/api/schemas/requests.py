@@ -290,6 +290,9 @@ class ResolveBody(Body):
 
     answers: list[AnswerBody] | None = None
     all: Literal["done", "not_done", "fail", "ask"] | None = None
+    result: Any = Field(
+        None, description="For a single answer `done`, the response that later steps get."
+    )
     reason: str = ""
 
     @model_validator(mode="after")

@@ -122,6 +122,7 @@ FIELDS: Final[dict[str, int]] = {
     "RecordCheckpoint.partial_delivery": 10,
     "EndAttempt.partial_delivery": 10,
     "Answer.occurrence": 9,
+    "Answer.result": 12,
     "ClaimKey.checked_serial": 9,
     "ClaimKeySet.serial": 10,
     "ClaimKeySet.effects": 10,

@@ -64,6 +64,7 @@ def _intent_row(intent: Intent) -> state_pb2.IntentRow:
         deadline_at_ms=intent.deadline_at_ms,
         resolution=intent.resolution,
         record=intent.record,
+        result=intent.result,
     )
 
 
@@ -236,6 +237,7 @@ def _decode_intent(row: state_pb2.IntentRow) -> Intent:
         deadline_at_ms=row.deadline_at_ms,
         resolution=row.resolution,
         record=row.record,
+        result=row.result,
     )
 
 

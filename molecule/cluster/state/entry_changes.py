@@ -198,6 +198,8 @@ class Changes:
     alarms: list[Alarm] = field(default_factory=list)
     breaches: list[tuple[tuple[str, str], str]] = field(default_factory=list)
     """Deadline breaches, as ((environment, process), kind of breach)."""
+    differing: dict[ExecutionId, tuple[str, str]] = field(default_factory=dict)
+    """The process of each execution whose request differs from the one sent for its record."""
 
     def touch(self, execution: Execution) -> None:
         """Mark the row of an execution as changed."""

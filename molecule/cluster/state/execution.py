@@ -87,6 +87,8 @@ class Intent:
     resolution: str = ""
     record: bytes = b""
     """The key in the keyed store that the effect holds; see `once_per_record.py`."""
+    result: bytes = b""
+    """The response that an operator has supplied with `done`."""
 
     @property
     def is_open(self) -> bool:

@@ -22,6 +22,7 @@ from molecule.definition.process.common_step_fields import (
 from molecule.definition.process.model import OnError, WhenEmpty
 from molecule.model.effect import Effect
 from molecule.model.naming.credential_references import REFERENCE_PATTERN
+from molecule.model.records.record_keys import IF_DIFFERS
 
 Schema = dict[str, Any]
 
@@ -116,6 +117,10 @@ _COMMON: Final[dict[str, Schema]] = {
         "description": "A name, such as `payment`, with the record's key. Each key is sent once.",
     },
     "once_for": {**_DURATION, "description": "How long `once_per` keeps a key. Default: 400d."},
+    "if_request_differs": {
+        "enum": list(IF_DIFFERS),
+        "description": "What to do if another request was sent for the key. Default: `alert`.",
+    },
     "effect_key": {
         **_EXPRESSION,
         "description": (
@@ -154,6 +159,10 @@ _COMMON: Final[dict[str, Schema]] = {
             "steps": _STEPS,
             "done_if": _EXPRESSION,
             "not_done_if": _EXPRESSION,
+            "result": {
+                **_EXPRESSION,
+                "description": "The value that later steps get in place of the lost response.",
+            },
             "after": _DURATION,
         },
         ("steps", "done_if"),

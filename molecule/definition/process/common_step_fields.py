@@ -20,6 +20,7 @@ OPERATION_FIELDS: Final = (
     "effect",
     "once_per",
     "once_for",
+    "if_request_differs",
     "effect_key",
     "target_honours_key",
     "verify",

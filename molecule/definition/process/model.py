@@ -102,6 +102,8 @@ class Verify:
     done_if: Expression
     not_done_if: Expression | None
     after_ms: int = 0
+    result: Expression | None = None
+    """Takes the place of the response that was lost."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,6 +115,8 @@ class OncePer:
     keep_ms: int
     length: int = 1
     """The number of fields that the key consists of."""
+    if_differs: str = "alert"
+    """The value of `if_request_differs`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,4 @@
-"""Parse `once_per` and `once_for`, which limit a `once` step to one request for each record."""
+"""Parse `once_per` and its settings, which limit a `once` step to one request for each record."""
 
 import re
 from typing import Final
@@ -7,7 +7,7 @@ from molecule.definition.process.common_step_fields import CommonFieldReader
 from molecule.definition.process.model import OncePer
 from molecule.expression.tokenizer import tokenize
 from molecule.model.effect import Effect
-from molecule.model.records.record_keys import DEFAULT_KEEP_MS
+from molecule.model.records.record_keys import DEFAULT_KEEP_MS, IF_DIFFERS
 
 _NAME: Final = re.compile(r"[A-Za-z_][\w.-]{0,62}")
 _EXAMPLE: Final = "write it like `once_per: {payment: invoice_no}`"
@@ -18,8 +18,9 @@ def read(fields: CommonFieldReader, effect: Effect, *, takes_list: bool) -> Once
     reader, where = fields.reader, f"{fields.where}.once_per"
     node, duration = fields.node.items.get("once_per"), fields.node.items.get("once_for")
     if node is None:
-        if duration is not None:
-            reader.report(duration, f"{fields.where}.once_for", "requires `once_per`", _EXAMPLE)
+        for name in ("once_for", "if_request_differs"):
+            if (setting := fields.node.items.get(name)) is not None:
+                reader.report(setting, f"{fields.where}.{name}", "requires `once_per`", _EXAMPLE)
         return None
     if node.kind != "map" or len(node.items) != 1:
         hint = f"{_EXAMPLE}, or use an array such as '[company, invoice_no]' for several fields"
@@ -37,9 +38,13 @@ def read(fields: CommonFieldReader, effect: Effect, *, takes_list: bool) -> Once
         reader.report(node, where, f"requires effect once, but this step is {effect}", hint)
     key = reader.expression(source, f"{where}.{name}", "once_per")
     keep_ms = reader.duration(duration, f"{fields.where}.once_for") if duration else None
+    if_differs = None
+    if (setting := fields.node.items.get("if_request_differs")) is not None:
+        if_differs = reader.choice(setting, f"{fields.where}.if_request_differs", IF_DIFFERS)
     if key is None:
         return None
-    return OncePer(name, key, keep_ms or DEFAULT_KEEP_MS, _length(key.source))
+    keep_ms = keep_ms or DEFAULT_KEEP_MS
+    return OncePer(name, key, keep_ms, _length(key.source), if_differs or IF_DIFFERS[0])
 
 
 def _length(source: str) -> int:

@@ -30,7 +30,8 @@ def reads(step: StepNode) -> Iterator[Use]:
     """Yield what the step reads."""
     if step.capabilities.reads_store is Store.EXECUTION_CACHE:
         yield Use(CACHE, step.config.text("cache"), step.config.optional_text("index"))
-    conditions = (step.verify.done_if, step.verify.not_done_if) if step.verify else ()
+    verify = step.verify
+    conditions = (verify.done_if, verify.not_done_if, verify.result) if verify else ()
     keys = (step.effect_key, step.once_key, step.record_key, step.source_version)
     yield from reads_in((step.when, *keys, step.config, *conditions))
 

@@ -58,7 +58,7 @@ from molecule.model.naming.ids import StepId
 from molecule.model.settings.connection_gate_policy import NO_GATE
 
 _ID: Final = re.compile(r"[a-z0-9][a-z0-9_-]{0,62}")
-_VERIFY_FIELDS: Final = ("steps", "done_if", "not_done_if", "after")
+_VERIFY_FIELDS: Final = ("steps", "done_if", "not_done_if", "result", "after")
 _NOT_WITH_WAIT: Final = frozenset(OPERATION_FIELDS)
 _SECOND_CONNECTION_FIELD: Final = "to_connection"
 _CATCH_FIELDS: Final = ("errors", "steps")
@@ -636,9 +636,10 @@ class StepParser:
         not_done_if = self._expression(field_node, here, "not_done_if")
         after = field_node.items.get("after")
         after_ms = self.reader.duration(after, f"{here}.after") if after else 0
+        result = self._expression(field_node, here, "result")
         if done_if is None:
             return None
-        return Verify(steps, done_if, not_done_if, after_ms or 0)
+        return Verify(steps, done_if, not_done_if, after_ms or 0, result)
 
     def _undo(
         self, node: YamlNode, where: str, scope: StepScope, effect: Effect

@@ -37,6 +37,8 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("*", "failover_servers"): 9,
     ("environments", "*connections.*.failover_servers"): 9,
     ("*", "once_per"): 11,
+    ("*", "if_request_differs"): 12,
+    ("*", "verify.result"): 12,
     ("*", "intents_per_commit"): 10,
     ("*", "write_kind"): 10,
     ("*", "record_key"): 11,

@@ -95,6 +95,7 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         # them yet still need the resolution.
         "resolved": {
             key: {"step": intent.step, "resolution": intent.resolution}
+            | ({"result": intent.result} if intent.result else {})
             for key, intent in run.open.items()
             if intent.resolution not in ("", "ask")
         },
@@ -126,6 +127,8 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         tree["message_writes"] = run.message_writes.encode()
     if run.blamed_records:
         tree["blamed"] = [[step, count] for step, count in run.blamed_records.items()]
+    if run.unknown_results:
+        tree["unknown_results"] = [[name, step] for name, step in run.unknown_results.items()]
     if run.outage_limits:
         tree["outages"] = [[name, until] for name, until in run.outage_limits.items()]
     if run.caught_errors:
@@ -219,6 +222,7 @@ def restore(
     if "message_writes" in tree:
         run.message_writes.restore(tree["message_writes"])
     run.blamed_records = dict(tree.get("blamed", ()))
+    run.unknown_results = dict(tree.get("unknown_results", ()))
     run.outage_limits = dict(tree.get("outages", ()))
     run.caught_errors = tree.get("caught_errors", 0)
     if "failure_share" in tree:
@@ -255,7 +259,8 @@ def _restore_resolutions(run: Run, tree: Mapping[str, Any]) -> None:
     is_outdated = run.facts.may_have_sent_since(tree.get("resolved_after", 0))
     for key, entry in tree["resolved"].items():
         if not (is_outdated and entry["resolution"] == "not_done"):
-            intent = OpenIntent(EffectKey(key), entry["step"], entry["resolution"])
+            result = entry.get("result", "")
+            intent = OpenIntent(EffectKey(key), entry["step"], entry["resolution"], result)
             run.open.setdefault(intent.effect_key, intent)
 
 

@@ -18,7 +18,12 @@ from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.flow import located_rows, record_names
 from molecule.engine.flow.completeness import set_aside_rows, undelivered_rows
 from molecule.engine.flow.completeness.incomplete_lists import mark_missing
-from molecule.engine.flow.failures import body_retries, dead_letter_parents, error_catching
+from molecule.engine.flow.failures import (
+    body_retries,
+    dead_letter_parents,
+    error_catching,
+    unknown_results,
+)
 from molecule.engine.flow.step_contexts import EMPTY, ERROR_PROPERTY
 from molecule.engine.protocol import rejected_records
 from molecule.engine.protocol.failures import MAY_NOT_RECUR, OUTPUT_ERROR_CODE, Failure, as_variable
@@ -173,6 +178,12 @@ def apply_on_error(
         failure.error_class is ErrorClass.DATA and not node.spec.reads_outside
     )
     on_error = OnError.FAIL if node.handles_only_data and not is_data else node.on_error
+    may_lack_result = on_error is OnError.FAIL and run.unknown_results
+    if may_lack_result and (
+        lack := unknown_results.explained(run, sequence, node, document, failure)
+    ):
+        failure, on_error = lack, OnError.FAIL_DOCUMENT
+        node = replace(node, on_error=on_error)
     if on_error is not OnError.FAIL:
         undelivered_rows.on_error_applied(run, sequence, node, document, failure)
         kind = _HANDLED_AS.get(node.on_error, Kind.REJECTED)

@@ -24,7 +24,12 @@ from molecule.definition.process.model import OnError, OutputMode
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.accounting import timeline
 from molecule.engine.flow import record_marks, selection, step_contexts, step_outcomes
-from molecule.engine.flow.failures import compensation, dead_letter_parents, error_catching
+from molecule.engine.flow.failures import (
+    compensation,
+    dead_letter_parents,
+    error_catching,
+    unknown_results,
+)
 from molecule.engine.operations import (
     dispatch_results,
     file_path_conflicts,
@@ -303,12 +308,27 @@ def _on_refused(run: Run, frame: Effects, refusal: Refusal) -> None:
         intent_groups.end(run, has_failed=True)
         refused_records.wait(run, frame)
         return
+    if refused_records.asks_for_result(frame, refusal):
+        intent_groups.end(run, has_failed=True)
+        frame.refusal = refusal
+        in_doubt.start_verify(run, frame)
+    else:
+        _finish_refused(run, frame, refusal, None)
+
+
+def _finish_refused(run: Run, frame: Effects, refusal: Refusal, verified: Reply | None) -> None:
+    frame.refusal, frame.verify_tries = None, {}
     operation_progress.count_result(run, frame)
-    outputs = refused_records.outputs(run, frame, refusal)
+    if frame.sequence.dropped:
+        frame.stage, frame.key, frame.request = Stage.IDLE, NO_KEY, None
+        return
+    outputs = refused_records.outputs(run, frame, refusal, verified)
     if not isinstance(outputs, Failure):
         operation_progress.finish_document(frame, outputs)
-    elif not _fail_document(run, frame, _current(frame), outputs):
-        return
+    else:
+        is_alone = refused_records.fails_alone(run, frame, outputs)
+        if not _fail_document(run, frame, _current(frame), outputs, is_alone=is_alone):
+            return
     run.resumable.append(frame)
 
 
@@ -712,19 +732,29 @@ def on_verified(run: Run, frame: Effects, child: Sequence) -> None:
     """Act on the result of the `verify` steps."""
     verdict, why = in_doubt.evaluate_verify(run, frame, child)
     frame.verify = None
+    has_happened = verdict is EffectOutcome.HAPPENED
+    reply = in_doubt.verified_result(run, frame, child) if has_happened else None
+    if frame.refusal is not None:
+        _finish_refused(run, frame, frame.refusal, reply)
+        return
     # A result found by `verify` must be confirmed to the cluster, unlike a resolution that came
     # from the cluster.
-    if verdict is EffectOutcome.HAPPENED:
+    if has_happened:
         run.confirm(frame.key, "verified_done")
+        if reply is not None:
+            record_keys.on_verified(run, frame, reply)
     elif verdict is EffectOutcome.DID_NOT_HAPPEN:
         run.confirm(frame.key, "verified_not_done")
-    _act_on(run, frame, verdict, why)
+    _act_on(run, frame, verdict, why, reply)
 
 
 def on_verify_failed(run: Run, frame: Effects, failure: Failure) -> None:
     """Leave the effect in doubt because its `verify` steps failed."""
     frame.verify = None
-    _act_on(run, frame, EffectOutcome.UNKNOWN, failure.message)
+    if frame.refusal is not None:
+        _finish_refused(run, frame, frame.refusal, None)
+    else:
+        _act_on(run, frame, EffectOutcome.UNKNOWN, failure.message)
 
 
 def _resolve(run: Run, frame: Effects, intent: OpenIntent) -> None:
@@ -733,16 +763,22 @@ def _resolve(run: Run, frame: Effects, intent: OpenIntent) -> None:
     if verdict is EffectOutcome.UNKNOWN and in_doubt.start_verify(run, frame):
         return
     run.open.pop(frame.key, None)
-    _act_on(run, frame, verdict, "an earlier attempt started the effect and its outcome is unknown")
+    reply = record_keys.decode_result(run, intent.result) if intent.result else None
+    why = "an earlier attempt started the effect and its outcome is unknown"
+    _act_on(run, frame, verdict, why, reply)
 
 
-def _act_on(run: Run, frame: Effects, verdict: EffectOutcome, why: str) -> None:
+def _act_on(
+    run: Run, frame: Effects, verdict: EffectOutcome, why: str, reply: Reply | None = None
+) -> None:
+    """Continue after a doubt. `reply` takes the place of the lost response."""
     frame.verify_tries = {}
     match verdict:
         case EffectOutcome.HAPPENED:
             joint_writes.share(run, frame, Joint.RESOLVED)
             operation_progress.count_result(run, frame)
-            compensation.register_effect(run, frame, None)
+            values, types = (None, NO_TYPES) if reply is None else (reply.values, reply.types)
+            compensation.register_effect(run, frame, values, types)
             if frame.batching is not None and frame.batching.span:
                 items, refused = batch_writes.current(frame), frame.batching.refused
                 request_accounting.on_batch_written(run, frame, items, refused, Reply())
@@ -750,10 +786,12 @@ def _act_on(run: Run, frame: Effects, verdict: EffectOutcome, why: str) -> None:
                 return
             request_accounting.on_reply(run, frame, Reply())
             if frame.sequence.dropped:
-                outputs = resume_points.late_outputs(run, frame, None, None)
+                outputs = resume_points.late_outputs(run, frame, None, values)
                 operation_progress.finish_document(frame, outputs)
             else:
-                _finish_with_values(run, frame, None)
+                if reply is None:
+                    unknown_results.remember(run, frame.node, _current(frame))
+                _finish_with_values(run, frame, values, types)
         case EffectOutcome.DID_NOT_HAPPEN:
             frame.is_known_not_done = True
             frame.known_after_restore_ms = run.facts.restored_at_ms
@@ -879,7 +917,9 @@ def _on_partly_done(run: Run, frame: Effects, failure: Failure) -> None:
         proceed(run, frame)
 
 
-def _fail_document(run: Run, frame: Effects, document: Document, failure: Failure) -> bool:
+def _fail_document(
+    run: Run, frame: Effects, document: Document, failure: Failure, *, is_alone: bool = False
+) -> bool:
     """Apply `on_error` to a failed document; return False if the whole step fails."""
     intent_groups.end(run, has_failed=True)
     frame.failed = failure.at(frame.node.path)
@@ -892,6 +932,8 @@ def _fail_document(run: Run, frame: Effects, document: Document, failure: Failur
         return True
     if frame.joint is failure and joint_rows.fails_step(frame):
         node = replace(node, on_error=OnError.FAIL)
+    elif is_alone:
+        node = replace(node, on_error=OnError.FAIL_DOCUMENT)
     outputs = step_outcomes.apply_on_error(run, frame.sequence, node, document, failure)
     if outputs is None:
         timeline.record(run, frame)

@@ -9,6 +9,7 @@ cluster reassigns the execution only when no late request can still be in flight
 from enum import StrEnum
 from typing import Final
 
+from molecule.component.contract import Reply
 from molecule.data.lists.document_lists import DocumentList, ancestor
 from molecule.engine.flow import block_results, step_contexts
 from molecule.engine.flow.completeness.incomplete_lists import mark_missing
@@ -31,7 +32,9 @@ from molecule.engine.state.frames import (
     root_of,
 )
 from molecule.engine.state.run_state import Run
+from molecule.expression.expression import NOTHING
 from molecule.model.errors import StepError
+from molecule.model.types.typed_values import tagged
 
 
 class EffectOutcome(StrEnum):
@@ -109,6 +112,25 @@ def evaluate_verify(run: Run, frame: Effects, child: Sequence) -> tuple[EffectOu
     if is_done == is_not_done:
         return EffectOutcome.UNKNOWN, "verify could not determine whether the effect happened"
     return (EffectOutcome.HAPPENED if is_done else EffectOutcome.DID_NOT_HAPPEN), ""
+
+
+def verified_result(run: Run, frame: Effects, child: Sequence) -> Reply | None:
+    """Return the response that `verify.result` supplies for an effect that has happened."""
+    verify = frame.node.verify
+    if verify is None or verify.result is None:
+        return None
+    document = child.documents[0]
+    names = step_contexts.names(run, frame.sequence, document)
+    try:
+        value, declared = verify.result.typed_whole(document, names)
+    except StepError as error:
+        problem = error.message
+    else:
+        if value is not NOTHING:
+            return Reply((tagged(value, declared),))
+        problem = "the expression returned no value"
+    run.warnings[frame.node.path] = f"warning: `verify.result` has failed: {problem}"
+    return None
 
 
 def leave_in_doubt(run: Run, frame: Effects, *, is_fresh: bool) -> bool:

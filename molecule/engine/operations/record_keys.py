@@ -3,7 +3,7 @@
 from typing import Any, Final
 
 from molecule.component.contract import Reply
-from molecule.definition.process.model import OncePer, OutputMode
+from molecule.definition.process.model import OncePer, OutputMode, StepNode
 from molecule.engine.flow import record_marks, step_contexts
 from molecule.engine.protocol import failures
 from molecule.engine.protocol.failures import Failure
@@ -67,6 +67,12 @@ def with_request(key: RecordKey, request: bytes) -> RecordKey:
     return key._replace(request=digest(request)[:8])
 
 
+def for_intent(node: StepNode, key: RecordKey, request: bytes) -> RecordKey:
+    """Return the key with its request's digest, unless the step does not compare requests."""
+    is_ignored = node.once_per is not None and node.once_per.if_differs == "ignore"
+    return key if is_ignored else with_request(key, request)
+
+
 def restore(run: Run, frame: Effects) -> None:
     """Compute the key of a request that a checkpoint has stored."""
     key = key_of(run, frame, frame.sequence.documents[frame.next])
@@ -91,14 +97,25 @@ def on_done(run: Run, frame: Effects, reply: Reply, values: tuple[Any, ...]) -> 
     if refused_items.is_refused_again(frame, reply):
         report(run, frame, Ending.REFUSED)
         return
-    result = _encode(run, values, reply.types) if _keeps_result(run, frame) else NOT_KEPT
+    result = _stored_result(run, frame, values, reply.types)
+    # The refused items of an abandoned path have no dead letters that could deliver them.
+    is_partial = (reply.failed_records and frame.sequence.dropped) or reply.next_request is not None
+    report(run, frame, Ending.PARTIAL if is_partial else Ending.DONE, result)
+
+
+def on_verified(run: Run, frame: Effects, reply: Reply) -> None:
+    """Report an effect with the result that `verify` has supplied."""
+    if frame.record is not None:
+        report(run, frame, Ending.DONE, _stored_result(run, frame, reply.values, reply.types))
+
+
+def _stored_result(run: Run, frame: Effects, values: tuple[Any, ...], types: FieldTypes) -> bytes:
+    result = _encode(run, values, types) if _keeps_result(run, frame) else NOT_KEPT
     room_bytes = run.limits.entry_bytes_max // _SHARE_OF_ENTRY - run.unsent.result_bytes
     if len(result) > min(RESULT_BYTES_MAX, room_bytes):
         result = NOT_KEPT
     run.unsent.result_bytes += len(result)
-    # The refused items of an abandoned path have no dead letters that could deliver them.
-    is_partial = (reply.failed_records and frame.sequence.dropped) or reply.next_request is not None
-    report(run, frame, Ending.PARTIAL if is_partial else Ending.DONE, result)
+    return result
 
 
 def _keeps_result(run: Run, frame: Effects) -> bool:
@@ -114,8 +131,8 @@ def _encode(run: Run, values: tuple[Any, ...], types: FieldTypes) -> bytes:
     return payload.encode_entry({"value": list(values), "properties": facts})
 
 
-def decode_result(run: Run, result: str) -> tuple[tuple[Any, ...], FieldTypes]:
-    """Return the values and types of a stored result."""
+def decode_result(run: Run, result: str) -> Reply:
+    """Return a stored result."""
     entry = payload.decode_entry(result.encode())
     run.quoted.update(entry["properties"].get("quoted", ()))
-    return tuple(entry["value"]), entry["properties"].get("types", {})
+    return Reply(tuple(entry["value"]), types=entry["properties"].get("types", {}))

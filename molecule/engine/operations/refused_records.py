@@ -3,9 +3,11 @@
 from functools import partial
 from typing import Final
 
+from molecule.component.contract import Reply
 from molecule.definition.analysis import inherited_keys
-from molecule.definition.process.model import OutputMode
+from molecule.definition.process.model import OnError, OutputMode, StepNode
 from molecule.engine.flow import record_names, step_outcomes
+from molecule.engine.flow.failures import unknown_results
 from molecule.engine.operations import (
     in_doubt,
     operation_progress,
@@ -22,6 +24,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.records.record_keys import (
     ALREADY_SENT,
     DIFFERS,
+    DIFFERS_IN_TIMELINE,
     NOT_KEPT,
     WAIT_MS_MAX,
     Refusal,
@@ -30,6 +33,7 @@ from molecule.model.records.record_keys import (
 from molecule.model.runtime.execution_states import WaitReason
 
 RESULT_NOT_KEPT: Final = "first_result_not_kept"
+REQUEST_DIFFERS: Final = "request_differs"
 STORE_FULL: Final = "stored_keys_max"
 _DELAYS_MS: Final = (25, 100, *(WAIT_MS_MAX >> halvings for halvings in range(10, -1, -1)))
 _EARLY_MS: Final = 1_000
@@ -38,7 +42,27 @@ _WAITS_IN_PLACE: Final = 4
 _DETACHED_MAX: Final = 100
 
 
-def outputs(run: Run, frame: Effects, refusal: Refusal) -> list[Document] | Failure:
+def asks_for_result(frame: Effects, refusal: Refusal) -> bool:
+    """Return whether `verify` should supply the response that the record's key lacks."""
+    node = frame.node
+    if node.verify is None or node.verify.result is None or _is_conflict(node, refusal):
+        return False
+    if refusal.verdict not in (Verdict.SENT, Verdict.DIFFERS):
+        return False
+    return refusal.result in ("", NOT_KEPT.decode()) and node.output.mode is not OutputMode.KEEP
+
+
+def fails_alone(run: Run, frame: Effects, failure: Failure) -> bool:
+    """Return whether a failure of `outputs` would recur in each run, and spares the list."""
+    if frame.node.on_error is not OnError.FAIL:
+        return False
+    is_lasting = failure.code in (RESULT_NOT_KEPT, REQUEST_DIFFERS)
+    return is_lasting and unknown_results.may_fail_alone(run, frame.sequence, frame.node, failure)
+
+
+def outputs(
+    run: Run, frame: Effects, refusal: Refusal, verified: Reply | None
+) -> list[Document] | Failure:
     """Return what continues in place of the current document, whose request is not sent."""
     node, document = frame.node, frame.sequence.documents[frame.next]
     if refusal.verdict is Verdict.FULL:
@@ -49,7 +73,7 @@ def outputs(run: Run, frame: Effects, refusal: Refusal) -> list[Document] | Fail
         return Failure(ErrorClass.LIMIT, STORE_FULL, message, node.path)
     if refusal.verdict in (Verdict.SENT, Verdict.DIFFERS):
         return _possible_reversal(run, frame, refusal) or _with_first_result(
-            run, frame, document, refusal
+            run, frame, document, refusal, verified
         )
     plan = run.process.definition.progress.inherited[node.path]
     if refusal.verdict is Verdict.UNCHANGED and not (plan.needs_result and plan.is_conditional):
@@ -78,35 +102,49 @@ def _possible_reversal(run: Run, frame: Effects, refusal: Refusal) -> Failure | 
     return Failure(ErrorClass.TRANSIENT_UNKNOWN, repeated_changes.MAY_REPEAT, message, path)
 
 
+def _if_differs(node: StepNode) -> str:
+    return node.once_per.if_differs if node.once_per is not None else "alert"
+
+
+def _is_conflict(node: StepNode, refusal: Refusal) -> bool:
+    return refusal.verdict is Verdict.DIFFERS and _if_differs(node) == "fail"
+
+
 def _with_first_result(
-    run: Run, frame: Effects, document: Document, refusal: Refusal
+    run: Run, frame: Effects, document: Document, refusal: Refusal, reply: Reply | None
 ) -> list[Document] | Failure:
     node, is_lost = frame.node, refusal.result == NOT_KEPT.decode()
-    if is_lost and inherited_keys.needs_result(run.process.definition.steps, node):
+    reason = f"was not sent, because execution {refusal.execution} {DIFFERS_IN_TIMELINE}"
+    if _is_conflict(node, refusal):
+        return Failure(ErrorClass.DATA, REQUEST_DIFFERS, f"the request {reason}", node.path)
+    if (
+        is_lost
+        and reply is None
+        and inherited_keys.needs_result(run.process.definition.steps, node)
+    ):
         message = (
             f"execution {refusal.execution} has already sent the request for this record, and its "
             "response, which a later write needs, was erased or not stored; check the later "
             "targets, and then dismiss this failure"
         )
         return Failure(ErrorClass.DATA, RESULT_NOT_KEPT, message, node.path)
-    if refusal.verdict is Verdict.DIFFERS:
+    differs = refusal.verdict is Verdict.DIFFERS and _if_differs(node) != "ignore"
+    if differs:
         record = record_names.name_of(run, node, document)
         subject = f"the record with {record}" if record else "a record"
-        run.warnings[node.path] = (
-            f"warning: {subject} was not sent, because execution "
-            f"{refusal.execution} has sent a different request for the same record"
-        )
+        run.warnings[node.path] = f"warning: {subject} {reason}"
     elif node.path not in run.warnings:
         run.warnings[node.path] = (
             f"records that were already sent were left out, such as by {refusal.execution}"
         )
-    detail = DIFFERS if refusal.verdict is Verdict.DIFFERS else ALREADY_SENT
-    request_accounting.on_not_sent(run, frame, detail)
-    if is_lost or not refusal.result or node.output.mode is OutputMode.KEEP:
+    request_accounting.on_not_sent(run, frame, DIFFERS if differs else ALREADY_SENT)
+    if refusal.result and not is_lost and node.output.mode is not OutputMode.KEEP:
+        reply = record_keys.decode_result(run, refusal.result)
+    if reply is None:
+        unknown_results.remember(run, node, document)
         onward = step_outcomes.with_values(run, frame.sequence, document, None)
     else:
-        values, types = record_keys.decode_result(run, refusal.result)
-        onward = step_outcomes.with_values(run, frame.sequence, document, values, types)
+        onward = step_outcomes.with_values(run, frame.sequence, document, reply.values, reply.types)
     if isinstance(onward, Failure):
         request_accounting.count(run, frame, "late")
     return onward

@@ -38,6 +38,8 @@ class OpenIntent:
     effect_key: EffectKey
     step: str
     resolution: str = ""
+    result: str = ""
+    """The response that an operator has supplied with `done`, encoded as in the keyed store."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -35,7 +35,7 @@ from molecule.formats.streaming_split import START, Cursor
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import DocumentId, EffectKey
-from molecule.model.records.record_keys import RecordKey
+from molecule.model.records.record_keys import RecordKey, Refusal
 from molecule.model.runtime.execution_states import WaitReason
 from molecule.model.types.field_types import (
     FieldTypes,
@@ -270,6 +270,8 @@ class Effects:
     is_known_not_done: bool = False
     """Whether it is certain that the current request has not happened before."""
     verify: Sequence | None = None
+    refusal: Refusal | None = field(default=None, kw_only=True)
+    """Set while `verify` only fetches the result of a request that another effect has sent."""
     verify_tries: dict[str, int] = field(default_factory=dict)
     """The failed tries of each `verify` step, which every owner starts again from the first."""
     started_at_ms: int = 0

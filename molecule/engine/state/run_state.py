@@ -328,6 +328,8 @@ class Run:
         self._kept_failures: set[str] = set()
         self.progress = Progress()
         self.sequence, self.wants_commit = 0, False
+        self.unknown_results: dict[DocumentId, str] = {}
+        """The step whose response a document lacks; see `flow/failures/unknown_results.py`."""
         self.warnings: dict[str, str] = {}
         """The warning for the next timeline entry of each step, by its path."""
         self.note_count, self.dead_letter_count = 0, 0

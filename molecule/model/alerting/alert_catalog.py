@@ -781,6 +781,21 @@ _TICKETS: Final = (
         "Find out whether {site} was restored or replaced, and send the lost documents again.",
     ),
     Alert(
+        "RequestDiffers",
+        "ticket",
+        "processes",
+        0,
+        Threshold(
+            "molecule_request_differs_timestamp_seconds",
+            _DAY,
+            below=True,
+            measure=ValueTransform.AGE,
+            fold=Aggregation.LEAST,
+        ),
+        "{process} in {environment} left out a changed request for a record that it had sent.",
+        "Search the leader's log for `request_differs`, and correct that record in the target.",
+    ),
+    Alert(
         "SourceFieldMissing",
         "ticket",
         "processes",

@@ -24,6 +24,7 @@ from molecule.model.operations.declaration.placement import (
     IDEMPOTENCY_KEY,
     MAY_BE_EMPTY,
     OPERATE,
+    NeedsOptIn,
     Relayed,
 )
 from molecule.model.operations.declaration.routes import CustomRoute, JsonBody, Route
@@ -72,6 +73,7 @@ class ResolveArguments(ReasonArguments, total=False):
 
     answers: list[EffectAnswer]
     all: Metadata[str]
+    result: Annotated[Payload[Any], NeedsOptIn("operate")]
 
 
 class ResumeArguments(ReasonArguments, total=False):

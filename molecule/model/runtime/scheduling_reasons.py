@@ -147,6 +147,14 @@ def explain_wait(code: str) -> str:
     return _WAIT_EXPLANATIONS.get(code) or explain(code)
 
 
+def explain_end(code: str, error_code: str | None) -> str:
+    """Return the explanation of `code` as the reason why an execution has ended."""
+    # A step's error has the same code as the loss of a node's links.
+    return (
+        "a step could not reach its target" if code == error_code == UNREACHABLE else explain(code)
+    )
+
+
 def explain(code: str) -> str:
     """Return the explanation of `code`, or `code` itself if it is unknown.
 

@@ -216,6 +216,7 @@ def _open_intent(intent: Intent) -> w.OpenIntent:
             ),
         ),
         resolution=intent.resolution,
+        result=intent.result,
         token=intent.token,
     )
 

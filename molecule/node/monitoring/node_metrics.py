@@ -163,6 +163,10 @@ class NodeMetricsCollector:
                 self._register_deployments()
         recent_failures.record(metrics, changes.history)
         source_changes.record(metrics, changes.history)
+        for execution, deployment in changes.differing.items():
+            metrics.request_differed(deployment, at_ms=self._replica.state.time_ms)
+            if self._leads():
+                _log.warning("request_differs", execution=execution, process=deployment[1])
         stale = self._replica.state.totals["late_words"]
         if not self._leads():
             self._stale_commands = stale

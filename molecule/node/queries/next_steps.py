@@ -69,8 +69,10 @@ class NextSteps:
             )
             code, step = facts.get("error_code", ""), facts.get("step", "")
         if view["state"] == ExecutionState.IN_DOUBT and code:
+            doubts = (one for one in view["doubts"] if one["step"] == step)
             return next_steps.for_doubt(
-                FailedStep(view["environment"], view["process"], step, code)
+                FailedStep(view["environment"], view["process"], step, code),
+                has_verify=any(one["verifiable"] for one in doubts),
             )
         is_summary = view.get("dead_letters") and code in ("", *_COUNTS_DEAD_LETTERS)
         if is_summary and (row := await self._open_dead_letter(view.get("part_of") or view["id"])):

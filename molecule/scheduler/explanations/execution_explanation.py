@@ -14,6 +14,7 @@ from typing import Any, Final
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model import instants
 from molecule.model.encoding.delayed_requests import DelayedRequest
+from molecule.model.records.record_keys import DIFFERS_IN_TIMELINE
 from molecule.model.runtime import scheduling_reasons
 from molecule.model.runtime.execution_states import BETWEEN_STEPS, PARKED, TERMINAL, WaitReason
 from molecule.model.runtime.failures import failure_codes
@@ -413,7 +414,7 @@ def _explain_completion(
         by = request["facts"].get("actor") or request["facts"].get("by")
         text += f" by {by}" if by else ""
     if facts.get("reason"):
-        text += f": {scheduling_reasons.explain(facts['reason'])}"
+        text += f": {scheduling_reasons.explain_end(facts['reason'], facts.get('error_code'))}"
     if facts.get("step"):
         text += f", in step {facts['step']}"
     if facts.get("error") or facts.get("error_code"):
@@ -421,6 +422,12 @@ def _explain_completion(
     if view.get("missing_fields") and facts.get("error_code") != "missing_field":
         warnings = "".join(f"; warning: {one}" for one in view.get("source_warnings", ()))
         text += warnings or f"; the input had no {', '.join(view['missing_fields'])}"
+    steps = (one["facts"] for one in events if one["kind"] == "step")
+    if step := next((one for one in steps if DIFFERS_IN_TIMELINE in one.get("detail", "")), None):
+        text += (
+            f"; warning: step {step['step']} left out a request that differs from the one that "
+            f"was sent for its record: `molecule execution timeline {view['id']}`"
+        )
     if view.get("repaired"):
         successor = view.get("repaired_by")
         text += f"; repaired by {successor}" if successor else "; the failure is closed"

@@ -74,7 +74,7 @@ def concerns_connection(failure: FailedStep) -> bool:
     return failure.code in _CONNECTION_CODES or failure.code.startswith("http_5")
 
 
-def for_doubt(failure: FailedStep) -> NextStep:
+def for_doubt(failure: FailedStep, *, has_verify: bool) -> NextStep:
     """Return what to do about a request whose outcome is unknown."""
     reason = failure_codes.reason_for_doubt(failure.code)
     remedy = "a longer timeout or a `verify`" if failure.code == "timed_out" else "a `verify`"
@@ -82,6 +82,12 @@ def for_doubt(failure: FailedStep) -> NextStep:
         f"Look in the target whether the request arrived, then resolve it. To prevent the next "
         f"doubt, give {failure.subject} {remedy}."
     )
+    if has_verify:
+        text = (
+            f"The `verify` of {failure.subject} could not tell whether the request arrived. Once "
+            "the target answers again, resolve it with `ask`. Otherwise look in the target, and "
+            "resolve it with `done` or `not_done`."
+        )
     return _at_step(failure, "step", f"{_sentence(reason)} {text}" if reason else text)
 
 

@@ -45,6 +45,7 @@ from molecule.telemetry.metrics.worker_metrics import WorkerMetrics
 
 _LEASE_TIMER: Final = "SIGALRM"
 """The signal that kills a worker whose lease has expired."""
+_RECENT_DIFFERENCE_S: Final = 86_400
 _RECENT_FAILURE_S: Final = 3_900
 """A little longer than a failure raises an alert."""
 _ALARMS: Final = (
@@ -142,6 +143,16 @@ class NodeMetrics:
             registry=registry,
             names=processes,
             is_problem=lambda _, at_s: time.time() - at_s < _RECENT_FAILURE_S,
+        )
+        self._differed_at_s: dict[Labels, float] = {}
+        self._request_differs = SnapshotGauge(
+            "molecule_request_differs_timestamp_seconds",
+            "Time at which `once_per` last left out a request that differs from the one that was "
+            "sent. Every voter reports it for a day, unless it restarts.",
+            PROCESS,
+            registry=registry,
+            names=processes,
+            is_problem=lambda _, at_s: time.time() - at_s < _RECENT_DIFFERENCE_S,
         )
         self._accepted = processes.track(
             SeriesCache(
@@ -360,7 +371,16 @@ class NodeMetrics:
             is_over = now_ms - at_ms > _RECENT_FAILURE_S * 1000
             if is_over and (name not in deployed or self._bounded(name) != name):
                 del self.latest_open_failures[name]
+        for name, at_s in list(self._differed_at_s.items()):
+            if now_ms / 1000 - at_s > _RECENT_DIFFERENCE_S:
+                del self._differed_at_s[name]
+                self._request_differs.replace(dict(self._differed_at_s))
         return self._process_names.sweep(deployed)
+
+    def request_differed(self, deployment: Labels, *, at_ms: int) -> None:
+        """Record that a corrected request was not sent, because its record's key was used."""
+        self._differed_at_s[deployment] = at_ms / 1000
+        self._request_differs.replace(dict(self._differed_at_s))
 
     def execution_failed(self, deployment: Labels, execution: str, *, at_ms: int) -> None:
         """Record the time of a process's latest failure."""

@@ -3838,21 +3838,25 @@ class Answer(_message.Message):
     EFFECT_KEY_FIELD_NUMBER: _builtins.int
     ANSWER_FIELD_NUMBER: _builtins.int
     OCCURRENCE_FIELD_NUMBER: _builtins.int
+    RESULT_FIELD_NUMBER: _builtins.int
     effect_key: _builtins.str
     answer: _builtins.str
     """done | not_done | fail | ask"""
     occurrence: _builtins.str
     """If set, the answer applies only to this occurrence of the doubt."""
+    result: _builtins.bytes
+    """With `done`: the response that later steps get, as in RecordOutcome."""
     def __init__(
         self,
         *,
         effect_key: _builtins.str = ...,
         answer: _builtins.str = ...,
         occurrence: _builtins.str = ...,
+        result: _builtins.bytes = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "effect_key", b"effect_key", "occurrence", b"occurrence"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answer", b"answer", "effect_key", b"effect_key", "occurrence", b"occurrence", "result", b"result"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -1223,6 +1223,7 @@ class IntentRow(_message.Message):
     DEADLINE_AT_MS_FIELD_NUMBER: _builtins.int
     RESOLUTION_FIELD_NUMBER: _builtins.int
     RECORD_FIELD_NUMBER: _builtins.int
+    RESULT_FIELD_NUMBER: _builtins.int
     effect_key: _builtins.str
     step: _builtins.str
     document: _builtins.str
@@ -1236,6 +1237,7 @@ class IntentRow(_message.Message):
     deadline_at_ms: _builtins.int
     resolution: _builtins.str
     record: _builtins.bytes
+    result: _builtins.bytes
     def __init__(
         self,
         *,
@@ -1252,10 +1254,11 @@ class IntentRow(_message.Message):
         deadline_at_ms: _builtins.int = ...,
         resolution: _builtins.str = ...,
         record: _builtins.bytes = ...,
+        result: _builtins.bytes = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["deadline_at_ms", b"deadline_at_ms", "document", b"document", "effect", b"effect", "effect_key", b"effect_key", "record", b"record", "recorded_at_ms", b"recorded_at_ms", "request_digest", b"request_digest", "request_size_bytes", b"request_size_bytes", "resolution", b"resolution", "step", b"step", "target", b"target", "token", b"token", "verifiable", b"verifiable"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["deadline_at_ms", b"deadline_at_ms", "document", b"document", "effect", b"effect", "effect_key", b"effect_key", "record", b"record", "recorded_at_ms", b"recorded_at_ms", "request_digest", b"request_digest", "request_size_bytes", b"request_size_bytes", "resolution", b"resolution", "result", b"result", "step", b"step", "target", b"target", "token", b"token", "verifiable", b"verifiable"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -1861,10 +1861,13 @@ class OpenIntent(_message.Message):
     INTENT_FIELD_NUMBER: _builtins.int
     RESOLUTION_FIELD_NUMBER: _builtins.int
     TOKEN_FIELD_NUMBER: _builtins.int
+    RESULT_FIELD_NUMBER: _builtins.int
     resolution: _builtins.str
     """empty | done | not_done | ask"""
     token: _builtins.int
     """Fencing token under which the effect was started."""
+    result: _builtins.bytes
+    """As in Answer."""
     @_builtins.property
     def intent(self) -> _commands_pb2.Intent: ...
     def __init__(
@@ -1873,10 +1876,11 @@ class OpenIntent(_message.Message):
         intent: _commands_pb2.Intent | None = ...,
         resolution: _builtins.str = ...,
         token: _builtins.int = ...,
+        result: _builtins.bytes = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["intent", b"intent"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["intent", b"intent", "resolution", b"resolution", "token", b"token"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["intent", b"intent", "resolution", b"resolution", "result", b"result", "token", b"token"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

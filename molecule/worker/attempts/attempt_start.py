@@ -122,7 +122,12 @@ async def started_event(
         parts=await record_reader.reread(process, position, blobs),
         sequence=order.sequence,
         open_intents=tuple(
-            OpenIntent(EffectKey(entry.intent.effect_key), entry.intent.step, entry.resolution)
+            OpenIntent(
+                EffectKey(entry.intent.effect_key),
+                entry.intent.step,
+                entry.resolution,
+                entry.result.decode(),
+            )
             for entry in order.open_intents
             if entry.intent.effect == "once"
         ),

@@ -102,4 +102,8 @@ def test_every_cause_has_its_own_fix():
     ],
 )
 def test_a_doubt_states_its_reason(code, start):
-    assert for_doubt(FailedStep("dev", "orders", "send", code))["text"].startswith(start)
+    failure = FailedStep("dev", "orders", "send", code)
+    assert for_doubt(failure, has_verify=False)["text"].startswith(start)
+    verified = for_doubt(failure, has_verify=True)["text"]
+    assert "with `ask`" in verified
+    assert "give step send" not in verified

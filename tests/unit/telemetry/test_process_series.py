@@ -48,6 +48,7 @@ def fail_in_every_way(metrics: NodeMetrics, process: str) -> None:
     metrics.open_failure.replace({name: time.time()})
     metrics.records_unexplained.replace({name: 1})
     metrics.source_field_missing.replace({(*name, "cost", "price"): 1})
+    metrics.request_differed(name, at_ms=int(time.time() * 1000))
     metrics.dead_letters(name, 1)
     metrics.deadline_breached(name, "late")
     metrics.triggers.moved(name)
@@ -123,7 +124,7 @@ def test_a_removed_process_leaves_no_series_and_frees_its_name() -> None:
     metrics.records_unexplained.replace({})
     metrics.source_field_missing.replace({})
     for is_exported in (True, False):
-        metrics.sweep({("prod", "new")}, now_ms=10**9)
+        metrics.sweep({("prod", "new")}, now_ms=10**13)
         assert bool(series(metrics, "old")) is is_exported
     assert not metrics.latest_open_failures
     run(metrics, "new")

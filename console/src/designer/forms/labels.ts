@@ -32,6 +32,7 @@ const LABELS: Record<string, string> = {
   if_grown: "If a file grows after it was read",
   if_incomplete: "If earlier rows failed",
   if_limited: "If the statement limits its rows",
+  if_request_differs: "If a sent record has changed",
   if_unreadable: "If rows of the file were unreadable",
   in_progress: "If another execution has the key",
   intents_per_commit: "Requests that a crash may leave in doubt",

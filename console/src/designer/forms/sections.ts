@@ -27,7 +27,7 @@ export interface Section {
 
 const OPTIONAL_FIELDS_SHOWN = 5;
 const COMMON_SECTIONS = {
-  "Once per record": ["once_per", "once_for"],
+  "Once per record": ["once_per", "once_for", "if_request_differs"],
   Conditions: ["when", "when_empty"],
   "Error handling": ["timeout", "retry", "on_error"],
 };

@@ -1,5 +1,6 @@
 """The `molecule execution` operator actions: cancel, resolve, release, fail, retry, resume."""
 
+import json
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -102,6 +103,10 @@ def resolve(
             help="Apply this answer to every in-doubt effect: done, not_done, fail or ask.",
         ),
     ] = "",
+    result: Annotated[
+        str,
+        Parameter(help="With `done` for one effect: the response that later steps get, as JSON."),
+    ] = "",
     file: Annotated[
         Path | None, Parameter(help="Answered CSV file from `molecule execution doubts --csv`.")
     ] = None,
@@ -117,6 +122,12 @@ def resolve(
     An effect is in doubt when it was started but its result is unknown. To resolve many executions
     at once, combine filters with --all, or use --file.
     """
+    if result and not execution:
+        raise Failure(
+            "--result needs the ID of one execution",
+            hint="resolve each execution with its own result",
+            code=ExitCode.WRONG_USAGE,
+        )
     if file is not None:
         if execution or answer or all_ or which.filter() or how.rate or how.max:
             raise Failure(
@@ -137,6 +148,8 @@ def resolve(
         body["answers"] = [_parse_answer(text) for text in answer]
     if all_:
         body["all"] = all_
+    if result:
+        body["result"] = _parse_result(result)
     summary = all_ or f"{len(answer)} individual answers"
     confirm(
         f"Resolve {execution} with {summary}? A wrong answer can duplicate or skip an effect.",
@@ -304,6 +317,17 @@ def _send_action(
 ) -> int:
     shared.request_and_print(route.request(f"{route.verb} {execution}", execution, body=body))
     return ExitCode.DONE
+
+
+def _parse_result(text: str) -> object:
+    try:
+        return json.loads(text)
+    except ValueError as error:
+        raise Failure(
+            f"--result is not JSON: {error}",
+            hint="""write it like --result '{"id": "P-17"}'""",
+            code=ExitCode.WRONG_USAGE,
+        ) from None
 
 
 def _parse_answer(text: str) -> dict[str, str]:

@@ -30,6 +30,7 @@ from molecule.cluster.state.execution import Execution, Intent, ensure_progress
 from molecule.cluster.state.replicated_limits import clamp_duration, clamp_instant
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import EffectKey, ExecutionId
+from molecule.model.records.record_keys import RESULT_BYTES_MAX, Verdict
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
@@ -74,6 +75,10 @@ def record_intents(state: ClusterState, command: wire.RecordIntents, changes: Ch
         if requested.HasField("record"):
             record, answer = once_per_record.acquire(state, execution, requested)
             refused += [(key, *answer)] if answer else []
+            # An inherited key stands for a duplicate, and a key without a request compares none.
+            is_compared = requested.record.request and not requested.record.step
+            if answer and answer.verdict is Verdict.DIFFERS and is_compared:
+                changes.differing[execution.id] = (execution.environment, execution.process)
             if record is None:
                 continue
         if key in fresh:
@@ -211,6 +216,8 @@ def resolve_effects(state: ClusterState, command: wire.ResolveEffects, changes: 
         recorded = execution.intents.get(EffectKey(answer.effect_key))
         if answer.answer not in _ANSWERS:
             return Rejected("invalid", {"field": "answer"})
+        if len(answer.result) > (RESULT_BYTES_MAX if answer.answer == "done" else 0):
+            return Rejected("invalid", {"field": "result"})
         if recorded is None or not recorded.is_in_doubt:
             return Rejected("unknown_effect", {"effect": answer.effect_key})
         if answer.occurrence not in ("", recorded.occurrence(state.generation.number)):
@@ -232,8 +239,9 @@ def resolve_effects(state: ClusterState, command: wire.ResolveEffects, changes: 
     intents = ensure_progress(execution).intents
     actor = actor_text(command.actor)
     reason = step_records.truncate(state, command.reason)
+    results = {answer.effect_key: answer.result for answer in command.answers}
     for key, resolution in answers.items():
-        intents[key] = replace(intents[key], resolution=resolution)
+        intents[key] = replace(intents[key], resolution=resolution, result=results[key])
         once_per_record.on_resolved(state, execution, intents[key])
         facts = {"effect": key, "answer": resolution, "actor": actor, "reason": reason}
         changes.add_event(state, execution, "resolved", facts)

@@ -6,6 +6,7 @@ not to have happened, was undone, has expired, or an operator asks for a repeat.
 
 from typing import Final
 
+from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.executions import child_executions
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution, Intent
@@ -75,6 +76,8 @@ class Record:
             last = row.last
             last.request, last.result = held.request, result
             last.read_index, last.version = held.read_index, held.version
+        elif result and self._state.rules_version >= feature_gates.RELEASE_0_8:
+            row.last.result = result
         row.last.execution, row.last.is_uncertain = held.execution, is_uncertain
         row.ClearField("held")
 
@@ -243,7 +246,9 @@ def on_resolved(
     if not record.is_held_by(execution, intent.effect_key):
         return
     if intent.resolution != "not_done":
-        record.finish(is_uncertain=intent.resolution != "done")
+        record.finish(intent.result, is_uncertain=intent.resolution != "done")
+        if intent.result:
+            record.row.last.process = execution.process
     elif is_checked or not held.is_started:
         if is_checked and held.takes_over:
             record.forget_last()

@@ -22,6 +22,7 @@ from molecule.model.runtime.execution_states import PARKED, ExecutionState, Wait
 from molecule.model.runtime.versions import version_traits
 
 _TIMERS_READ_MAX: Final = 10_000
+_USUAL_DOUBT_MS: Final = 60_000
 
 
 def on_stopped(state: ClusterState, execution: Execution, changes: Changes) -> None:
@@ -70,7 +71,7 @@ def _is_blocked(state: ClusterState, execution: Execution) -> bool:
             return True
         if one.state is not ExecutionState.WAITING:
             continue
-        if one.reason == WaitReason.RECORD:
+        if one.reason == WaitReason.RECORD or _has_lasting_doubt(one):
             return True
         for signal in ensure_progress(one).awaited:
             name = completion_signals.completed_execution(signal.name)
@@ -78,6 +79,12 @@ def _is_blocked(state: ClusterState, execution: Execution) -> bool:
                 seen.add(name)
                 to_visit.append(state.executions[name])
     return False
+
+
+def _has_lasting_doubt(waiting: Execution) -> bool:
+    """Return whether the `verify` of a record takes longer than it does after a failover."""
+    doubts = (one for one in waiting.intents.values() if one.is_open and one.record)
+    return any(waiting.wait_until_ms - one.recorded_at_ms > _USUAL_DOUBT_MS for one in doubts)
 
 
 def _with_callers(state: ClusterState, execution: Execution) -> Iterator[Execution]:

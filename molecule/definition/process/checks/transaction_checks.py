@@ -15,6 +15,7 @@ from molecule.model.errors import Finding
 _BLOCK_FIELDS: Final = (
     *("on_error", "retry", "exactly_once", "effect", "effect_key", "when_empty"),
     *("target_honours_key", "once_per", "once_for", "intents_per_commit", "verify", "undo"),
+    "if_request_differs",
 )
 _CONTROL: Final = (TransactionRole.DELIMITS, TransactionRole.UNDOES)
 _USE_BLOCK: Final = "remove this step, and put the writes in a `transaction` block"

@@ -216,6 +216,14 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "the record's request was already sent, and its response was erased or not stored",
         "check that the later targets have the record, then dismiss the failure",
     ),
+    "result_unknown": (
+        "a step needed the response of an effect that was confirmed without one",
+        "give that effect's `verify` a `result` and run the record again, or finish it by hand",
+    ),
+    "request_differs": (
+        "a different request was already sent for the record's `once_per` key",
+        "correct the target and discard the dead letter, or send it again with `--repeat`",
+    ),
     "given_up": (
         "an operator marked the execution as failed",
         "no action is needed; an operator made this decision",

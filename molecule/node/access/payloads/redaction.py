@@ -82,7 +82,7 @@ def _explanation_text(answer: Mapping[str, Any]) -> str:
     parts = (
         facts.get("state", "").lower(),
         facts.get("caught_errors") and f"caught errors: {facts['caught_errors']}",
-        reason and scheduling_reasons.explain(reason),
+        reason and scheduling_reasons.explain_end(reason, facts.get("error_code")),
         facts.get("step") and f"in step {facts['step']}",
         facts.get("error_code"),
     )

@@ -6,7 +6,8 @@ from molecule.access.policy import Actor
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
-from molecule.model.errors import Conflict
+from molecule.model.codec import payload
+from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.operations.declaration.base import ReasonArguments
 from molecule.model.operations.executions import (
@@ -17,6 +18,7 @@ from molecule.model.operations.executions import (
     RESOLVE_EXECUTION,
     ResolveArguments,
 )
+from molecule.model.records.record_keys import RESULT_BYTES_MAX
 from molecule.node.actions import change_reason
 from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
 from molecule.node.replication import protobuf_conversion, rejections
@@ -111,7 +113,24 @@ class ExecutionActions:
                 "the cluster cannot check a doubt's occurrence until its upgrade is finalized: "
                 "finalize it, or resolve the execution by its ID"
             )
+        if fields.get("result") is not None and command.answers:
+            command.answers[0].result = self._encode_result(command, fields["result"])
         await self._propose(c.Command(version=1, resolve_effects=command), execution, within_s)
+
+    def _encode_result(self, command: c.ResolveEffects, result: object) -> bytes:
+        if self._state().rules_version < feature_gates.FIELDS["Answer.result"]:
+            raise Conflict("the cluster cannot store a result until its upgrade is finalized")
+        if [answer.answer for answer in command.answers] != ["done"]:
+            raise InvalidInput(
+                "a result belongs to one effect with the answer `done`: resolve that effect alone"
+            )
+        encoded = payload.encode_entry({"value": [result], "properties": {}})
+        if len(encoded) > RESULT_BYTES_MAX:
+            raise InvalidInput(
+                f"the result has more than {RESULT_BYTES_MAX} bytes: leave out the fields that no "
+                "later step needs"
+            )
+        return encoded
 
     def _answers(self, execution: str, fields: ResolveArguments) -> Sequence[c.Answer]:
         answer_for_all = fields.get("all")

@@ -99,6 +99,8 @@ export function describeEvent({ kind, facts }: Schema<"TimelineRow">) {
       ? describeStep(facts)
       : Object.entries(facts)
           .filter(([name, value]) => value && !HIDDEN_FACTS.includes(name))
+          // A step's error `unreachable` is not the loss of a node.
+          .filter(([name, value]) => name !== "reason" || value !== facts.error_code)
           .map(([name, value]) => describeFact(name, value));
   const hasFailed = Boolean(facts.error_code) || facts.state === "FAILED";
   const hasCompleted = kind === "ended" && facts.state === "COMPLETED";
