@@ -18,7 +18,7 @@ from molecule.component.imported_api import IMPORTED_CONNECTORS
 from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition import package_marks
-from molecule.definition.analysis import later_writes, resent_requests
+from molecule.definition.analysis import guarantees, later_writes, resent_requests
 from molecule.definition.imported import packaging
 from molecule.definition.imported.components import ImportedConnectors
 from molecule.definition.process import accepted_warnings, guard_steps, language_versions
@@ -677,6 +677,7 @@ class _Builder:
                 each.value != each.default.release_0_5 for each in definition.omitted_settings
             ),
             refusals=refusals,
+            guarantees=guarantees.describe(definition),
         )
 
     def _gates(self, definition: ProcessDefinition) -> tuple[GatePolicy, ...]:

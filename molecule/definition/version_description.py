@@ -19,6 +19,7 @@ from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.config import Limits
 from molecule.definition import package as packages
 from molecule.definition import package_marks
+from molecule.definition.analysis import guarantees
 from molecule.definition.imported import packaging
 from molecule.definition.process import accepted_warnings
 from molecule.definition.process.language_versions import as_text
@@ -31,6 +32,7 @@ from molecule.model.codec import lossless_json
 from molecule.model.effect import Effect
 from molecule.model.errors import Finding, InvalidProcess
 from molecule.model.naming.ids import ProcessName
+from molecule.model.runtime.versions.guarantee_lines import GuaranteeLine
 
 _VALUE: Final = re.compile(r"\$environment\.values\.(?:`([^`]+)`|([A-Za-z_]\w*))")
 _DOCUMENTATION_FIELDS: Final = frozenset({"description", "label", "owner"})
@@ -76,6 +78,7 @@ class Description:
     """The notification routes that it names."""
     batching: str = field(default="", kw_only=True)
     """Whether its message trigger batches, and the reason if it does not."""
+    guarantees: tuple[GuaranteeLine, ...] = field(default=(), kw_only=True)
     openapi: str = ""
     """The OpenAPI description of its `http.listen` trigger, as JSON."""
     versioned_settings: Mapping[str, Mapping[str, object]] = field(default_factory=dict)
@@ -236,6 +239,7 @@ def _describe(
         routes=tuple(name for _, name, _, _ in route_checks.references_of(definition)),
         openapi=_openapi(definition) if with_openapi and declared.serves_api else "",
         batching=definition.batching.explanation,
+        guarantees=guarantees.describe(definition),
         versioned_settings=dict(_versioned_settings(definition, roots)),
     )
 

@@ -18,7 +18,7 @@ from molecule.design.task_input import TaskInput
 from molecule.model.settings import node_software, optional_extras
 
 _DEFAULT_ICON: Final = "box"
-_PROCESS_FIELDS: Final = ("process", "description", "owner", "variables")
+_PROCESS_FIELDS: Final = ("process", "description", "owner", "variables", "accept_warnings")
 _OPTIONS_WITH_DEFAULTS: Final = (
     "failover",
     "fast_failover",

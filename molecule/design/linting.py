@@ -1,13 +1,16 @@
 """Lint a request's files, including their test cases."""
 
 from collections.abc import Iterable
+from dataclasses import asdict
 from typing import Any, Final
 
+from molecule.definition.analysis import guarantees
 from molecule.definition.authoring.lint import lint_parsed
 from molecule.definition.process import accepted_warnings
 from molecule.definition.syntax.findings import Advisory
 from molecule.design.task_input import TaskInput
 from molecule.model.errors import Finding, InvalidInput
+from molecule.model.runtime.versions import guarantee_lines
 from molecule.rehearsal import case_files
 
 _ENVIRONMENTS_MAX: Final = 10
@@ -15,7 +18,7 @@ _ENVIRONMENTS_MAX: Final = 10
 
 
 def lint(task: TaskInput) -> dict[str, Any]:
-    """Return the errors and warnings, sorted by position, or the shapes at a requested step."""
+    """Return the sorted findings and the guarantees, or the shapes at a requested step."""
     if step := task.arguments.get("step"):
         from molecule.design import step_shapes
 
@@ -34,7 +37,12 @@ def lint(task: TaskInput) -> dict[str, Any]:
     warnings = [each for each in (*result.warnings, *advisories) if each.file in task.files]
     findings = [*views(errors), *views(warnings, "warning")]
     findings.sort(key=lambda finding: (finding["file"], finding["line"], finding["column"]))
-    return {"findings": findings}
+    lines = {
+        path: guarantee_lines.views(map(asdict, guarantees.describe(parsed.definition)))
+        for path, parsed in repository.by_file.items()
+        if path in task.files
+    }
+    return {"findings": findings, "guarantees": lines}
 
 
 def views(findings: Iterable[Finding], severity: str = "error") -> list[dict[str, Any]]:

@@ -7,6 +7,7 @@ from pydantic import AfterValidator, Field
 from molecule.formats.records import CHARSETS, COMPRESSIONS, FORMATS
 from molecule.model.schemas.base_models import Body, Shape
 from molecule.model.schemas.design.live_results import FindingShape
+from molecule.model.schemas.versions import GuaranteeShape
 
 EnvironmentName = Annotated[str, Field(pattern=r"^[^/\\\x00-\x1f]*$", max_length=256)]
 
@@ -37,6 +38,9 @@ class LintResult(Shape):
     """The findings, sorted by position. Only errors prevent a deployment."""
 
     findings: list[FindingShape]
+    guarantees: dict[str, list[GuaranteeShape]] = Field(
+        default={}, description="The guarantees of each valid process, by the path of its file."
+    )
 
 
 class ExpressionBody(Body):

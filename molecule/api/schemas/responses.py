@@ -9,6 +9,7 @@ from molecule.api.schemas.merges import MergeReport
 from molecule.model.responses.executions import ResultDocument
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.schemas.base_models import OpenShape
+from molecule.model.schemas.versions import GuaranteeShape
 
 
 class ErrorText(OpenShape):
@@ -75,6 +76,7 @@ class AppliedProcess(OpenShape):
     has_trigger: bool
     trigger_on: bool
     on_at_sites: list[str] = Field(default=[])
+    guarantees: list[GuaranteeShape] = Field(default=[], description="Empty if they stay the same.")
 
 
 class Deletion(OpenShape):

@@ -9,6 +9,7 @@ from molecule.api.schemas.responses import Deletion, Drift
 from molecule.model.network.placement_advice import PlacementAdvice
 from molecule.model.schemas.base_models import OpenShape
 from molecule.model.schemas.versions import (
+    GuaranteeShape,
     TargetShape,
 )
 
@@ -43,6 +44,7 @@ class PlannedProcess(OpenShape):
     batching: str = ""
     connections: list[TargetShape]
     effects: list[TouchShape]
+    guarantees: list[GuaranteeShape] = Field(default=[], description="Empty if they stay the same.")
     missing: list[str]
 
 

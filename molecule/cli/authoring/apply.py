@@ -6,7 +6,7 @@ from typing import Annotated, Any, Final
 
 from cyclopts import Parameter
 
-from molecule.cli.authoring import plan_output, required_tests, undeploy
+from molecule.cli.authoring import guarantee_output, plan_output, required_tests, undeploy
 from molecule.cli.authoring.conflict_options import UNSETTLED, ConflictOptions
 from molecule.cli.client import output, repository_files
 from molecule.cli.client.failures import ExitCode, Failure
@@ -131,6 +131,8 @@ def apply(
     elif result["processes"] or not settings_only:
         rows = [{**entry, "trigger": _trigger_state(entry)} for entry in result["processes"]]
         output.print_table(rows, _COLUMNS)
+        for line in guarantee_output.of_deployment(result["processes"]):
+            output.print_status(line)
     _warn_disabled_triggers(result, environment)
     if drift := result.get("drift"):
         output.print_status(

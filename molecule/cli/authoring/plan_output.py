@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from molecule.cli.authoring import undeploy
+from molecule.cli.authoring import guarantee_output, undeploy
 from molecule.cli.client import output
 from molecule.cli.client.failures import ExitCode
 
@@ -45,6 +45,8 @@ def _print_plan(plan: Mapping[str, Any]) -> None:
         print("\nmessage batches:")
         for entry in consumers:
             print(output.escape_control_characters(f"  {entry['process']}: {entry['batching']}"))
+    for line in guarantee_output.of_deployment(processes):
+        print(line)
     print_destinations(plan.get("destinations", ()))
     _print_sites(plan.get("sites", ()))
     print_placement_advice(plan.get("placement", ()))

@@ -4,6 +4,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, Literal
 
 from cyclopts import App, Parameter
 
+from molecule.cli.authoring import guarantee_output
 from molecule.cli.client import output
 from molecule.cli.client.options import (
     PAGE,
@@ -155,8 +156,13 @@ def list_(
 
 @app.command
 def show(process: _Process, *, shared: CommonOptions = SHARED) -> None:
-    """Show a process's versions and the environments it is deployed to."""
-    shared.request_and_print(routes.GET_PROCESS.request(f"show {process}", process))
+    """Show a process's versions, the environments it is deployed to, and its guarantees."""
+    with shared.cluster() as cluster:
+        described = cluster.request(routes.GET_PROCESS.request(f"show {process}", process)).value
+        output.show(described, form=shared.output)
+        if shared.output == "table" and shared.site is None:
+            for line in guarantee_output.of_active_versions(cluster, described):
+                print(line)
 
 
 @app.command

@@ -31,7 +31,7 @@ def find(definition: ProcessDefinition) -> SourceProfile | None:
     has_progress = bool(definition.progress.bookmarks) or any(
         step_roles.saves_progress(one) and not one.capabilities.claims_keys for one in every
     )
-    adding = [one for one in writes if _adds(one)]
+    adding = [one for one in writes if adds(one)]
     changing = [one for one in writes if one.connection == read.connection]
     if has_progress or not (adding or len(changing) < len(writes)):
         changing = [one for one in changing if one.writes.consumes]
@@ -66,7 +66,7 @@ def find(definition: ProcessDefinition) -> SourceProfile | None:
         adding=tuple(
             one.path
             for one in filter(step_roles.delivers, every)
-            if _adds(one) and not (_has_own_key(one) or one.path in plan.refreshed)
+            if adds(one) and not (_has_own_key(one) or one.path in plan.refreshed)
         ),
         unrepeatable=tuple(unrepeatable),
     )
@@ -99,7 +99,7 @@ def _resends(definition: ProcessDefinition, tracker: StepNode) -> bool:
     return baseline is not None and baseline.resends
 
 
-def _adds(write: StepNode) -> bool:
+def adds(write: StepNode) -> bool:
     """Return whether a second run would apply a write again, unless something recognises it."""
     if write.writes.is_private:
         return write.effect is Effect.ONCE
@@ -113,7 +113,7 @@ def _replaces_all(write: StepNode) -> bool:
 
 def _mark(writes: list[StepNode], changing: list[StepNode]) -> str:
     """Return the write that may take delivered rows out of the source, as "mark as paid" does."""
-    deliveries = (at for at, one in enumerate(writes) if _adds(one) or one not in changing)
+    deliveries = (at for at, one in enumerate(writes) if adds(one) or one not in changing)
     later = reversed(writes[next(deliveries, len(writes)) + 1 :])
     return next(
         (one.path for one in later if one in changing and one.writes.kind not in _ADDING), ""

@@ -27,6 +27,7 @@ from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import Finding, StepError
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.runtime.versions import version_traits
+from molecule.model.runtime.versions.guarantee_lines import GuaranteeLine
 from molecule.model.settings.connection_gate_policy import NO_GATE, GatePolicy
 
 
@@ -186,6 +187,7 @@ class BuiltVersion:
     """Whether the process relies on a default that was different in release 0.5.0."""
     refusals: tuple[Finding, ...] = ()
     """The warnings that stop a deployment, unless an earlier release deployed the process."""
+    guarantees: tuple[GuaranteeLine, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

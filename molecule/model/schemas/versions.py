@@ -2,6 +2,7 @@
 
 from pydantic import Field
 
+from molecule.model.runtime.versions.guarantee_lines import Topic
 from molecule.model.schemas.base_models import OpenShape
 
 
@@ -23,6 +24,19 @@ class EffectShape(OpenShape):
     digest: str
 
 
+class GuaranteeShape(OpenShape):
+    """A line that states what happens once, what keeps its order, or which runs take turns.
+
+    With the `topic` `unprotected`, it names a protection that is missing, and `fix` says how to add
+    it. `steps` is empty if the line concerns the whole process. The wording may change.
+    """
+
+    topic: Topic
+    steps: list[str]
+    text: str
+    fix: str
+
+
 class VersionSources(OpenShape):
     """A process version with all its source files, as originally written."""
 
@@ -32,6 +46,7 @@ class VersionSources(OpenShape):
     actor: str
     active_in: list[str]
     effects: list[EffectShape]
+    guarantees: list[GuaranteeShape] = Field(default=[])
     files: dict[str, str]
 
 

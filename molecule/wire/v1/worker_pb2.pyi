@@ -3140,12 +3140,15 @@ class BuiltVersion(_message.Message):
     COMPONENTS_FIELD_NUMBER: _builtins.int
     DIFFERS_IF_PINNED_FIELD_NUMBER: _builtins.int
     REFUSALS_FIELD_NUMBER: _builtins.int
+    GUARANTEES_FIELD_NUMBER: _builtins.int
     process: _builtins.str
     version: _builtins.str
     package: _builtins.bytes
     trigger_on: _builtins.bool
     differs_if_pinned: _builtins.bool
     """It relies on a default that was different in release 0.5.0."""
+    guarantees: _builtins.bytes
+    """A JSON list of `GuaranteeLine`."""
     @_builtins.property
     def options(self) -> _commands_pb2.VersionOptions: ...
     @_builtins.property
@@ -3167,10 +3170,11 @@ class BuiltVersion(_message.Message):
         components: _abc.Iterable[_builtins.str] | None = ...,
         differs_if_pinned: _builtins.bool = ...,
         refusals: _abc.Iterable[Global___FoundFault] | None = ...,
+        guarantees: _builtins.bytes = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["options", b"options"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["components", b"components", "differs_if_pinned", b"differs_if_pinned", "options", b"options", "package", b"package", "process", b"process", "refusals", b"refusals", "trigger_on", b"trigger_on", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["components", b"components", "differs_if_pinned", b"differs_if_pinned", "guarantees", b"guarantees", "options", b"options", "package", b"package", "process", b"process", "refusals", b"refusals", "trigger_on", b"trigger_on", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

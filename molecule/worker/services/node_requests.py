@@ -196,6 +196,7 @@ def _build_reply(built: BuildResult) -> w.WorkerReply:
                 components=version.components,
                 differs_if_pinned=version.differs_if_pinned,
                 refusals=_findings(version.refusals),
+                guarantees=orjson.dumps(version.guarantees),
             )
             for version in built.versions
         ],

@@ -14,6 +14,7 @@ import { shortcutOf } from "./actions";
 import type { PaletteRequest } from "./actions";
 import { Canvas } from "./Canvas";
 import styles from "./editor.module.css";
+import { GuaranteesPane } from "./GuaranteesPane";
 import { InputPane } from "./InputPane";
 import { Inspector } from "./Inspector";
 import { missingFields } from "./missingFields";
@@ -77,6 +78,7 @@ export function ProcessEditor(props: ProcessEditorProps) {
     data: innerWidth >= DATA_PANE_WINDOW_MIN,
     settings: true,
     problems: false,
+    guarantees: false,
   }));
   const file =
     props.path ??
@@ -193,6 +195,7 @@ export function ProcessEditor(props: ProcessEditorProps) {
             }
           />
         )}
+        {panes.guarantees && <GuaranteesPane lint={lint} />}
         {props.bottomPanel && <div className={styles.bottom}>{props.bottomPanel}</div>}
       </div>
       {panes.settings && (

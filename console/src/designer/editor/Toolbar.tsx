@@ -7,6 +7,7 @@ import {
   PanelRight,
   Plus,
   Redo2,
+  Shield,
   TriangleAlert,
   Undo2,
   Workflow,
@@ -28,6 +29,7 @@ export interface Panes {
   data: boolean;
   settings: boolean;
   problems: boolean;
+  guarantees: boolean;
 }
 
 interface Props {
@@ -105,6 +107,9 @@ export function Toolbar(props: Props) {
       )}
       <Button {...toggle("problems")} icon={summary.icon} data-tone={summary.tone}>
         {summary.label}
+      </Button>
+      <Button {...toggle("guarantees")} icon={Shield}>
+        Guarantees
       </Button>
       {props.children}
       <span className={styles.spacer} />

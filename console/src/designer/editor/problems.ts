@@ -26,14 +26,18 @@ export interface LintResult {
   /** The text that was linted, which may be older than the editor's. */
   text?: string;
   problems: Problem[];
+  /** Absent while the process has errors. */
+  guarantees?: Schema<"GuaranteeShape">[];
   failure?: Error;
 }
 
-function describe({ message, fix, path }: Schema<"FindingShape">): string {
+function describe({ message, fix, path, code, severity }: Schema<"FindingShape">): string {
   // Some messages have the field as their subject.
   const subject = /^(must|needs|is|has) /.test(message) ? `${path.split(".").at(-1)} ` : "";
   const text = subject + (fix ? `${message}${/^[A-Z]/.test(fix) ? "." : ";"} ${fix}` : message);
-  return /[.?!]$/.test(text) ? text : `${text}.`;
+  // The error of a strict environment already says how to accept its code.
+  const acceptance = code && severity === "warning" ? ` Its code is \`${code}\`.` : "";
+  return (/[.?!]$/.test(text) ? text : `${text}.`) + acceptance;
 }
 
 /** A test case goes stale when a step is removed or renamed, and the editor does not show its file. */
@@ -96,8 +100,8 @@ export function useLint(
     const timer = setTimeout(async () => {
       const body = { environment, files: { ...(JSON.parse(allFiles) as object), [path]: text } };
       try {
-        const { findings } = await request("post", "/lint", { body, signal });
-        setResult({ text, problems: locate(findings, path, text) });
+        const { findings, guarantees } = await request("post", "/lint", { body, signal });
+        setResult({ text, problems: locate(findings, path, text), guarantees: guarantees?.[path] });
       } catch (error) {
         if (!signal.aborted) setResult({ text, problems: [], failure: error as Error });
       }

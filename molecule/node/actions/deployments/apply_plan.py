@@ -28,6 +28,7 @@ from molecule.node.access.apply_checks import ApplyChanges
 from molecule.node.actions.deployments import (
     affected_processes,
     changed_defaults,
+    changed_guarantees,
     drift,
     missing_credentials,
     runs_at_warnings,
@@ -134,10 +135,14 @@ class ApplyPlanner:
         known = {process for name, process in state.deployments if name == environment}
         omitted = (own | known) - left_alone
         settings = setting_changes.between(current_settings, reply.environment_settings, omitted)
-        processes = [
-            await self._plan_process(
-                environment, built, reply.environment_settings, settings_changed=bool(settings)
-            )
+        guarantees = await changed_guarantees.for_build(state, environment, reply)
+        processes: list[JsonObject] = [
+            {
+                **await self._plan_process(
+                    environment, built, reply.environment_settings, settings_changed=bool(settings)
+                ),
+                "guarantees": guarantees.get(built.process, []),
+            }
             for built in reply.versions
         ]
         shows_diff = single is not None and policy.allows(

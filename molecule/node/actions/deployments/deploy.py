@@ -46,6 +46,7 @@ from molecule.node.access import apply_checks, saved_tests, site_attachment_reco
 from molecule.node.access.record_store import RecordStore
 from molecule.node.actions.deployments import (
     changed_defaults,
+    changed_guarantees,
     cluster_capacity,
     deploy_batches,
     drift,
@@ -202,6 +203,7 @@ class Deployer:
         defaults = await changed_defaults.for_build(
             self._state(), self._sources, environment, reply
         )
+        guarantees = await changed_guarantees.for_build(self._state(), environment, reply)
         moves = await runs_at_warnings.for_build(self._state(), self._sources, environment, reply)
         bindings = await self.check_outbound(actor, environment, reply)
         pruned = await self.pruned(actor, environment, reply) if prune else []
@@ -286,6 +288,7 @@ class Deployer:
                     "trigger_on": built.trigger_on,
                     "on_at_sites": site_overrides.sites_with_trigger_on(stored, built.process),
                     "has_trigger": built.options.has_trigger or built.options.HasField("listener"),
+                    "guarantees": guarantees.get(built.process, []),
                 }
                 async for built in in_slices(reply.versions)
             ],

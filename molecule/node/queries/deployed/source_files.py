@@ -19,6 +19,7 @@ from molecule.model.codec import lossless_json
 from molecule.model.errors import Conflict, InvalidInput, NotFound, Unavailable
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.deployments import EXPORT_FILES, GET_VERSION
+from molecule.model.runtime.versions import guarantee_lines
 from molecule.model.settings import site_overrides
 from molecule.node.access import saved_tests, visibility
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
@@ -145,7 +146,7 @@ class SourceQueries:
 
     @handles_read(GET_VERSION)
     async def version(self, name: str, _query: Mapping[str, str]) -> JsonObject:
-        """Return the files, effects and deployments of the version named `PROCESS/VERSION`."""
+        """Return the files, effects, guarantees and deployments of `PROCESS/VERSION`."""
         process, _, text = name.partition("/")
         state = self._state()
         version = find_version(state, ProcessName(process), text)
@@ -163,6 +164,7 @@ class SourceQueries:
                 and visibility.includes(deployment.environment, deployment.process)
             ),
             "effects": description["effects"],
+            "guarantees": guarantee_lines.views(description["guarantees"], version.traits),
             "files": description["files"],
         }
 

@@ -54,12 +54,18 @@ NEUTRAL = [
 ]
 
 
-def decide(*steps, trigger=MANUAL, options="{}"):
+def parse(*steps, trigger=MANUAL, options="{}"):
     text = f"molecule: 2\nprocess: p\ntrigger: {trigger}\noptions: {options}\n"
     text += f"steps: [{', '.join(steps)}]"
+    REGISTRY.expressions.read.clear()  # A build gives each process an engine of its own.
     parsed = parse_process(text.encode(), "p.yaml", REGISTRY, Limits())
     assert parsed.findings == ()
-    return turns.decide(parsed.definition, own_source.find(parsed.definition))
+    return parsed.definition
+
+
+def decide(*steps, **settings):
+    definition = parse(*steps, **settings)
+    return turns.decide(definition, own_source.find(definition))
 
 
 @pytest.fixture(params=WRITES)

@@ -1,6 +1,7 @@
 import type { Schema } from "@/api/client";
 import { useAll } from "@/api/paging";
 import { Prose } from "@/designer/forms/Hint";
+import { Guarantees } from "@/designer/guarantees/Guarantees";
 import { CredentialDialog } from "@/pages/credentials/CredentialDialog";
 import { PlannedVersion } from "@/pages/environments/changes";
 import { Review } from "@/pages/environments/review/Review";
@@ -109,6 +110,11 @@ export function Plan({ workspace, plan, planned }: Props) {
           <AffectedProcesses
             rows={plan.affected?.filter((row) => row.process !== planned.process)}
           />
+          {!!planned.guarantees?.length && (
+            <Card title="Guarantees">
+              <Guarantees lines={planned.guarantees} />
+            </Card>
+          )}
           <Destinations plan={plan} />
           {planned.effects.length > 0 && (
             <Card flush>

@@ -5,6 +5,7 @@ import { useAll } from "@/api/paging";
 import { useRead } from "@/api/queries";
 import { NOT_SHARED, SITE } from "@/api/site";
 import { useCan } from "@/app/session";
+import { Guarantees } from "@/designer/guarantees/Guarantees";
 import { ProcessDiagram } from "@/diagram/ProcessDiagram";
 import { FailureButton } from "@/pages/alerts/FailureDialog";
 import { useExecutions } from "@/pages/executions/execution";
@@ -169,6 +170,11 @@ function Deployed({ deployment, others }: { deployment: Deployment; others: Depl
           )}
         </Card>
       </div>
+      {!SITE && !!sources.data?.guarantees?.length && (
+        <Card title="Guarantees">
+          <Guarantees lines={sources.data.guarantees} />
+        </Card>
+      )}
       {can({ permission: "execution.list", environment, process }) && (
         <RecentExecutions {...{ environment, process }} />
       )}

@@ -1,5 +1,6 @@
 import type { Schema } from "@/api/client";
 import { Prose } from "@/designer/forms/Hint";
+import { FoldedGuarantees } from "@/designer/guarantees/Guarantees";
 import { AffectedProcesses } from "@/pages/design/deploy/AffectedProcesses";
 import { Destinations } from "@/pages/design/deploy/Destinations";
 import { Badge, Card, DataTable, Notice } from "@/ui";
@@ -89,6 +90,11 @@ export function ImportPlan({ plan }: { plan: Plan }) {
                   header: "Messages",
                   isHidden: !plan.processes.some((row) => row.batching),
                   cell: (row) => row.batching && <Prose text={capitalize(row.batching)} />,
+                },
+                {
+                  header: "Guarantees",
+                  isHidden: !plan.processes.some((row) => row.guarantees?.length),
+                  cell: (row) => <FoldedGuarantees lines={row.guarantees ?? []} />,
                 },
               ]}
             />

@@ -72,6 +72,7 @@ async def test_apply_activates_what_the_worker_built(node: OneNode) -> None:
             "trigger_on": True,
             "has_trigger": True,
             "on_at_sites": [],
+            "guarantees": [],
         }
     ]
     assert node.state.deployments[ENVIRONMENT, LATE].version == "v7"
