@@ -1,6 +1,6 @@
 """Find the source version of each record of a request, and decide which records are older."""
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -45,8 +45,8 @@ def evaluate(
         records.versions.append(parsed(plan, expression.value(document, names)))
     if plan.takes_list:
         # The rows of one record replace it together, so all have the version of the newest.
-        highest = newest(records)
-        records.versions = [highest[name] for name in names_of(records, range(len(records.rows)))]
+        highest = newest([records])
+        records.versions = [highest[name] for name in _names(records)]
 
 
 def names_of(records: Records, indexes: Iterable[int]) -> list[bytes]:
@@ -54,42 +54,46 @@ def names_of(records: Records, indexes: Iterable[int]) -> list[bytes]:
     return [records.digests[at] + records.spellings[at].encode() for at in indexes]
 
 
-def newest(records: Records) -> dict[bytes, str]:
+def newest(each: Iterable[Records]) -> dict[bytes, str]:
     """Return the highest version of each record, by its name."""
     highest: dict[bytes, str] = {}
-    for name, version in zip(_names(records), records.versions, strict=True):
-        if version and source_versions.may_replace(highest.get(name, ""), version):
-            highest[name] = version
+    for records in each:
+        for name, version in zip(_names(records), records.versions, strict=True):
+            if version and source_versions.may_replace(highest.get(name, ""), version):
+                highest[name] = version
     return highest
 
 
 def verdicts(
-    plan: OrderedWrite, records: Records, stored: Mapping[bytes, str]
-) -> dict[int, Verdict]:
-    """Return a verdict for each record that is older than the stored one or an earlier row."""
-    current, older = dict(stored), {}
-    for at, (name, version) in enumerate(zip(_names(records), records.versions, strict=True)):
-        known = current.get(name, "")
-        if not version:
-            continue
-        if known and not source_versions.are_comparable(known, version):
+    parts: Sequence[tuple[OrderedWrite, Records]], stored: Mapping[bytes, str]
+) -> list[dict[int, Verdict]]:
+    """For each part of a request, find the records that are older than one written before them."""
+    # The rows of several steps are written in the order of their documents.
+    rows = sorted(
+        (records.rows[at], number, at, name)
+        for number, (plan, records) in enumerate(parts)
+        if plan.stores_versions
+        for at, name in enumerate(_names(records))
+    )
+    current, older = dict(stored), [dict[int, Verdict]() for _ in parts]
+    for _, number, at, name in rows:
+        plan, records = parts[number]
+        known, version = current.get(name, ""), records.versions[at]
+        if source_versions.may_replace(known, version):
+            current[name] = version
+        elif source_versions.are_comparable(known, version):
+            action = Action.SKIP if plan.can_skip else Action.REFUSE
+            older[number][at] = Verdict(action, "", is_older=True)
+        else:
             raise data_error(
-                f"source_version: the version of the record {_label(records, at)} is "
-                f"{source_versions.kind_of(version)}, but its last one was "
+                f"source_version: the version of the record {' '.join(map(str, records.keys[at]))} "
+                f"is {source_versions.kind_of(version)}, but its last one was "
                 f"{source_versions.kind_of(known)}; give all of its writes the same kind, or "
                 "start again under a new name with `record_key`",
                 field=source_versions.FIELD,
             )
-        if source_versions.may_replace(known, version):
-            current[name] = version
-        else:
-            older[at] = Verdict(Action.SKIP if plan.can_skip else Action.REFUSE, "", is_older=True)
     return older
 
 
-def _names(records: Records) -> Collection[bytes]:
+def _names(records: Records) -> list[bytes]:
     return names_of(records, range(len(records.digests)))
-
-
-def _label(records: Records, at: int) -> str:
-    return " ".join(map(str, records.keys[at]))

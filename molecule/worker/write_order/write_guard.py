@@ -121,7 +121,7 @@ class WriteGuard:
         except StepError as error:
             self._has_failed = True
             return self._refused(item, opened, failures.from_error(error))
-        if self._needs_claim() or _stores_versions(form):
+        if self._needs_claim() or any(part.plan.stores_versions for part in form.parts):
             event = await self._claim_and_send(form, entries, facts, opened)
         else:
             for entry in entries:
@@ -193,12 +193,14 @@ class WriteGuard:
     async def _claim_and_send(
         self, form: RequestForm, entries: list[WriteEntry], facts: WriteFacts, opened: OpenedProcess
     ) -> Event:
-        if _stores_versions(form):  # The refused request may have had other versions.
+        # The first claim has the versions of all parts, so that a refusal gives them back as one.
+        versions = record_versions.newest(x.records for x in form.parts if x.plan.stores_versions)
+        if versions:  # The refused request may have had other versions.
             self._log.release_held()
         item, verdicts, held = form.item, [], self._log.reuse_claims(entries)
         for at, (part, entry) in enumerate(zip(form.parts, entries, strict=True)):
             try:
-                newer = held[at] if held else await self._claim(part, entry)
+                newer = held[at] if held else await self._claim(entry, {} if at else versions)
             except StepError as error:
                 del entries[at:]
                 return self._refused(item, opened, failures.from_error(error))
@@ -209,19 +211,22 @@ class WriteGuard:
                 return RequestDelayed(item.call, self._now_ms())
             try:
                 verdicts.append(await self._decide(part, newer, facts, opened, item))
-                if part.plan.stores_versions:
-                    stored = self._log.stored_versions(entry)
-                    verdicts[-1] |= record_versions.verdicts(part.plan, part.records, stored)
             except StepError as error:
                 del entries[at + 1 :]
                 return self._refused(item, opened, failures.from_error(error))
         self._waits = 0
+        if versions:
+            parts = [(part.plan, part.records) for part in form.parts]
+            try:
+                older = record_versions.verdicts(parts, self._log.stored_versions(entries[0]))
+            except StepError as error:
+                return self._refused(item, opened, failures.from_error(error))
+            verdicts = [by_arrival | own for by_arrival, own in zip(verdicts, older, strict=True)]
         if not any(verdicts):
             return await self._send(item, opened)
         return await self._send_remainder(form, verdicts, opened)
 
-    async def _claim(self, part: Part, entry: WriteEntry) -> NewerEntries | None:
-        versions = record_versions.newest(part.records) if part.plan.stores_versions else {}
+    async def _claim(self, entry: WriteEntry, versions: dict[bytes, str]) -> NewerEntries | None:
         return await self._log.claim(entry, versions, wants_own_input=self._is_repeat)
 
     async def _decide(
@@ -320,17 +325,16 @@ class WriteGuard:
         elif isinstance(event, RequestPerformed) and not _was_ignored(form.item, event.reply):
             outcome, unwritten = WriteEntry.WRITTEN, form.unwritten(event.reply)
             items = form.unwritten_items(event.reply)
-        for part, entry in zip(form.parts, entries, strict=False):
+        is_partial, names = bool(unwritten or items), set[bytes]()
+        each = [_written(part, unwritten, items) if is_partial else [] for part in form.parts]
+        for part, written in zip(form.parts, each, strict=True) if is_partial else ():
+            names.update(record_versions.names_of(part.records, written))
+        for part, entry, written in zip(form.parts, entries, each, strict=False):
             if isinstance(event, RequestHeld) and not part.plan.is_reordered:
                 # The request comes again. An entry for each input of an outage would fill the log.
                 self._log.discard(entry, outcome)
                 continue
-            rows = enumerate(part.records.rows if unwritten or items else ())
-            written = [
-                at for at, (document, _) in rows if document not in unwritten and at not in items
-            ]
-            names = set(record_versions.names_of(part.records, written))
-            self._log.end(entry, WriteEntry.REFUSED if unwritten or items else outcome, names)
+            self._log.end(entry, WriteEntry.REFUSED if is_partial else outcome, names)
             if written:
                 self._log.start_unclaimed(subset := _entry(part, facts, written))
                 self._log.end(subset, outcome)
@@ -344,8 +348,10 @@ def _when_final(item: PerformRequest, event: Event, end: Callable[[Event], None]
         end(event)
 
 
-def _stores_versions(form: RequestForm) -> bool:
-    return any(part.plan.stores_versions for part in form.parts)
+def _written(part: Part, documents: set[int], items: set[int]) -> list[int]:
+    """Return the records of a part that are neither in these documents nor among these items."""
+    rows = enumerate(part.records.rows)
+    return [at for at, (document, _) in rows if document not in documents and at not in items]
 
 
 def _replaces_in_block(plan: OrderedWrite) -> bool:
