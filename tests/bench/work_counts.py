@@ -1,0 +1,153 @@
+"""Count the work of four typical executions on one node: `python -m tests.bench.work_counts`.
+
+The counts do not depend on the machine's speed. To count the work of a release, run this file by
+its path, with the release's source as `PYTHONPATH` and with `PYTHONSAFEPATH=1`.
+"""
+
+import asyncio
+import contextlib
+import json
+import sqlite3
+import sys
+import tempfile
+import threading
+from collections import Counter
+from collections.abc import Iterator
+from itertools import count
+from pathlib import Path
+from types import FrameType
+from typing import Any, Final
+
+import structlog
+from aiohttp import web
+
+import molecule
+from molecule.cluster.apply import StateMachine
+from molecule.worker.write_order import log_client
+from tests.fakes.working_node import working_node
+from tests.generated.operator.targets import repository
+from tests.ports import free_port
+
+_WARM_UP_RUNS: Final = 30
+"""Enough for every cache to fill, and for the expressions to be compiled."""
+_COUNTED_RUNS: Final = 5
+_ROWS: Final = 2_000
+_PACKAGE: Final = str(Path(molecule.__file__).parent)
+_INLINED: Final = frozenset({"<listcomp>", "<dictcomp>", "<setcomp>"})
+"""Python 3.11 calls these as functions, and later versions do not."""
+
+_MAP: Final = {"id": "row", "type": "map", "to": {"id": "id", "name": "$uppercase(name)"}}
+_UPSERT: Final = {"id": "save", "type": "sql.upsert", "connection": "db", "table": "t"}
+_UPSERT |= {"match": ["id"]}
+_CALL: Final = {"type": "http.request", "connection": "api", "path": "/orders/${id}"}
+JOBS: Final[dict[str, list[dict[str, Any]]]] = {
+    "one map step": [_MAP],
+    "one row to a table": [_MAP, _UPSERT],
+    "three HTTP calls": [
+        _CALL | {"id": "find", "output": {"into": "found"}},
+        _CALL | {"id": "pay", "method": "POST", "once_per": {"payment": "id"}},
+        _CALL | {"id": "mark", "method": "PUT"},
+    ],
+    "a file to a table": [
+        {
+            "id": "read",
+            "type": "file.read",
+            "connection": "files",
+            "path": "t.csv",
+            "format": "csv",
+        },
+        _MAP,
+        _UPSERT,
+    ],
+}
+
+
+class _CallCounter:
+    """Counts the calls of Molecule's own functions, in all threads."""
+
+    def __init__(self) -> None:
+        self.calls = count()
+
+    def __call__(self, frame: FrameType, event: str, _: object) -> None:
+        code = frame.f_code
+        if event == "call" and code.co_filename.startswith(_PACKAGE):
+            # How often a coroutine resumes depends on timing. The RESUME of a first entry has 0.
+            is_first_entry = code.co_code[frame.f_lasti + 1] & 3 == 0
+            if is_first_entry and code.co_name not in _INLINED:
+                next(self.calls)
+
+
+@contextlib.contextmanager
+def counting_commits() -> Iterator[Counter[str]]:
+    """Count the log entries that the nodes of this process commit, and their bytes."""
+    apply_entry, counts = StateMachine.apply_entry, Counter[str]()
+
+    def counted(self: Any, index: int, term: int, entry: bytes) -> Any:
+        counts.update({"commits": 1, "log bytes": len(entry)})
+        return apply_entry(self, index, term, entry)
+
+    StateMachine.apply_entry = counted
+    try:
+        yield counts
+    finally:
+        StateMachine.apply_entry = apply_entry
+
+
+async def _count(folder: Path, port: int, job: str, counter: _CallCounter) -> dict[str, int]:
+    connections = {
+        "db": ("sql", {"url": f"sqlite:///{folder}/shop.db"}),
+        "api": ("http", {"base_url": f"http://127.0.0.1:{port}"}),
+        "files": ("file", {"root": str(folder)}),
+    }
+    process = {"molecule": 2, "process": "job", "trigger": {"type": "manual"}, "steps": JOBS[job]}
+    (folder / "t.csv").write_text("id,name\n" + "".join(f"{n},name {n}\n" for n in range(_ROWS)))
+    with contextlib.closing(sqlite3.connect(folder / "shop.db")) as database:
+        database.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT)")
+    (folder / "node").mkdir()
+    runs = []
+    async with working_node(folder / "node") as node:
+        await node.apply(repository([process], connections))
+        warm_up_runs = 2 if "file" in job else _WARM_UP_RUNS
+        for number in range(warm_up_runs + _COUNTED_RUNS):
+            with counting_commits() as counts:
+                first_call = next(counter.calls)
+                name = await node.submit({"id": 1_000 + number, "name": "Ada"})
+                await node.settle()
+                counts["function calls"] = next(counter.calls) - first_call
+            assert (await node.read("execution", name))["state"] == "COMPLETED"
+            runs.append(counts)
+    # A timer or a thread can only add work to a run.
+    return {name: min(run[name] for run in runs[-_COUNTED_RUNS:]) for name in sorted(runs[0])}
+
+
+async def _count_all(counter: _CallCounter) -> dict[str, dict[str, int]]:
+    async def respond(_: web.Request) -> web.Response:
+        return web.json_response({"id": "A-1"})
+
+    application, port, counts = web.Application(), free_port(), {}
+    application.router.add_route("*", "/orders/{id}", respond)
+    await (server := web.AppRunner(application, access_log=None)).setup()
+    await web.TCPSite(server, "127.0.0.1", port).start()
+    try:
+        for job in JOBS:
+            with tempfile.TemporaryDirectory() as folder:
+                counts[job] = await _count(Path(folder), port, job, counter)
+    finally:
+        await server.cleanup()
+    return counts
+
+
+def main() -> None:
+    """Print the counts of one execution of each job, as JSON."""
+    structlog.configure(logger_factory=structlog.PrintLoggerFactory(sys.stderr))
+    log_client.CHECK_EVERY_S = 3_600.0  # A slow machine would add a commit each second.
+    counter = _CallCounter()
+    threading.setprofile(counter)
+    sys.setprofile(counter)
+    counts = asyncio.run(_count_all(counter))
+    sys.setprofile(None)
+    sys.stdout.write(json.dumps(counts, indent=2) + "\n")
+
+
+if __name__ == "__main__":
+    main()
