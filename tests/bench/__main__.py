@@ -40,6 +40,7 @@ from tests.bench import (
     scratch,
     servers,
     singer,
+    source_version,
     standby,
 )
 from tests.bench.applications import as2, change_capture, edi_interchanges
@@ -173,6 +174,7 @@ _SELF_CONTAINED: Final = {
     schemas.NAME: schemas.measure,
     lakehouse.NAME: lakehouse.measure,
     once_per.NAME: once_per.measure,
+    source_version.NAME: source_version.measure,
     record_order.NAME: record_order.measure,
     overhead.NAME: overhead.measure,
     "company": company.measure,
@@ -223,6 +225,7 @@ _DESCRIPTIONS: Final = {
     "capture": "change capture from MariaDB or MySQL, compared with PostgreSQL",
     "lakehouse": "a PostgreSQL table into Delta and Iceberg, compared with dlt (one node)",
     "once-per": f"CPU time of requests with `once_per`, relative to {overhead.RELEASE} without it",
+    "source-version": "round trips and commits that `source_version` adds to an upsert",
     "record-order": f"keyed writes of webhooks and messages, relative to {overhead.RELEASE}",
     "overhead": f"CPU time of executions and loads, relative to {overhead.RELEASE} (one node each)",
     "repair-plan": "planning the repair of 100,000 failed executions",
