@@ -36,6 +36,7 @@ from molecule.engine.flow.failures import compensation, dead_letter_parents, red
 from molecule.engine.operations import (
     child_executions,
     effects,
+    refused_records,
     shared_effect_keys,
     signal_checks,
     synced_records,
@@ -236,6 +237,7 @@ class Interpreter:
             run.instructions.append(StartTimer(run.deadline_timer, event.deadline_in_ms))
         if event.position:
             positions.restore(run, event.position, event.blobs, event.parts)
+            refused_records.on_restored(run)
         else:
             _check_ids(run)
             row_identity.renew_keys(run)

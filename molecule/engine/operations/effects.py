@@ -23,7 +23,7 @@ from molecule.data.record_journal.journal import Kind
 from molecule.definition.process.model import OnError, OutputMode
 from molecule.engine.accounting import failures as failure_accounting
 from molecule.engine.accounting import timeline
-from molecule.engine.flow import record_marks, selection, step_contexts, step_outcomes
+from molecule.engine.flow import record_marks, record_names, selection, step_contexts, step_outcomes
 from molecule.engine.flow.failures import (
     compensation,
     dead_letter_parents,
@@ -190,7 +190,6 @@ def resume(run: Run, frame: Effects) -> None:
     restored_writes.guard(run, frame)
     if run.facts.may_have_sent_since(frame.known_after_restore_ms):
         frame.is_known_not_done = False
-    refused_records.on_resumed(run, frame)
     waits.recheck_gate(frame)
     frame.started_at_ms = frame.started_at_ms or run.now_ms
     # An attempt that was handed back has saved its last group without the intents.
@@ -822,7 +821,8 @@ def _dead_letter_abandoned(run: Run, frame: Effects) -> None:
     for document in run.lists.documents([_current(frame)]):
         failure_accounting.on_error(run, frame.sequence, document, Kind.REJECTED, failure.code)
         letter = dead_letter_parents.attach(run, frame.sequence, document)
-        run.dead_letter(letter, failure, stood_at=frame.node.path, counts=True)
+        named = record_names.named(run, frame.node, document, failure)
+        run.dead_letter(letter, named, stood_at=frame.node.path, counts=True)
         step_outcomes.mark_lost(frame.sequence, document)
     operation_progress.finish_document(frame, [])
 

@@ -17,7 +17,7 @@ from molecule.engine.operations import (
 )
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.recovery import repeated_changes
-from molecule.engine.state.frames import Effects, Stage, root_of
+from molecule.engine.state.frames import Effects, Stage, root_of, walk
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
@@ -150,10 +150,14 @@ def _with_first_result(
     return onward
 
 
-def on_resumed(run: Run, frame: Effects) -> None:
+def on_restored(run: Run) -> None:
     """Return to short delays if the cluster has ended the wait early, after an answer."""
-    if frame.held_by is WaitReason.RECORD and frame.due_ms > run.now_ms + _EARLY_MS:
-        frame.record_waits = min(frame.record_waits, _WAITS_IN_PLACE)
+    frames = (part.inner for root in run.roots for part in walk(root))
+    held = [one for one in frames if isinstance(one, Effects) and one.held_by is WaitReason.RECORD]
+    waiting = [one for one in held if one.due_ms]
+    if all(one.due_ms > run.now_ms + _EARLY_MS for one in waiting):
+        for frame in waiting:
+            frame.record_waits = min(frame.record_waits, _WAITS_IN_PLACE)
 
 
 def wait(run: Run, frame: Effects) -> None:

@@ -102,15 +102,17 @@ async def test_a_run_with_a_keyless_write_keeps_its_turn_but_lets_the_holder_pas
 
 
 async def test_an_answer_ends_a_long_wait_at_once(shop):
+    shop.sql("INSERT INTO invoices VALUES (2, 2)")  # Two documents wait, with different delays.
     parked = await leave_in_doubt(shop, PAY, MARK, options="")
     await run_with(shop, 6)
     node = shop.node.node
-    while not any(
-        one.wait_until_ms > node.at_ms + 60_000 for one in node.state.executions.values()
-    ):
+    (waiter,) = (one for one in node.state.executions.values() if one.id != parked)
+    for _ in range(200):
+        if waiter.wait_until_ms > node.at_ms + 60_000:
+            break
         await play(shop, 1)
+    assert waiter.wait_until_ms > node.at_ms + 60_000
     await shop.node.act("cancel", parked)
-    (waiter,) = node.state.executions.values()
     assert waiter.wait_until_ms <= node.state.time_ms
 
 
