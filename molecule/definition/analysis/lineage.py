@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from molecule.component.data_flow import Extent, Records
+from molecule.component.data_flow import Extent, Records, declared_by
 from molecule.component.field_changes import field_changes_of
 from molecule.component.purposes import Purpose, Store
 from molecule.component.triggering import TRIGGER_PROPERTY
@@ -111,7 +111,7 @@ class Lineage:
         own = [*map(step.config.anything, step_roles.input_settings(step)), step.config.named]
         # The other settings read a row or a response, but may also read variables.
         used = [self._evaluate(own, at), self._evaluate(step.config, at._replace(value=Value()))]
-        if flow.reads_document:
+        if flow.reads_document and not (self._follows_only_settings and _is_undeclared_read(step)):
             used.append(at.value)
         if declared.reads_store is Store.EXECUTION_CACHE:
             used.append(self._cached)
@@ -262,6 +262,11 @@ class Lineage:
             end = _merge(ends, _conditions(ends))
         self._returned = outer
         return end
+
+
+def _is_undeclared_read(step: StepNode) -> bool:
+    is_read = step_roles.reads(step) and not step_roles.delivers(step)
+    return is_read and declared_by(step.component) is None
 
 
 def _replaced(step: StepNode, at: _Documents, result: Value, used: Origin) -> _Documents:

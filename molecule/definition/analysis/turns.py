@@ -42,6 +42,7 @@ class Reason(Enum):
 
 
 _ADDING: Final = (WriteKind.APPEND, WriteKind.SEND)
+_INPUT_NAMES: Final = frozenset({"trigger", "parent"})
 _TAKING_TURNS: Final = (Reason.SYNC, Reason.SAME_CHANGES, Reason.SAME_SOURCE)
 
 
@@ -115,15 +116,9 @@ def _step_using_input(definition: ProcessDefinition, source: SourceProfile) -> s
     """Return a write or a wait that the file connects to the run's own input, if there is one."""
     steps = list(step_roles.nested(definition.steps))
     earlier = list(step_roles.before(definition.steps, source.step))
-    expressions = state_usage.expressions_in([one.config for one in earlier])
     # Lineage lists everything that may reach a step, so it cannot show alone that the input does.
-    mentions = (
-        source.has_other_work,
-        definition.reads_parent,
-        any("trigger" in (one.variables_read or ()) for one in steps),
-        not all(one.is_constant for one in expressions),
-    )
-    if not any(mentions):
+    is_mentioned = any(_mentions_input(one, is_before_read=one in earlier) for one in steps)
+    if not (is_mentioned or source.has_other_work):
         return ""
     lineage = Lineage(definition, follows_only_settings=True)
     for step in steps:
@@ -134,6 +129,17 @@ def _step_using_input(definition: ProcessDefinition, source: SourceProfile) -> s
             if origin.inputs or any(one.path in origin.reads for one in earlier):
                 return step.path
     return ""
+
+
+def _mentions_input(step: StepNode, *, is_before_read: bool) -> bool:
+    """Return whether a step's own expressions read the input, other than for a log or a reply."""
+    if step.capabilities.only_logs or step.capabilities.responds:
+        return False
+    keys = (step.effect_key, step.once_key, step.record_key, step.source_version)
+    if is_before_read and not all(x.is_constant for x in state_usage.expressions_in(step.config)):
+        return True
+    expressions = state_usage.expressions_in((step.when, keys, step.config))
+    return any(not _INPUT_NAMES.isdisjoint(one.program.names) for one in expressions)
 
 
 def _awaits_answer(step: StepNode) -> bool:

@@ -9,7 +9,7 @@ return one row. A watch of several files also loses data if every execution writ
 import re
 from typing import Final
 
-from molecule.component.data_flow import Extent, Records
+from molecule.component.data_flow import Extent, Records, declared_by
 from molecule.component.file_path_conflicts import SAME_PATH, WritesFiles
 from molecule.definition.analysis import step_roles
 from molecule.definition.authoring import new_warnings
@@ -128,9 +128,12 @@ def _makes_many(step: StepNode) -> bool:
         return step.config.text("rows") == "each"
     if is_read and step.capabilities.handles_files:
         return step.config.text("format") not in _SINGLE_DOCUMENT_FORMATS
-    is_whole_list = is_read and step.data_flow.is_list and step.data_flow.extent is not Extent.PART
+    flow = step.data_flow
+    is_whole_list = step.spec.reads_outside and flow.is_list and flow.extent is not Extent.PART
+    # Without a declaration, `is_list` only follows from the name of the step's type.
+    is_known = bool(step.built_in_type) or declared_by(step.component) is not None
     is_paged = "paginate" in step.spec.fields and step.config.has("paginate")
-    return is_paged or (bool(step.built_in_type) and (step_roles.unpacks(step) or is_whole_list))
+    return is_paged or (is_known and (step_roles.unpacks(step) or is_whole_list))
 
 
 def _replaces(step: StepNode) -> bool:

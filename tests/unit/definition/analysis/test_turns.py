@@ -33,7 +33,24 @@ class Add(Create, sdk.Capabilities):
     names_its_inputs = True
 
 
-for plug_in in (Desk, Create, Add):
+@sdk.operation("desk.tickets", http.PagedRead.spec("List the tickets.", example=EXAMPLE))
+class Tickets(http.PagedRead):
+    paging = http.Paging("cursor", items="tickets", next="next", parameter="after")
+
+    def prepare(self, document, context):
+        return http.api_request("GET", "/tickets")
+
+
+@sdk.step("desk.clean", sdk.Spec(summary="Clean a ticket.", fields={}, example=EXAMPLE))
+class Clean:
+    def __init__(self, config):
+        pass
+
+    def process(self, document, context):
+        return [document]
+
+
+for plug_in in (Desk, Create, Add, Tickets, Clean):
     REGISTRY.add(plug_in)
 
 MANUAL, SCHEDULE = "{type: manual}", "{type: schedule, every: 1m}"
@@ -73,12 +90,22 @@ def write(request):
     return WRITES[request.param]
 
 
-@pytest.mark.parametrize("read", [READ, DAY % "'1'"])
+@pytest.mark.parametrize(
+    "read", [READ, DAY % "'1'", "{id: read, type: desk.tickets, connection: desk}"]
+)
 def test_a_log_line_in_any_position_keeps_the_turns(write, read):
     steps = [read, write % "id"]
     for at in range(3):
         assert decide(*steps[:at], LOG, *steps[at:]) == decide(*steps)
     assert decide(*steps) == turns.Turns(Reason.SAME_SOURCE, "read")
+
+
+@pytest.mark.parametrize("report", [LOG, "{id: reply, type: respond, body: $trigger.id}"])
+def test_a_report_keeps_the_turns_of_steps_that_cannot_be_followed(write, report):
+    script = "{id: own, type: desk.clean}"
+    nested = f"{{id: if, type: decision, if: id > 0, then: [{report}]}}"
+    listener = "{type: http.listen, method: POST, path: /load}"
+    assert decide(READ, script, write % "id", nested, trigger=listener).takes_turns
 
 
 @pytest.mark.parametrize("neutral", NEUTRAL)
