@@ -237,6 +237,8 @@ class CoreCapabilities(Capabilities):
     transaction_role: TransactionRole = TransactionRole.SEPARATE
     refusal: str = ""
     """Set by the parser if the statement cannot do what it says. The operation must then fail."""
+    steps_before_commit: frozenset[str] = frozenset()
+    """Set with `refusal`. If one of these steps has failed, the statement has nothing to undo."""
 
     # Message batches
     writes_in_order: bool = False

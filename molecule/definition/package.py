@@ -24,14 +24,13 @@ from molecule.definition.imported.components import ImportedConnectors
 from molecule.definition.process import accepted_warnings, guard_steps, language_versions
 from molecule.definition.process.checks import (
     rate_limit_checks,
-    transaction_checks,
     volatile_checks,
 )
 from molecule.definition.process.default_order import default_order
 from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.process.parser import parse_process
 from molecule.definition.process.subprocess_calls import ProcessIndex
-from molecule.definition.resources import connection_fit, key_tables, route_checks
+from molecule.definition.resources import changed_behavior, connection_fit, key_tables, route_checks
 from molecule.definition.resources import environment_codec as settings_of
 from molecule.definition.resources.build_records import BuildInputs, BuildRecord, Increment
 from molecule.definition.resources.build_results import (
@@ -386,7 +385,9 @@ class _Builder:
             self.findings.extend(finding for finding in undeclared if finding.file == file)
             # A called process is part of its callers and has no version of its own.
             if not record.is_called:
-                versions[definition.name] = self._build_version(file, definition, environment)
+                built = self._build_version(file, definition, environment)
+                changed = changed_behavior.find(definition, self._root, connections, self.limits)
+                versions[definition.name] = replace(built, changed_steps=tuple(changed))
             del self.parsed[file]  # A large repository would not fit in memory once compiled.
         if self.deployed is None and not increment.is_partial:
             self._check_repository(environment, increment.records)
@@ -610,6 +611,11 @@ class _Builder:
             *_schema_files(definition),
         )
 
+    def _root(self, file: str) -> YamlNode | None:
+        if file in self.parsed:
+            return self.parsed[file].root
+        return safe_yaml.load(self.files.get(file, b""), Findings(file, limit=1), self.limits)
+
     def _build_version(
         self, file: str, definition: ProcessDefinition, environment: Environment
     ) -> BuiltVersion:
@@ -637,9 +643,6 @@ class _Builder:
                 )
             )
         sources = (self.files[path] for path in (file, *definition.calls))
-        refusals = tuple(transaction_checks.refusals(definition))
-        if refusals and language_versions.any_in_version_1([self.files[file]], self.limits):
-            refusals = ()  # The file is older than this check, even if it is new to the cluster.
         if definition.name in self.pinned and language_versions.any_in_version_1(
             sources, self.limits
         ):
@@ -676,7 +679,6 @@ class _Builder:
             differs_if_pinned=any(
                 each.value != each.default.release_0_5 for each in definition.omitted_settings
             ),
-            refusals=refusals,
             guarantees=guarantees.describe(definition),
         )
 

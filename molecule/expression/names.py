@@ -7,6 +7,7 @@ from typing import Any, Final
 from molecule.expression.state.shared_state import SharedState
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.records.internal_properties import visible
 from molecule.model.types.field_types import nest
 from molecule.model.types.typed_values import tagged
 
@@ -88,7 +89,7 @@ class Names:
     def typed(self, name: str, properties: Mapping[str, Any]) -> Any:
         """Return a variable with its tags, or None if it is not available."""
         if name == "properties":
-            return properties
+            return visible(properties)
         if name == "parent" and self.parent_types:
             return tagged(self.parent, nest(self.parent_types))
         return None if name == "variables" and self.shared is None else getattr(self, name)
@@ -104,7 +105,7 @@ class Names:
         """
         bindings: dict[str, Any] = {}
         for name in wanted:
-            value = properties if name == "properties" else getattr(self, name)
+            value = visible(properties) if name == "properties" else getattr(self, name)
             if value is NOT_KEPT:
                 raise StepError(
                     f"${name} is not available: this document was redriven from a dead "

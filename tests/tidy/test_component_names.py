@@ -12,6 +12,7 @@ from tests.tidy.source import Source, assert_none, sources
 TABLES = (
     # What earlier releases and language versions had
     "process/language_versions.py",
+    "resources/changed_behavior.py",
     "resources/new_fields.py",
     "resources/new_type_names.py",
     "authoring/new_warnings.py",

@@ -32,8 +32,8 @@ def upgrade(
     written_for: Annotated[
         str,
         Parameter(
-            help="The release whose defaults the files rely on. Name 0.5.0 if that release "
-            "deployed them. All other releases have the same defaults."
+            help="The release that deployed the files. The command writes out the defaults of "
+            "that release, and lists the later changes that need a choice."
         ),
     ] = "",
     process: Annotated[
@@ -43,10 +43,15 @@ def upgrade(
     form: output.OutputOption = "table",
 ) -> None:
     """Rewrite process files to the latest language version. No cluster is needed."""
-    is_pinned, files = _is_release_0_5(written_for), repository_files.read(folder)
+    release, files, registry = _number(written_for), repository_files.read(folder), discover()
     try:
         upgraded = language_upgrade.upgrade(
-            files, discover(), Limits(), is_pinned=is_pinned, only=process or ()
+            files,
+            registry,
+            Limits(),
+            is_pinned=release == (0, 5),
+            cascades=() < release < (0, 7),
+            only=process or (),
         )
     except InvalidProcess as error:
         raise Failure(
@@ -57,6 +62,15 @@ def upgrade(
     if not dry_run:
         for each in upgraded:
             _replace(folder / each.file, each.content)
+    # Without a release, only the original files show which of them are old.
+    checked = {**files, **{one.file: one.content for one in upgraded if release}}
+    choices = [
+        {"process": name, "step": step, "since": one.release, "change": one.what, "fix": one.choice}
+        for name, step, one in language_upgrade.open_choices(
+            checked, registry, Limits(), release=release
+        )
+        if not process or name in process
+    ]
     if form == "table" and not upgraded:
         which = "These" if process else "All"
         output.print_status(f"{which} process files already use language version {LATEST}.")
@@ -64,10 +78,16 @@ def upgrade(
         _print(upgraded, folder, dry_run=dry_run, knows_release=bool(written_for))
     else:
         views = [{"file": one.file, "settings": list(map(_view, one.settings))} for one in upgraded]
-        output.show({"language_version": LATEST, "dry_run": dry_run, "files": views}, form=form)
+        output.show(
+            {"language_version": LATEST, "dry_run": dry_run, "files": views, "choices": choices},
+            form=form,
+        )
+    for one in choices if form == "table" else ():
+        where = f"{one['process']} (step {one['step']})" if one["step"] else one["process"]
+        print(f"{where}: since {one['since']}, {one['change']}. {one['fix']}")
 
 
-def _is_release_0_5(release: str) -> bool:
+def _number(release: str) -> tuple[int, ...]:
     match = re.fullmatch(r"(\d+)\.(\d+)(\.\d+(\.dev\d+)?)?", release)
     number = tuple(map(int, match.group(1, 2))) if match else ()
     if release and not (0, 1) <= number <= tuple(map(int, __version__.split(".")[:2])):
@@ -75,7 +95,7 @@ def _is_release_0_5(release: str) -> bool:
             f"--written-for {release} names no release",
             hint=f"name one from 0.1.0 to {__version__}, such as 0.5.0",
         )
-    return number == (0, 5)
+    return number
 
 
 def _replace(path: Path, content: bytes) -> None:

@@ -73,8 +73,9 @@ from molecule.model.errors import InvalidConfig, StepError
                 "`check`, the default, fails if a foreign key would change a table that no later "
                 "step fills, and warns if a trigger keeps or discards rows. With `keep`, the rows "
                 "that remain keep their children in such a table. `strict` keeps those in all "
-                "tables, and fails instead of warning. `trust` only deletes and inserts.",
-                ("check", "keep", "strict", "trust"),
+                "tables, and fails instead of warning. `trust` only deletes and inserts. "
+                "`cascade` is `check`, but only warns about a foreign key.",
+                ("check", "keep", "strict", "trust", "cascade"),
                 required=False,
             ),
             **target_table.FIELDS,

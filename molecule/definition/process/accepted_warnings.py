@@ -12,11 +12,11 @@ from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.syntax.findings import did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
-from molecule.definition.syntax.warning_codes import WarningCode
+from molecule.definition.syntax.warning_codes import CHANGED_BEHAVIOR, WarningCode
 from molecule.model.errors import Finding
 
 FIELD: Final = "accept_warnings"
-_CODES: Final = frozenset(code.value for code in WarningCode)
+_CODES: Final = frozenset({CHANGED_BEHAVIOR, *(code.value for code in WarningCode)})
 
 
 def check(node: YamlNode, where: str, reader: ValueReader) -> None:
@@ -31,7 +31,7 @@ def check(node: YamlNode, where: str, reader: ValueReader) -> None:
 
 def codes_at(root: YamlNode, line: int, column: int) -> set[str]:
     """Return the codes that a file accepts at a position."""
-    return {entry.text for node in _enclosing(root, line, column) for entry in _entries(node)}
+    return {entry.text for node in enclosing(root, line, column) for entry in _entries(node)}
 
 
 def is_accepted(warning: Finding, root: YamlNode) -> bool:
@@ -48,7 +48,7 @@ def step_of(warning: Finding, definition: ProcessDefinition, root: YamlNode) -> 
     }
     steps = [
         node.items["id"].text
-        for node in _enclosing(root, warning.line, warning.column)
+        for node in enclosing(root, warning.line, warning.column)
         if (node.line, node.column) in places and "id" in node.items
     ]
     return steps[-1] if steps else ""
@@ -70,7 +70,7 @@ def _entries(node: YamlNode) -> list[YamlNode]:
     return listed.elements if listed.kind == "list" else [listed]
 
 
-def _enclosing(root: YamlNode, line: int, column: int) -> Iterator[YamlNode]:
+def enclosing(root: YamlNode, line: int, column: int) -> Iterator[YamlNode]:
     """Yield the nodes that contain a position, from the root inwards."""
     node: YamlNode | None = root
     while node is not None:

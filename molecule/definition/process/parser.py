@@ -15,6 +15,7 @@ from molecule.component.triggering import PER_MESSAGE
 from molecule.config import Limits
 from molecule.definition.analysis import (
     later_writes,
+    ordered_reads,
     progress_plan,
     record_flow,
     rereads,
@@ -216,6 +217,7 @@ class _ProcessParser:
         steps, shape = row_shape.apply(trigger, steps, self.steps)
         row_reports.connect(trigger, steps)
         later_writes.connect(steps)
+        ordered_reads.connect(steps)
         definition = ProcessDefinition(
             ProcessName(name),
             self._text("description"),

@@ -173,6 +173,15 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
 
 
 @dataclass(frozen=True, slots=True)
+class ChangedStep:
+    """A step that an earlier release ran differently. Mirrors the protobuf message."""
+
+    change: str
+    step: str
+    is_always_noted: bool
+
+
+@dataclass(frozen=True, slots=True)
 class BuiltVersion:
     """One immutable process version. `version` is the SHA-256 of `package`."""
 
@@ -185,9 +194,8 @@ class BuiltVersion:
     """The types of the process's trigger and steps, sorted."""
     differs_if_pinned: bool = False
     """Whether the process relies on a default that was different in release 0.5.0."""
-    refusals: tuple[Finding, ...] = ()
-    """The warnings that stop a deployment, unless an earlier release deployed the process."""
     guarantees: tuple[GuaranteeLine, ...] = ()
+    changed_steps: tuple[ChangedStep, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -204,6 +204,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("sql.cdc", "adopt_slot"): 8,
     ("sql.cdc", "tables"): 9,
     ("sql.replace", "table_rules"): 11,
+    ("sql.replace", "table_rules=cascade"): 12,
     ("sql.replicate", "shape"): 10,
     ("sql.replicate", "generated_columns"): 10,
     ("iceberg.write", "max_snapshots"): 10,

@@ -4,6 +4,10 @@ Invariant: a released code is never renamed or removed, because process files na
 """
 
 from enum import StrEnum, auto
+from typing import Final
+
+CHANGED_BEHAVIOR: Final = "changed_behavior"
+"""Accepts a plan's notes about earlier releases. No environment refuses those."""
 
 
 class WarningCode(StrEnum):

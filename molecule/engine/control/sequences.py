@@ -14,6 +14,7 @@ from molecule.engine.flow.completeness import missing_fields, undelivered_rows
 from molecule.engine.flow.failures import (
     body_retries,
     compensation,
+    empty_rollbacks,
     error_catching,
     in_doubt_branches,
 )
@@ -75,6 +76,9 @@ def advance(run: Run, sequence: Sequence) -> None:
     if run.observer is not None:
         run.observer.step_started(node, sequence.documents, run.variables)
     if run.held.reasons and undelivered_rows.is_held_bookmark(run, node):
+        step_runner.bypass(run, sequence, node)
+        return
+    if node.capabilities.refusal and empty_rollbacks.has_nothing_to_undo(sequence, node):
         step_runner.bypass(run, sequence, node)
         return
     check = missing_fields.checks_of(run.process.definition).get(node.path)

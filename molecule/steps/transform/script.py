@@ -24,6 +24,7 @@ from molecule.model.codec import lossless_json
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
+from molecule.model.records.internal_properties import visible
 from molecule.model.types.field_types import NO_TYPES, FieldTypes, binary_part
 from molecule.model.types.typed_values import may_hold_types, untagged
 from molecule.model.types.value_matching import TypeSource, has_types
@@ -113,13 +114,15 @@ class Script(CoreCapabilities):
 
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with the value that the script returns."""
-        inputs = [document.value, document.properties]
+        inputs = [document.value, visible(document.properties)]
         value = self._evaluate(inputs, context.names)
         return Emit(None, document.with_value(*self._typed(value, document)))
 
     def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome:
         """Run many rows per sandbox call. A row that fails runs again alone, for its error."""
-        own = [pair[1] for pair in rows.own.values] if rows.own else [rows.properties] * len(rows)
+        own = [visible(rows.properties)] * len(rows)
+        if rows.own:
+            own = [visible(pair[1]) for pair in rows.own.values]
         inputs = list(map(list, zip(rows.values(), own, strict=True)))
         texts = list(map(_plain_json, inputs))
         results = self._run_many(list(filter(None, texts)), context.names)

@@ -3139,8 +3139,9 @@ class BuiltVersion(_message.Message):
     TRIGGER_ON_FIELD_NUMBER: _builtins.int
     COMPONENTS_FIELD_NUMBER: _builtins.int
     DIFFERS_IF_PINNED_FIELD_NUMBER: _builtins.int
-    REFUSALS_FIELD_NUMBER: _builtins.int
     GUARANTEES_FIELD_NUMBER: _builtins.int
+    REFUSALS_FIELD_NUMBER: _builtins.int
+    CHANGED_STEPS_FIELD_NUMBER: _builtins.int
     process: _builtins.str
     version: _builtins.str
     package: _builtins.bytes
@@ -3157,8 +3158,10 @@ class BuiltVersion(_message.Message):
 
     @_builtins.property
     def refusals(self) -> _containers.RepeatedCompositeFieldContainer[Global___FoundFault]:
-        """Errors, unless an earlier release deployed the process."""
+        """Only release 0.7.0 sets it."""
 
+    @_builtins.property
+    def changed_steps(self) -> _containers.RepeatedCompositeFieldContainer[Global___ChangedStep]: ...
     def __init__(
         self,
         *,
@@ -3169,16 +3172,47 @@ class BuiltVersion(_message.Message):
         trigger_on: _builtins.bool = ...,
         components: _abc.Iterable[_builtins.str] | None = ...,
         differs_if_pinned: _builtins.bool = ...,
-        refusals: _abc.Iterable[Global___FoundFault] | None = ...,
         guarantees: _builtins.bytes = ...,
+        refusals: _abc.Iterable[Global___FoundFault] | None = ...,
+        changed_steps: _abc.Iterable[Global___ChangedStep] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["options", b"options"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["components", b"components", "differs_if_pinned", b"differs_if_pinned", "guarantees", b"guarantees", "options", b"options", "package", b"package", "process", b"process", "refusals", b"refusals", "trigger_on", b"trigger_on", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["changed_steps", b"changed_steps", "components", b"components", "differs_if_pinned", b"differs_if_pinned", "guarantees", b"guarantees", "options", b"options", "package", b"package", "process", b"process", "refusals", b"refusals", "trigger_on", b"trigger_on", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___BuiltVersion: _TypeAlias = BuiltVersion  # noqa: Y015
+
+@_typing.final
+class ChangedStep(_message.Message):
+    """A step that an earlier release ran differently."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    CHANGE_FIELD_NUMBER: _builtins.int
+    STEP_FIELD_NUMBER: _builtins.int
+    IS_ALWAYS_NOTED_FIELD_NUMBER: _builtins.int
+    change: _builtins.str
+    """A key of `changed_behavior.CHANGES`."""
+    step: _builtins.str
+    """Empty for the trigger."""
+    is_always_noted: _builtins.bool
+    """The plan names it even if the process is new to the cluster."""
+    def __init__(
+        self,
+        *,
+        change: _builtins.str = ...,
+        step: _builtins.str = ...,
+        is_always_noted: _builtins.bool = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["change", b"change", "is_always_noted", b"is_always_noted", "step", b"step"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___ChangedStep: _TypeAlias = ChangedStep  # noqa: Y015
 
 @_typing.final
 class DoorStamp(_message.Message):

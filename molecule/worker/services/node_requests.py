@@ -195,8 +195,8 @@ def _build_reply(built: BuildResult) -> w.WorkerReply:
                 trigger_on=version.trigger_on,
                 components=version.components,
                 differs_if_pinned=version.differs_if_pinned,
-                refusals=_findings(version.refusals),
                 guarantees=orjson.dumps(version.guarantees),
+                changed_steps=[w.ChangedStep(**asdict(one)) for one in version.changed_steps],
             )
             for version in built.versions
         ],

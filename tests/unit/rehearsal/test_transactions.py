@@ -69,30 +69,26 @@ def steps_with(statements):
 
 
 @pytest.mark.parametrize(
-    ("language", "statement", "errors", "warnings"),
+    ("statement", "warnings"),
     [
-        (2, "SAVEPOINT a; rollback to a", 1, 2),
-        (2, "BEGIN; ROLLBACK", 1, 2),
-        (1, "BEGIN; ROLLBACK", 0, 2),
-        (2, "ROLLBACK", 0, 1),
-        (2, "BEGIN", 0, 1),
-        (2, "START TRANSACTION", 0, 1),
-        (2, "COMMIT WORK", 0, 1),
-        (2, "BEGIN DELETE FROM t END", 0, 0),
+        ("SAVEPOINT a; rollback to a", 2),
+        ("BEGIN; ROLLBACK", 2),
+        ("ROLLBACK", 1),
+        ("BEGIN", 1),
+        ("START TRANSACTION", 1),
+        ("COMMIT WORK", 1),
+        ("BEGIN DELETE FROM t END", 0),
     ],
 )
-def test_only_a_false_transaction_stops_a_deployment(language, statement, errors, warnings):
-    process = f"molecule: {language}\nprocess: p\n{steps_with(statement)}"
+def test_a_false_transaction_gets_a_warning(statement, warnings):
+    process = f"molecule: 2\nprocess: p\n{steps_with(statement)}"
     files = CONNECTIONS | {
         "processes/p.yaml": process.encode(),
         "environments/e.yaml": b"environment: e\nconnections: {store: {url: 'sqlite:////a.db'}}",
     }
     built = package.build(files, "e", REGISTRY)
-    advised = [
-        sum("`transaction`" in x.hint for x in one)
-        for one in (built.versions[0].refusals, built.warnings)
-    ]
-    assert advised == [errors, warnings]
+    assert (len(built.versions), built.findings) == (1, ())
+    assert sum("`transaction`" in one.hint for one in built.warnings) == warnings
 
 
 async def test_a_deployed_rollback_still_opens_but_does_not_complete(tmp_path):
@@ -101,3 +97,40 @@ async def test_a_deployed_rollback_still_opens_but_does_not_complete(tmp_path):
     store = ("sql", f"{{url: 'sqlite:///{tmp_path}/a.db'}}")
     outcome = await Load(steps_with("ROLLBACK"), {"store": store}).outcome()
     assert (outcome.state, "cannot undo" in outcome.error) == ("FAILED", True)
+
+
+WRITE = "{id: one, type: sql.insert, connection: store, table: t, values: {n: n}}"
+SECOND = "{id: two, type: sql.insert, connection: store, table: t, values: {n: n - 2}}"
+
+
+@pytest.mark.parametrize(
+    ("body", "each", "inputs", "rows", "state"),
+    [
+        (WRITE, False, [{"n": -1}], [], "COMPLETED"),
+        (f"{WRITE}, {SECOND}", False, [{"n": -1}], [], "COMPLETED"),
+        (WRITE, True, [{"n": 1}, {"n": -1}, {"n": -2}], [1], "COMPLETED"),
+        (f"{WRITE}, {SECOND}", False, [{"n": 1}], [1], "FAILED"),
+        (WRITE, False, [{"n": 1}, {"n": -1}], [1], "FAILED"),
+        (
+            f"{{id: s, type: split, path: rows}}, {WRITE}",
+            False,
+            [{"rows": [{"n": 1}, {"n": -1}]}],
+            [1],
+            "FAILED",
+        ),
+    ],
+)
+async def test_a_rollback_passes_only_if_nothing_is_committed(
+    tmp_path, *, body, each, inputs, rows, state
+):
+    back = "{id: back, type: sql.execute, connection: store, statement: ROLLBACK}"
+    report = "{id: report, type: sql.insert, connection: store, table: refused, values: {n: '1'}}"
+    catch = f"catch: [{{steps: [{back}, {report}]}}]"
+    steps = f"steps: [{{id: t, type: try, each: {each}, body: [{body}], {catch}}}]"
+    store = ("sql", f"{{url: 'sqlite:///{tmp_path}/a.db'}}")
+    with closing(sqlite3.connect(tmp_path / "a.db")) as database:
+        database.executescript("CREATE TABLE t (n CHECK (n >= 0)); CREATE TABLE refused (n)")
+        outcome = await Load(steps, {"store": store}, *inputs).outcome()
+        reports = len(inputs) - len(rows) if state == "COMPLETED" else 0
+        assert database.execute("SELECT count(*) FROM refused").fetchone() == (reports,)
+        assert (outcome.state, [n for (n,) in database.execute("SELECT n FROM t")]) == (state, rows)

@@ -297,10 +297,7 @@ async def lock_table(
 async def replacing(
     client: Sql, table: TargetTable, call: CallContext, table_rules: str, later: Sequence[Writes]
 ) -> AsyncIterator[Replacement]:
-    """Start a replacement, and commit it after the block.
-
-    `table_rules` is the step's setting, or `cascade` in a process from before release 0.7.0.
-    """
+    """Start a replacement, and commit it after the block."""
     async with table.transaction(client, call, Rows(0)) as write:
         await check_transactional(write.writer)
         await lock_table(client, write.writer.connection, table.name, call)

@@ -82,8 +82,8 @@ def allow_all(references: References, later: Sequence[Writes]) -> References:
         is_refilled = any(one.targets for one in _writes_to(key, later))
         if key.cascades and key.may_have_rows and not (key.is_own or is_refilled):
             time_rules.warn(
-                f"warning: the replacement cascades to {key.child.table}, because this process "
-                f"was deployed before release 0.7.0; {outcome.CHOICE}"
+                f"warning: the replacement cascades to {key.child.table}, which no later step "
+                f"fills; {outcome.CHOICE}"
             )
     return replace(references, foreign_keys=(), may_be_hidden=False)
 

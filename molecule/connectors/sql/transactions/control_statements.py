@@ -30,6 +30,6 @@ def role_of(statement: Statement, *, is_query: bool = False) -> TransactionRole:
 
 
 def check_not_refused(step: CoreCapabilities) -> None:
-    """Fail a step that a deployment would refuse, in a version that is already deployed."""
+    """Fail a ROLLBACK or RELEASE that would leave committed rows behind."""
     if step.refusal:
         raise statement_error(step.refusal)

@@ -5,12 +5,11 @@ from typing import Final
 
 from molecule.component.purposes import TransactionRole
 from molecule.definition.analysis import step_roles
-from molecule.definition.process.model import ProcessDefinition, StepNode
+from molecule.definition.process.model import StepNode
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
 from molecule.definition.syntax.warning_codes import WarningCode
-from molecule.model.errors import Finding
 
 _BLOCK_FIELDS: Final = (
     *("on_error", "retry", "exactly_once", "effect", "effect_key", "when_empty"),
@@ -79,13 +78,15 @@ def check_statements(steps: Sequence[StepNode], findings: Findings) -> None:
     A process that only begins and commits has the right result unless a step fails, so it is valid.
     """
     written: set[str | None] = set()
-    for step in (one for top in steps for one in top.all_steps()):
+    every = [one for top in steps for one in top.all_steps()]
+    for step in every:
         role = step.capabilities.transaction_role
         if role in _CONTROL:
             what = "this statement has no effect, because each step commits its own transaction"
             if role is TransactionRole.UNDOES and step.connection in written:
                 step.capabilities.refusal = f"{_NO_UNDO}; {_USE_BLOCK}"
-                what = f"{_NO_UNDO}, so the step fails if it is reached"
+                step.capabilities.steps_before_commit = _steps_before_commit(every, step)
+                what = f"{_NO_UNDO}, so the step fails if it is reached after a write"
             if step.place.file == findings.file:
                 findings.advise(
                     (step.place.line, step.place.column),
@@ -98,19 +99,28 @@ def check_statements(steps: Sequence[StepNode], findings: Findings) -> None:
             written.add(step.connection)
 
 
-def refusals(definition: ProcessDefinition) -> Iterator[Finding]:
-    """Yield the errors that stop the deployment of a new process.
+def _steps_before_commit(every: list[StepNode], rollback: StepNode) -> frozenset[str]:
+    """Return the steps whose failure leaves a ROLLBACK in their `catch` nothing to undo."""
+    block = next((x for x in every if rollback in _catching_steps(x)), None)
+    if block is None or block.capabilities.retries:
+        return frozenset()
+    body = block.paths["body"]
+    writes = [
+        one
+        for one in every[: every.index(rollback)]
+        if one.connection == rollback.connection and step_roles.delivers(one)
+        if one.capabilities.transaction_role not in _CONTROL
+    ]
+    if writes[0] not in body or not set(map(id, writes)) <= set(map(id, step_roles.nested(body))):
+        return frozenset()
+    leading = list(step_roles.nested(body[: body.index(writes[0])]))
+    # One input must make one request, which the database has undone by itself.
+    if any(map(step_roles.may_split, leading)) or any(map(step_roles.combines, leading)):
+        return frozenset()
+    return frozenset(one.path for one in (*leading, writes[0]))
 
-    A process that also has BEGIN or COMMIT relies on a transaction that it does not get, and would
-    leave half of it behind. Any other ROLLBACK only fails if it is reached.
-    """
-    steps = list(definition.all_steps())
-    delimited = {
-        step.connection
-        for step in steps
-        if step.capabilities.transaction_role is TransactionRole.DELIMITS
-    }
-    for step in steps:
-        if step.capabilities.refusal and step.connection in delimited:
-            place = step.place
-            yield Finding(place.file, place.line, place.column, step.path, _NO_UNDO, _USE_BLOCK)
+
+def _catching_steps(block: StepNode) -> Iterator[StepNode]:
+    for name, steps in block.paths.items():
+        if name.startswith("catch."):
+            yield from steps

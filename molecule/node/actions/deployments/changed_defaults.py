@@ -6,6 +6,7 @@ from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.definition import package_marks
 from molecule.model.naming.ids import ProcessName, VersionId
+from molecule.node.actions.deployments import behavior_notes
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.wire.v1 import worker_pb2 as w
@@ -70,14 +71,15 @@ async def inherit_cascades(
 async def for_build(
     state: ClusterState, sources: SourceQueries, environment: str, reply: w.WorkerReply
 ) -> list[str]:
-    """Return the warnings of `for_version` for every version of a build."""
+    """Return the warnings of `for_version` for every version of a build, and its notes."""
     if state.rules_version < feature_gates.LANGUAGE_DEFAULTS:
         return []
-    return [
+    warnings = [
         warning
         async for built in in_slices(reply.versions)
         for warning in await for_version(state, sources, environment, built.process, built.package)
     ]
+    return warnings + await behavior_notes.for_build(state, reply.versions)
 
 
 async def for_version(
@@ -97,7 +99,7 @@ async def for_version(
         warnings.append(
             f"{process}: in the active version, `sql.replace` lets every foreign key cascade. In "
             "this version, it fails by default rather than change a table that no later step "
-            "fills. To keep the current behavior, set `table_rules: trust`."
+            "fills. To keep the current behavior, set `table_rules: cascade`."
         )
     return warnings
 

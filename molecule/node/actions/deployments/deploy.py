@@ -401,8 +401,6 @@ class Deployer:
             )
             versions = [*reply.versions, *(merge.unmerged.values() if merge else ())]
             await changed_defaults.assign_ids(self._state(), self._sources, environment, versions)
-            if not settings_only:
-                _check_refusals(self._state(), reply.versions)
         else:
             may_mark = self._state().rules_version >= feature_gates.LANGUAGE_DEFAULTS
             reply = await hub_source_files.build(
@@ -783,15 +781,6 @@ async def settings_command(
         unaffected=unaffected_triggers.find(state, environment, current, settings),
     )
     return c.Command(version=1, put_environment=put)
-
-
-def _check_refusals(state: ClusterState, versions: Iterable[w.BuiltVersion]) -> None:
-    """Refuse steps that can only fail, except in a process that an earlier release accepted."""
-    for built in (one for one in versions if one.refusals):
-        process = ProcessName(built.process)
-        stored = (state.versions[process, id_] for id_ in state.versions_of.get(process, ()))
-        if not any(feature_gates.was_stored_before_release_0_7(state, one) for one in stored):
-            raise InvalidProcess(_findings(built.refusals))
 
 
 def _findings(faults: Iterable[w.FoundFault]) -> tuple[Finding, ...]:

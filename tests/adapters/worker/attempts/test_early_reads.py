@@ -93,6 +93,8 @@ async def test_a_server_that_refuses_concurrent_requests_fails_no_document(api, 
         (range(8), "method: PUT", ""),
         (range(8), "effect: idempotent", ""),
         (range(8), "accept_status: any", ""),
+        (range(8), "output: keep", ""),
+        (range(8), "query: {count: '${m ? m : 0}'}", ""),
         (range(8), "", "keep_cookies: true"),
         ([2] * 8, "", ""),
     ],
@@ -100,3 +102,8 @@ async def test_a_server_that_refuses_concurrent_requests_fails_no_document(api, 
 async def test_requests_that_may_depend_on_each_other_go_in_turn(api, numbers, step, settings):
     assert (await api.load(numbers, step, settings)).state == "COMPLETED"
     assert (api.calls.total(), api.peak) == (8, 1)
+
+
+async def test_a_declared_read_of_several_fields_is_concurrent(api):
+    outcome = await api.load(range(30), "effect: pure, query: {count: '${m ? m : 0}'}")
+    assert (outcome.values, api.peak > 1) == (found(range(30)), True)

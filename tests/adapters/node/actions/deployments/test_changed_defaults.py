@@ -6,6 +6,7 @@ import pytest
 
 from molecule.access.grants import Right
 from molecule.access.policy import ADMIN, Actor, ActorKind
+from molecule.cli.authoring import language_upgrade
 from molecule.cluster.state.cluster_state import RULES_VERSION, Upgrade
 from molecule.definition import package, package_marks
 from molecule.definition.process import language_versions
@@ -202,17 +203,54 @@ async def test_a_site_runs_each_version_with_the_defaults_that_it_has_at_the_hub
     )
 
 
-async def test_a_false_rollback_stops_only_the_deployment_of_a_new_process(node):
+async def test_a_false_rollback_gets_the_same_warning_in_an_old_and_a_new_process(node):
     site = await upgraded(node, since=10)
     step = "{id: back, type: sql.execute, connection: erp, statement: ROLLBACK}"
     commit = "{id: done, type: sql.execute, connection: erp, statement: COMMIT}"
     text = PRICES.replace("1", "2").replace("}]", f"}}, {commit}, {step}]")
-    for comment in ("", "# Edited\n"):
-        files = encoded(FILES | {"processes/prices.yaml": comment + text})
+    for name in ("prices", "new"):
+        files = encoded(FILES | {f"processes/{name}.yaml": text.replace("prices", name)})
         applied = await site.deploy.apply(ADMIN, "dev", files, within_s=WITHIN_S)
         assert "cannot undo" in str(applied["warnings"])
-    with pytest.raises(InvalidProcess, match="cannot undo"):
-        await site.apply_files(FILES | {"processes/new.yaml": text.replace("prices", "new")})
+
+
+async def notes(site: Site, files: Mapping[str, str]) -> list[str]:
+    warnings = (await site.plan_of(files))["warnings"]
+    return [one for one in warnings if ": since 0." in one or "process upgrade" in one]
+
+
+@pytest.mark.parametrize(("since", "language", "named"), [(10, 2, 1), (11, 2, 0), (11, 1, 2)])
+async def test_a_plan_names_the_processes_that_may_be_older_than_a_change(
+    node, since, language, named
+):
+    steps = "{id: ask, type: wait, for: 1h}, {id: keep, type: sql.upsert, match: id"
+    text = f"molecule: {language}\nprocess: prices\n{STEPS}".replace(
+        "{id: keep, type: sql.insert", steps
+    )
+    files = FILES | {"processes/prices.yaml": text}
+    site = await upgraded(node, files, since=since)
+    files["processes/sales.yaml"] = text.replace("process: prices", "process: sales")
+    names = ", ".join(["prices (step ask)", "sales (step ask)"][:named])
+    assert [one.partition(":")[0] for one in await notes(site, files)] == [names][:named]
+
+
+@pytest.mark.parametrize(
+    ("since", "release", "type_"), [(9, "0.5.0", "sql.insert"), (10, "0.6.0", "sql.replace")]
+)
+async def test_a_plan_names_kept_behavior_until_it_is_in_the_file(
+    node, tmp_path, since, release, type_
+):
+    files = FILES | {"processes/prices.yaml": PRICES.replace("sql.insert", type_)}
+    site = await upgraded(node, files, since=since)
+    (note,) = await notes(site, files)
+    assert f"`molecule process upgrade --written-for {release} --process prices`" in note
+    for path, text in files.items():
+        (tmp_path / path).parent.mkdir(exist_ok=True)
+        (tmp_path / path).write_text(text)
+    language_upgrade.upgrade(tmp_path, written_for=release, process=["prices"])
+    rewritten = (tmp_path / "processes/prices.yaml").read_text()
+    plan = await site.plan_of(files | {"processes/prices.yaml": rewritten})
+    assert [one for one in plan["warnings"] if "`verify`" not in one] == []
 
 
 async def test_a_replacement_of_0_6_0_keeps_its_cascade_until_it_chooses(node):

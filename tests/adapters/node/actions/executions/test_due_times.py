@@ -158,6 +158,13 @@ async def test_a_dispatched_write_has_the_due_time_of_its_caller(tmp_path):
         assert seen(shop) == [50, 100]
 
 
+async def test_no_expression_sees_the_due_time(tmp_path):
+    write = UPSERT | {"values": {"id": "id", "s": "$string($properties)"}}
+    async with shop_with(tmp_path, UNTIL, write) as shop:
+        await shop.run(price(shop, 100, 20))
+        assert shop.rows("s") == [("{}",)]
+
+
 async def test_a_concurrency_key_keeps_the_order_of_acceptance(tmp_path):
     async with shop_with(tmp_path, UNTIL, WRITE, concurrency={"by": "id"}) as shop:
         await start(shop, price(shop, 100, 20))
