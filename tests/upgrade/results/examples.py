@@ -37,7 +37,11 @@ def newest_language(source: Path) -> int:
 def workloads(source: Path) -> Iterator[Workload]:
     repositories: dict[Path, list[Path]] = {}
     for name, path in processes(source).items():
-        if not any(fnmatch.fnmatch(name, pattern) for pattern in NOT_RUN):
+        steps = _load(path)["steps"]
+        started = [
+            f"{path.parents[1].name}/{x['process']}" for x in steps if x["type"] == "dispatch"
+        ]
+        if not any(fnmatch.filter((name, *started), pattern) for pattern in NOT_RUN):
             repositories.setdefault(path.parents[1], []).append(path)
     for root, paths in repositories.items():
         workload = _without_processes(root)

@@ -1,4 +1,4 @@
-# The examples that do not run, as REPOSITORY/PROCESS, with the reason.
+# The examples that do not run, as REPOSITORY/PROCESS, with the reason. Nor do those that dispatch them.
 not_run:
   examples/export-sales: needs an object store
   examples/mail-stock: needs a mail server
@@ -21,6 +21,9 @@ not_run:
   lakehouse/*: needs an Iceberg catalog
   nightly-flights/*: needs an object store
   singer-to-postgres/*: needs a Singer tap
+  application-sync/*: needs an application that keeps the records of a sync
+  customers-both-ways/sync-customers: needs an application that keeps the records of a sync
+  erp-and-redmine/*: needs Redmine
 
 # The examples that change no target, so that only their results and responses are compared.
 no_target:
@@ -30,6 +33,7 @@ no_target:
   - examples/match-payments
   - examples/price-order
   - examples/queue-parcels
+  - examples/receive-credit-check
   - customers-both-ways/receive-crm-change
   - customers-both-ways/watch-db-changes
   - lookup-api/lookup-api

@@ -120,7 +120,7 @@ def test_every_example_reaches_a_target(results: dict[str, Results], release: st
     names = examples.processes(releases.shared_source(release)).keys()
     run = names & {job.rpartition("/")[0] for job in outcomes}
     arrived = {job.rpartition("/")[0] for job, each in outcomes.items() if has_arrivals(each)}
-    assert run - arrived == names & set(examples.NO_TARGET)
+    assert run - arrived == run & set(examples.NO_TARGET)
 
 
 @pytest.mark.parametrize("release", RELEASES)
