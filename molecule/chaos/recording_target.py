@@ -35,6 +35,7 @@ class RecordingTarget:
         # Requests of scanners and of earlier runs then cannot count as payments.
         self._prefix = f"/{secrets.token_hex(8)}"
         self.url = f"http://{self.address}{self._prefix}"
+        self._paid: set[tuple[str, str]] = set()
 
     def close(self) -> None:
         """Stop listening."""
@@ -43,7 +44,6 @@ class RecordingTarget:
     @contextlib.asynccontextmanager
     async def serving(self, recorder: HistoryRecorder) -> AsyncIterator[None]:
         """Record each payment, and each question about one, in the history."""
-        paid: set[tuple[str, str]] = set()
 
         async def pay(request: web.Request) -> web.Response:
             step, about = request.match_info["step"], request.match_info["about"]
@@ -58,13 +58,13 @@ class RecordingTarget:
                 applied=True,
                 about=about,
             )
-            paid.add((step, about))
+            self._paid.add((step, about))
             await asyncio.sleep(_RESPONSE_DELAY_S)
             return web.json_response({})
 
         async def look_up(request: web.Request) -> web.Response:
             step, about = request.match_info["step"], request.match_info["about"]
-            found = (step, about) in paid
+            found = (step, about) in self._paid
             recorder.add(EffectQueried, step=step, about=about, found=found)
             return web.json_response({}, status=200 if found else 404)
 

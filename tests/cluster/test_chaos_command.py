@@ -60,6 +60,9 @@ async def test_a_node_is_killed_and_one_frozen_and_every_promise_is_kept(
     assert {one["result"] for one in result["guarantees"]} == {"held"}
     payments, fees = result["effects"]
     assert fees["received"] >= fees["expected"] == result["acknowledged"] > payments["expected"]
+    tested = await cluster.post("/api/v1/connections/molecule-chaos/molecule-chaos-target/test", {})
+    assert tested.is_client_error, "no node calls the closed target any longer"
+    assert "molecule-chaos-target" in tested.text
     assert not Path(f"{context}.chaos-unhealed").exists()
 
 

@@ -189,8 +189,11 @@ def run(
     stage = ChaosTarget(
         cluster_context, local, capabilities, members, str(status.get("cluster", "")), bank
     )
-    with contextlib.closing(bank) if bank else contextlib.nullcontext():
+    try:
         stopped = runner.execute_run(stage, order, folder)
+    finally:
+        if bank is not None:
+            target_setup.remove_target(cluster_context, bank)
     return _conclude(folder, stopped, shared.output)
 
 

@@ -5,9 +5,10 @@ address would be another program's.
 """
 
 import asyncio
+import contextlib
 import ipaddress
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Final
 from urllib.parse import urlsplit
 
 from molecule.chaos import load_process
@@ -17,11 +18,16 @@ from molecule.chaos.recording_target import RecordingTarget
 from molecule.cli.client import output
 from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import Failure
+from molecule.cli.client.polling import PollTimeout, poll_until
 from molecule.cli.local.cluster_folder import HOST
 from molecule.client import routes
 from molecule.client.context_file import Context
+from molecule.model.runtime.execution_states import ACTIVE
 
-_HINT = "pass an address of this machine that the nodes can reach, such as --target 10.0.0.5:8099"
+_HINT: Final = (
+    "pass an address of this machine that the nodes reach, such as --target 10.0.0.5:8099"
+)
+_FINISHED_WITHIN_S: Final = 20.0
 
 
 def parse_target(text: str) -> tuple[str, int]:
@@ -88,11 +94,43 @@ def _deploy_payments(
     target = open_target(host, port)
     try:
         _apply(client, load_process.paying_files(target.url))
-        asyncio.run(_check_reach(client, status, target))
     except BaseException:
         target.close()
         raise
+    try:
+        asyncio.run(_check_reach(client, status, target))
+    except BaseException:
+        remove_target(client.context, target)
+        raise
     return target
+
+
+def remove_target(context: Context, target: RecordingTarget) -> None:
+    """Let open executions finish, close the target, and take its address out of the cluster.
+
+    Otherwise the nodes would keep calling a closed port, and `doctor` would report it.
+    """
+    try:
+        with contextlib.closing(target), ClusterClient(context) as client:
+            asyncio.run(_serve_open_executions(client, target))
+            _apply(client, load_process.files_without_effects())
+    except Failure as failure:
+        output.print_status(
+            f"warning: the connection {load_process.CONNECTION} stays until the next run ends: "
+            f"{failure.what}"
+        )
+
+
+async def _serve_open_executions(client: ClusterClient, target: RecordingTarget) -> None:
+    query = {"environment": load_process.ENVIRONMENT, "state": ",".join(sorted(ACTIVE))}
+    call = routes.LIST_EXECUTIONS.request("list open executions", query=query | {"limit": "1"})
+
+    async def have_finished() -> bool | None:
+        return not (await asyncio.to_thread(client.request, call)).value["items"] or None
+
+    async with target.serving(HistoryRecorder()):
+        with contextlib.suppress(PollTimeout):
+            await poll_until(have_finished, what="open executions", within_s=_FINISHED_WITHIN_S)
 
 
 async def _check_reach(
