@@ -138,6 +138,8 @@ class TriggerSubmission:
     """Whether the documents are a `WHOLE` list, or a `PART` that must not replace a table. It
     requires `content`. If None, the submissions of one call count as parts of one list.
     """
+    file_name: str = field(default="", kw_only=True)
+    """The name of a watched file, if a later file of that name is a correction of this one."""
 
 
 class SubmissionRefused(MoleculeError):

@@ -30,7 +30,13 @@ from molecule.definition.process.default_order import default_order
 from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.process.parser import parse_process
 from molecule.definition.process.subprocess_calls import ProcessIndex
-from molecule.definition.resources import changed_behavior, connection_fit, key_tables, route_checks
+from molecule.definition.resources import (
+    changed_behavior,
+    connection_fit,
+    key_tables,
+    route_checks,
+    shared_tables,
+)
 from molecule.definition.resources import environment_codec as settings_of
 from molecule.definition.resources.build_records import BuildInputs, BuildRecord, Increment
 from molecule.definition.resources.build_results import (
@@ -412,6 +418,7 @@ class _Builder:
                 built += 1
                 files = self.files_used(definition)
                 record = BuildRecord.of(definition, files, self.warnings[warned:])
+                record.table_writes = shared_tables.of_process(definition, self.parsed[file].root)
                 record.digest = inputs.digest(record)
                 yield file, record, definition
 
@@ -426,6 +433,9 @@ class _Builder:
                 Finding("processes", 1, 1, "", f"nothing to deploy: {what} in this folder")
             )
         self._check_subscriptions(records, versions)
+        self.warnings += shared_tables.warnings(
+            {x.process: x.table_writes for x in records.values()}
+        )
         switches = {"triggers": environment.triggers} | {
             f"sites.{site}.triggers": overrides.get("triggers", {})
             for site, overrides in environment.sites.items()
@@ -680,6 +690,7 @@ class _Builder:
                 each.value != each.default.release_0_5 for each in definition.omitted_settings
             ),
             guarantees=guarantees.describe(definition),
+            file=definition.file,
         )
 
     def _gates(self, definition: ProcessDefinition) -> tuple[GatePolicy, ...]:

@@ -6,6 +6,7 @@ trigger:
   type: sftp.watch
   connection: wholesaler
   pattern: order-*.json
+  if_same_name: correction
   format: json
   after: {completed: {move: done/}, failed: {move: failed/}}
 steps:

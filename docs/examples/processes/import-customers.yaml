@@ -6,6 +6,7 @@ trigger:
   type: file.watch
   connection: files
   pattern: customers-*.csv
+  if_same_name: correction
   after: {completed: {move: done/}, failed: {move: failed/}}
 options: {max_failed: 5%}
 steps:

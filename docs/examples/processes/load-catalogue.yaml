@@ -26,5 +26,6 @@ steps:
         table: articles
         match: [article]
         exactly_once: true
+        accept_warnings: [shared_table]   # receive-notification sets only the price
         timeout: 30s
   - {id: done, type: log, message: all rows are stored, when_empty: run}

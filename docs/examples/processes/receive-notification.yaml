@@ -21,3 +21,4 @@ steps:
     match: [article]
     values: {article: article, price: price}
     timeout: 5s
+    accept_warnings: [shared_table]   # load-catalogue sets only the name

@@ -7,6 +7,7 @@ from molecule.definition.authoring import (
     bare_variables,
     combined_files,
     list_mistakes,
+    order_mistakes,
     overwritten_files,
     progress_mistakes,
     step_mistakes,
@@ -28,6 +29,7 @@ def find(definition: ProcessDefinition, root: YamlNode, *, limit: int) -> list[F
     combined_files.warn(definition, findings)
     text_output.warn(definition, findings)
     progress_mistakes.warn(definition, findings)
+    order_mistakes.warn(definition, findings)
     return [
         *findings.warnings_in_order(),
         *variable_mistakes.warnings(definition),

@@ -11,6 +11,7 @@ from typing import Final
 import orjson
 
 from molecule.definition.process.model import ProcessDefinition
+from molecule.definition.resources import shared_tables
 from molecule.definition.resources.build_results import Environment
 from molecule.model.errors import Finding
 
@@ -32,6 +33,7 @@ class BuildRecord:
     subscribes_to: str
     trigger_position: Sequence[int]
     warnings: Sequence[Finding]
+    table_writes: Sequence[shared_tables.TableWrite] = ()
     digest: str = ""
 
     @classmethod
@@ -108,15 +110,20 @@ class BuildInputs:
 
 def encode(records: Mapping[str, BuildRecord]) -> bytes:
     """Encode records for the node process, which keeps them until the next build."""
-    return orjson.dumps(records, default=asdict)  # orjson does not encode subclasses of `Finding`.
+    # orjson encodes neither named tuples nor subclasses of `Finding`.
+    return orjson.dumps(
+        records, default=lambda one: list(one) if isinstance(one, tuple) else asdict(one)
+    )
 
 
 def decode(encoded: bytes) -> dict[str, BuildRecord]:
     """Decode the result of `encode`, or empty bytes."""
-    return {
-        file: BuildRecord(**fields | {"warnings": [Finding(**one) for one in fields["warnings"]]})
-        for file, fields in orjson.loads(encoded or b"{}").items()
-    }
+    records = {}
+    for file, fields in orjson.loads(encoded or b"{}").items():
+        fields["warnings"] = [Finding(**one) for one in fields["warnings"]]
+        fields["table_writes"] = [shared_tables.TableWrite(*one) for one in fields["table_writes"]]
+        records[file] = BuildRecord(**fields)
+    return records
 
 
 def _digest(*values: object) -> str:

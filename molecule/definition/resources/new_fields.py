@@ -30,6 +30,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
     ("diff", "max_overwrites"): 11,
     ("*.watch", "if_grown"): 8,
     ("*.watch", "if_duplicate"): 9,
+    ("*.watch", "if_same_name"): 12,
     ("*", "auth.algorithm=?S384"): 8,
     ("*", "auth.algorithm=?S512"): 8,
     ("*", "authorization_url"): 8,

@@ -26,10 +26,14 @@ class WarningCode(StrEnum):
     DROPPED_DUPLICATE = auto()
     EARLY_BOOKMARK = auto()
     IGNORED_TRANSACTION = auto()
+    MISSING_SOURCE_VERSION = auto()
+    OVERTAKEN_WRITE = auto()
     OVERWRITTEN_FILE = auto()
     OVERWRITTEN_VARIABLE = auto()
     PARTIAL_REPLACEMENT = auto()
+    RETURNED_FILE = auto()
     SHARED_CATCH = auto()
+    SHARED_TABLE = auto()
     UNDECLARED_DELETE = auto()
 
     # Wrong values

@@ -13,6 +13,7 @@ from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.errors import Finding, InvalidProcess
 from molecule.node.access import visibility
 from molecule.node.queries.deployed.source_files import SourceQueries
+from molecule.wire.v1 import worker_pb2 as w
 
 _REFUSALS_MAX: Final = 100
 
@@ -40,6 +41,24 @@ async def require_accepted(
             break
     if refusals:
         raise InvalidProcess(tuple(refusals)[:_REFUSALS_MAX])
+
+
+def require_no_shared_tables(
+    state: ClusterState, environment: str, reply: w.WorkerReply, warnings: Iterable[Finding]
+) -> None:
+    """Raise `InvalidProcess` with the warnings that only a whole repository can show."""
+    shared = [one for one in warnings if one.code == WarningCode.SHARED_TABLE]
+    if not (shared and is_strict(reply.environment_settings)):
+        return
+    active = {(each.process, each.version) for each in state.deployed_in(environment)}
+    files = {each.file for each in reply.versions if (each.process, each.version) not in active}
+    refusals = [
+        accepted_warnings.refusal(one, one.where.rpartition("/")[2], environment)
+        for one in shared
+        if one.file in files
+    ]
+    if refusals:
+        raise InvalidProcess(tuple(refusals[:_REFUSALS_MAX]))
 
 
 async def of_version(sources: SourceQueries, package: bytes) -> list[Finding]:

@@ -564,6 +564,9 @@ class TriggerRunner(TriggerContext):
             rerun_failed_before_ms=submission.rerun_failed_before_ms,
             file_modified_ms=submission.file_modified_ms,
         )
+        if submission.file_name:
+            name = submission.file_name.encode(errors="surrogatepass")
+            command.file_name_digest = hashlib.sha256(name).digest()
         for document in submission.documents:
             if isinstance(document.value, Stored):
                 for part in document.value.parts:

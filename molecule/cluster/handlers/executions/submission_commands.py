@@ -148,7 +148,9 @@ def submit_execution(
         _inherit_key_position(state, execution, command)
         writers.inherit_age(state, execution, command.repair.age)
     elif command.file_modified_ms:
-        returned_files.on_accepted(state, execution, command.file_modified_ms)
+        returned_files.on_accepted(
+            state, execution, command.file_modified_ms, command.file_name_digest
+        )
     queue = QueueName(command.environment, command.item.queue) if command.item.queue else None
     taken = item_queues.find(state, queue, command.item.serial) if queue is not None else None
     if (

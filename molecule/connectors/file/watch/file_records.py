@@ -80,6 +80,8 @@ class FileProgress:
     opened_at_ms: int
     arrival: str = ""
     """A prefix for idempotency keys, which tells apart files with the same content."""
+    may_be_corrected: bool = False
+    """Whether a later file of this name takes this file's place in the order of writes."""
     through: int = 0
     rejected: int = 0
     bad: list[BadRecord] = field(default_factory=list)
@@ -109,6 +111,7 @@ class FileProgress:
             came_at_ms=self.content.source.version.came_at_ms,
             rerun_failed_before_ms=self.opened_at_ms,
             file_modified_ms=self.content.source.version.modified_ns // 1_000_000,
+            file_name=self.content.source.display_name if self.may_be_corrected else "",
         )
 
     def add_bad_record(self, record: records.BadRecord) -> None:

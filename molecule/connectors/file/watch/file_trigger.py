@@ -154,6 +154,13 @@ FIELDS: Final[Mapping[str, Field]] = {
         ("set_aside", "warn", "skip", "run"),
         default="set_aside",
     ),
+    "if_same_name": Field.choice(
+        "The meaning of a file with the name of one that has failed in the last 90 days. A "
+        "`correction` is as old as the failed file, so it replaces no record that a later file "
+        "has written. The default is `newest`, which suits names that are used again for new data.",
+        ("correction", "newest"),
+        required=False,
+    ),
     "every": Field.duration("Polling interval.", default="1s"),
     "order": Field.choice("Order in which files are processed.", ("name", "age"), default="name"),
     "after": Field.any(
@@ -216,6 +223,7 @@ class FileTrigger(CoreCapabilities, ABC):
         default = "new_records" if self._per_document else "all_records"
         self._skips_submitted = (config.optional_text("if_grown") or default) == "new_records"
         self._if_duplicate = config.text("if_duplicate")
+        self._takes_corrections = config.optional_text("if_same_name") == "correction"
         self._batch_size = config.limits.batch_size
         self._stable_ms = config.duration_ms("stable_for")
         self._every_s = config.duration_ms("every") / 1000
@@ -502,6 +510,7 @@ class FileTrigger(CoreCapabilities, ABC):
             progress = replace(progress, through=max(progress.through, skipped))
         arrival = _arrival(file) if self._if_duplicate == "run" else ""
         reading = FileProgress(self.name, content, group, progress, context.now_ms(), arrival)
+        reading.may_be_corrected = self._takes_corrections
         duplicates_before = context.duplicate_count
         declared = self._declared(context.client)
         try:

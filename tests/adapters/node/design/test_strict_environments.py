@@ -127,3 +127,20 @@ async def test_a_warning_from_the_cluster_is_accepted_and_refused_alike(node):
     ]
     with pytest.raises(InvalidProcess, match=r"`accept_warnings: \[grown_file\]` to step first"):
         await review(strict, WarningCode.GROWN_FILE)
+
+
+async def test_a_second_writer_of_a_table_is_refused_and_the_active_one_is_not(node):
+    save = "{id: save, type: sql.upsert, connection: db, table: t, match: [id]%s}"
+    writer = "molecule: 2\nprocess: %s\nsteps:\n  - " + save
+    files = repository(writer % ("job", ""))["files"]
+    files["environments/prod.yaml"] += "connections: {db: {url: 'sqlite:////tmp/unused.db'}}\n"
+    files["connections/db.yaml"] = "{connection: db, connector: sql}"
+    await node.api(APPLY, {"files": files})
+    for request in (PLAN, APPLY):
+        added = {"processes/other.yaml": writer % ("other", "")}
+        (finding,) = (await node.api(request, {"files": files | added}, status=422))["findings"]
+        assert finding["file"] == "processes/other.yaml"
+        assert "accept_warnings: [shared_table]" in finding["hint"]
+    added = {"processes/other.yaml": writer % ("other", ", source_version: v")}
+    (warning,) = (await node.api(APPLY, {"files": files | added}))["warnings"]
+    assert warning.startswith(f"{PROCESS}:4:5 save: the process other also writes t")

@@ -6,6 +6,7 @@ trigger:
   type: file.watch
   connection: folder-to-api-folder
   pattern: "*.csv"
+  if_same_name: correction
   format: csv
   per: document
   after:

@@ -374,3 +374,34 @@ async def test_a_condition_may_select_no_row_of_a_batch(tmp_path, batch_rows):
         await shop.run(listed(*((id_, 0) for id_ in range(1, 200))))
         assert not await shop.open_failures()
         assert shop.rows() == [(0, 1)]
+
+
+WATCH = {"type": "file.watch", "connection": "files", "pattern": "*.jsonl", "stable_for": "0s"}
+WATCH |= {"format": "json_lines", "after": {x: {"move": f"{x}/"} for x in ("completed", "failed")}}
+
+
+@pytest.mark.parametrize("per", ["event", "document"])
+@pytest.mark.parametrize(("setting", "kept"), [("correction", 3), ("newest", 1)])
+async def test_a_failed_file_that_is_edited_and_put_back_keeps_its_age(
+    tmp_path, per, setting, kept
+):
+    async with shop_with(tmp_path, UPSERT) as shop:
+        (inbox := tmp_path / "inbox").mkdir()
+        shop._process["trigger"] = WATCH | {"per": per, "if_same_name": setting}
+        shop._connections["files"] = ("file", {"root": str(inbox)})
+        await shop.deploy(UPSERT)
+        shop.sql("INSERT INTO bad VALUES (-1)")
+
+        async def deliver(name, *pairs):
+            lines = (f'{{"id": {id_}, "n": {n}}}\n' for id_, n in pairs)
+            (inbox / name).write_text("".join(lines))
+            while (inbox / name).exists():
+                await shop.node.poll()
+                await shop.node.settle()
+
+        await deliver("monday.jsonl", (1, 1), (4, 1), (2, -1))
+        await deliver("tuesday.jsonl", (1, 3))
+        await deliver("monday.jsonl", (1, 1), (4, 2), (2, 2))
+        assert shop.rows() == [(1, kept), (2, 2), (4, 2)]
+        await deliver("monday.jsonl", (1, 5))  # The name is free again.
+        assert shop.rows()[0] == (1, 5)

@@ -1,0 +1,88 @@
+"""Warn about writes through which older data can replace newer data within one process."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from molecule.component.file_path_conflicts import WritesFiles
+from molecule.definition.analysis import block_members, own_source, step_roles, turns
+from molecule.definition.process.model import ProcessDefinition, StepNode
+from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.warning_codes import WarningCode
+from molecule.model.effect import WriteKind
+
+_NAME_VERSION: Final = "name the record's version, as in `source_version: updated_at`"
+_TAKE_TURNS: Final = "set `options.concurrency.by` to the record's key"
+_CHANGING: Final = (WriteKind.OVERWRITE, WriteKind.DELETE)
+
+
+def warn(definition: ProcessDefinition, findings: Findings) -> None:
+    """Add the warnings for the steps of a process's own file."""
+    if definition.row_shape or definition.trigger.capabilities.is_called:
+        return
+    every = block_members.in_place_of_blocks(step_roles.nested(definition.steps))
+    writes = [one for one in every if step_roles.delivers(one) and not one.writes.is_private]
+    for step in writes:
+        if step.place.file == definition.file and not step.has_source_version:
+            for code, what, hint in _mistakes(definition, step, writes):
+                findings.risk(code, (step.place.line, step.place.column), step.path, what, hint)
+
+
+def _mistakes(
+    definition: ProcessDefinition, step: StepNode, writes: list[StepNode]
+) -> Iterator[tuple[WarningCode, str, str]]:
+    versioned = (one for one in writes if one.has_source_version and _is_same_target(one, step))
+    if step.writes.kind in _CHANGING and (other := next(versioned, None)):
+        what = f"this step still writes a record that {other.path!r} has left out as older"
+        hint = f"{_NAME_VERSION}, or put both steps in a `transaction` that has it"
+        yield WarningCode.MISSING_SOURCE_VERSION, what, hint
+    elif _takes_returned_files(definition, step):
+        what = "a failed file that is corrected and put back replaces the records of later files"
+        hint = (
+            "set the trigger's `if_same_name` to `correction`, or to `newest` if names are used "
+            f"again for new data, or {_NAME_VERSION}"
+        )
+        yield WarningCode.RETURNED_FILE, what, hint
+    if _may_be_overtaken(definition, step):
+        what = "a slower execution may replace what a newer one has written here"
+        yield WarningCode.OVERTAKEN_WRITE, what, _TAKE_TURNS
+
+
+def _is_same_target(first: StepNode, second: StepNode) -> bool:
+    """Return whether two steps may write parts of one record, such as an order and its lines."""
+    return first.connection == second.connection and first.writes.kind in _CHANGING
+
+
+def _takes_returned_files(definition: ProcessDefinition, step: StepNode) -> bool:
+    """Return whether the step writes records by key from files that have different names."""
+    trigger, plan = definition.trigger, definition.write_order.writes.get(step.path)
+    if plan is None or plan.follows_read:
+        return False
+    if "if_same_name" not in trigger.config or trigger.config.has("if_same_name"):
+        return False
+    has_many_names = any(mark in trigger.config.text("pattern") for mark in "*?[")
+    is_keyed = bool(step.record_key or step.writes.key_sources)
+    return has_many_names and is_keyed and not step.capabilities.handles_files
+
+
+def _may_be_overtaken(definition: ProcessDefinition, step: StepNode) -> bool:
+    """Return whether a late write is neither left out nor kept waiting behind a newer one."""
+    options, order = definition.options, definition.write_order
+    if options.concurrency_by is not None or options.overlap:
+        return False
+    plan = order.writes.get(step.path)
+    if plan is None and _replaces_by_moving(step):
+        return not turns.decide(definition, own_source.find(definition)).takes_turns
+    if plan is None:
+        is_unclear = step.writes.hides_keys or (
+            step.writes.by_row and step.writes.kind in _CHANGING
+        )
+    else:
+        is_unclear = plan.is_opaque or step.writes.is_partial
+    earlier = step_roles.before(definition.steps, step.path)
+    # An execution gives up the turn of its record while it waits.
+    return is_unclear and any(one.spec.waits and not one.is_block for one in earlier)
+
+
+def _replaces_by_moving(step: StepNode) -> bool:
+    is_move = step.writes.consumes and isinstance(step.component, WritesFiles)
+    return is_move and step.config.optional_text("if_exists") == "replace"

@@ -1,0 +1,85 @@
+"""Lint names the writes through which older data can replace newer data."""
+
+import json
+
+import pytest
+
+from molecule.component.registry import discover
+from molecule.config import Limits
+from molecule.definition.authoring.lint import lint
+from tests.generated.operator.targets import repository
+
+CONNECTIONS = {
+    "db": ("sql", {"url": "sqlite:////tmp/shop.db"}),
+    "api": ("http", {"base_url": "https://example.com"}),
+    "files": ("file", {"root": "/tmp/in"}),
+}
+CODES = ("missing_source_version", "overtaken_write", "returned_file", "shared_table")
+UPSERT = {"id": "save", "type": "sql.upsert", "connection": "db", "table": "t", "match": ["id"]}
+VERSIONED = UPSERT | {"source_version": "v"}
+DELETE = VERSIONED | {"id": "drop", "type": "sql.delete"}
+WATCH = {"type": "file.watch", "connection": "files", "pattern": "*.csv", "format": "csv"}
+WATCH |= {"after": {"completed": {"move": "done/"}, "failed": {"move": "failed/"}}}
+WAIT = {"id": "later", "type": "wait", "for": "1m"}
+PUT = {"id": "put", "type": "http.request", "connection": "api", "method": "PUT"}
+MOVE = {"id": "move", "type": "file.move", "connection": "files", "path": "${a}", "to": "${b}"}
+
+
+def process(*steps, name="job", **more):
+    return {"molecule": 2, "process": name, "trigger": {"type": "manual"}, "steps": steps} | more
+
+
+def warned(*processes):
+    files = {path: text.encode() for path, text in repository(processes, CONNECTIONS).items()}
+    result = lint(files, discover(), Limits())
+    assert not result.faults
+    assert not [one for one in result.warnings if one.code in CODES], "`lint --strict` would fail"
+    return [
+        (json.loads(files[one.file])["process"], one.where, one.code)
+        for one in result.suggestions
+        if one.code in CODES
+    ]
+
+
+def setting(*columns):
+    return UPSERT | {"values": {name: name for name in ("id", *columns)}}
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "names"),
+    [
+        (UPSERT, UPSERT, ["job", "other"]),
+        (VERSIONED, UPSERT, ["other"]),
+        (VERSIONED, VERSIONED, []),
+        (UPSERT, UPSERT | {"table": "u"}, []),
+        (UPSERT, UPSERT | {"accept_warnings": ["shared_table"]}, ["job"]),
+        (setting("a"), setting("b"), []),
+        (setting("a", "b"), setting("B"), ["job", "other"]),
+        (VERSIONED, DELETE, ["job"]),
+        (VERSIONED | {"remember_deletes": True}, DELETE, []),
+    ],
+)
+def test_two_processes_that_write_one_table(first, second, names):
+    found = warned(process(first), process(second, name="other"))
+    assert found == [(name, "save", "shared_table") for name in names]
+
+
+@pytest.mark.parametrize(
+    ("job", "found"),
+    [
+        (process(UPSERT, trigger=WATCH), {"save": "returned_file"}),
+        (process(UPSERT, trigger=WATCH | {"if_same_name": "correction"}), {}),
+        (process(VERSIONED, trigger=WATCH), {}),
+        (process(UPSERT, trigger=WATCH | {"pattern": "prices.csv"}), {}),
+        (process(VERSIONED, UPSERT | {"id": "more", "table": "u"}), {"more": CODES[0]}),
+        (process(WAIT, PUT | {"path": "/orders/${id}/state"}), {"put": "overtaken_write"}),
+        (process(WAIT, PUT | {"path": "/orders/${id}"}), {}),
+        (process(WAIT, PUT | {"path": "/orders/${id}/state", "source_version": "v"}), {}),
+        (process(PUT | {"path": "/orders/${id}/state"}), {}),
+        (process(MOVE | {"if_exists": "replace"}), {"move": "overtaken_write"}),
+        (process(MOVE | {"if_exists": "replace"}, options={"concurrency": {"by": "b"}}), {}),
+        (process(MOVE), {}),
+    ],
+)
+def test_one_process(job, found):
+    assert warned(job) == [("job", *one) for one in found.items()]
