@@ -61,7 +61,7 @@ def _section(subject: str, lines: Sequence[_Line]) -> Iterator[str]:
 
 def _summary(changed: Mapping[str, Sequence[_Line]]) -> Iterator[str]:
     """Yield how many processes have each protection, and the most common gaps."""
-    yield f"\nguarantees of {len(changed):,} processes (see each with `molecule process show`):"
+    yield f"\nguarantees of {len(changed):,} processes (`--output json` has those of each):"
     for topic, what in (
         ("once", "that take effect once per record or per run"),
         ("order", "that keep their order"),
