@@ -265,6 +265,8 @@ def find(
             is_noted = change.is_rare or declared_version(root) == 1
             if codes.isdisjoint((CHANGED_BEHAVIOR, change.code)):
                 yield ChangedStep(name, step.path if step else "", is_noted)
+            elif name == CASCADES:  # Accepting it cannot make two clusters behave alike.
+                yield ChangedStep(name, step.path if step else "", is_always_noted=False)
     unusual = {
         one.file for one in definition.omitted_settings if one.value != one.default.version_1
     }

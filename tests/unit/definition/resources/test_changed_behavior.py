@@ -95,7 +95,8 @@ def changed(process):
 def test_either_setting_ends_the_note(change):
     process, step, choices = CASES[change]
     assert changed(process) == [(change, step)]
-    assert changed(process | {"accept_warnings": ["changed_behavior"]}) == []
+    accepted = changed(process | {"accept_warnings": ["changed_behavior"]})
+    assert accepted == ([(change, step)] if change == "cascades" else [])
     for name, value in ((name, one) for name, values in choices.items() for one in values):
         if name in ("overlap", "dedup_window"):
             chosen = {"options": process.get("options", {}) | {name: value}}

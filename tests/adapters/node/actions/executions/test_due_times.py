@@ -97,6 +97,15 @@ async def test_each_row_of_a_list_has_its_own_time(tmp_path):
         assert shop.rows() == [(1, 3), (2, 2)]
 
 
+@pytest.mark.parametrize("spread", [False, True])
+async def test_the_iterations_of_one_input_count_from_their_times(tmp_path, spread):
+    loop = {"id": "each", "type": "foreach", "concurrency": 2, "spread": spread}
+    async with shop_with(tmp_path, SPLIT, loop | {"steps": [UNTIL, WRITE]}) as shop:
+        await start(shop, {"rows": [price(shop, 100, 20), price(shop, 50, 5)]})
+        await pass_time(shop)
+        assert seen(shop) == [50, 100]
+
+
 @pytest.mark.parametrize("errors", [{}, {"on_error": "dead_letter"}])
 @pytest.mark.parametrize("refused", [50, 100])
 async def test_a_repair_keeps_the_due_time(tmp_path, errors, refused):
