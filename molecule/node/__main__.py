@@ -22,9 +22,16 @@ from molecule.node.fenced_runtime import FencedRuntime
 from molecule.node.membership import duplicate_check
 from molecule.node.runtime import Runtime
 from molecule.node.standby import fence_files
-from molecule.node.wiring.startup import LaunchParameters, open_data
+from molecule.node.wiring.startup import LaunchParameters, OpenedData, open_data
 from molecule.node.worker_runtime import WorkerRuntime
-from molecule.supervisor.node_supervisor import EXIT_CONFIG, EXIT_RESTART, RECOVERY_VARIABLE
+from molecule.storage.keyed import damage_marker
+from molecule.storage.keyed.damage_marker import KeyedStoreDamaged
+from molecule.supervisor.node_supervisor import (
+    EXIT_CONFIG,
+    EXIT_DAMAGED,
+    EXIT_RESTART,
+    RECOVERY_VARIABLE,
+)
 from molecule.support import heap_upkeep, kernel_calls
 from molecule.telemetry import logs
 
@@ -49,6 +56,15 @@ class _ExitRequest:
         """Exit because of an error that needs an operator, since a restart would not fix it."""
         print(f"molecule: this node cannot run: {message}", file=sys.stderr)  # noqa: T201
         self._set(EXIT_CONFIG)
+
+    def damaged(self, damage: KeyedStoreDamaged) -> None:
+        """Exit because the keyed store is damaged."""
+        if self.code != EXIT_DAMAGED:
+            _log.error("keyed_store_damaged", reason=damage.message)
+            print(f"molecule: this node cannot run: {damage.message}", file=sys.stderr)  # noqa: T201
+        # The failed read may already have asked for a restart, which would hide the cause.
+        self.code = EXIT_DAMAGED
+        self.event.set()
 
     def restart(self, message: str) -> None:
         """Exit so that the supervisor restarts the node, as needed after installing a snapshot."""
@@ -100,6 +116,8 @@ async def _run(config: NodeConfig, launch: LaunchParameters, upkeep: heap_upkeep
                 recovery_mode.RecoveryRuntime(config, launch, opened), exit_request
             )
         await duplicate_check.refuse_if_running(config)
+        if _watch_for_damage(opened, exit_request):
+            return EXIT_DAMAGED
         runtime = Runtime(
             config,
             launch,
@@ -110,12 +128,30 @@ async def _run(config: NodeConfig, launch: LaunchParameters, upkeep: heap_upkeep
         )
         upkeep.leads_others = runtime.leads_others
         return await _serve(runtime, exit_request, drain_requested)
+    except ExceptionGroup:
+        if exit_request.code != EXIT_DAMAGED:
+            raise
+        return EXIT_DAMAGED  # The read that found the damage has also failed its task.
     finally:
         try:
             await opened.close()
         except MoleculeError as error:
             # Nothing is lost: the next start replays it from the journal.
             _log.error("storage_not_closed", reason=error.message)
+
+
+def _watch_for_damage(opened: OpenedData, exit_request: _ExitRequest) -> bool:
+    """Exit when any read finds the keyed store damaged. Return whether an earlier run has."""
+    loop, state_file = asyncio.get_running_loop(), opened.folder.generation.state
+
+    def on_damage(damage: KeyedStoreDamaged) -> None:
+        damage_marker.write(state_file, damage)
+        loop.call_soon_threadsafe(exit_request.damaged, damage)
+
+    opened.store.keyed.on_damage = on_damage
+    if damage := damage_marker.read(state_file):
+        exit_request.damaged(damage)
+    return damage is not None
 
 
 def _worker_node(
@@ -163,6 +199,7 @@ def main() -> int:
     """Run the node and return its exit code.
 
     The code is 78 if the configuration or the data is invalid, so that a restart would not help.
+    It is 65 if the keyed store is damaged.
     """
     config = NodeConfig.model_validate_json(os.environ["MOLECULE_NODE_CONFIG"])
     kernel_calls.use_batch_scheduling(config.limits.cpu_slice_ms)

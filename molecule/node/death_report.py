@@ -25,7 +25,14 @@ from molecule.wire.v1 import commands_pb2 as c
 _PAUSE_S = 0.1
 
 
-async def report(settings: Mapping[str, Any], life: str, evidence: str, *, within_s: float) -> bool:
+async def report(
+    settings: Mapping[str, Any],
+    life: str,
+    evidence: str,
+    *,
+    within_s: float,
+    is_damaged: bool = False,
+) -> bool:
     """Report the death. Return True once it is committed, or False on timeout."""
     tls = settings["tls"]
     calls = DeathReportClient(
@@ -35,7 +42,7 @@ async def report(settings: Mapping[str, Any], life: str, evidence: str, *, withi
     # Try the other voters first, because this node is only just restarting.
     order = sorted(peers, key=lambda voter: (voter == node, voter))
     call_s = settings["limits"]["death_report_call_ms_max"] / 1000
-    command = c.ReportNodeDeath(node=node, life=life, evidence=evidence)
+    command = c.ReportNodeDeath(node=node, life=life, evidence=evidence, is_damaged=is_damaged)
     try:
         async with asyncio.timeout(within_s):
             while True:
@@ -69,8 +76,10 @@ def main() -> int:
     settings = json.loads(os.environ["MOLECULE_NODE_CONFIG"])
     life, evidence = os.environ["MOLECULE_LIFE"], os.environ["MOLECULE_EVIDENCE"]
     within_s = float(os.environ["MOLECULE_REPORT_WITHIN_S"])
+    is_damaged = bool(os.environ.get("MOLECULE_DAMAGED"))
     try:
-        return 0 if asyncio.run(report(settings, life, evidence, within_s=within_s)) else 1
+        reporting = report(settings, life, evidence, within_s=within_s, is_damaged=is_damaged)
+        return 0 if asyncio.run(reporting) else 1
     except (MoleculeError, OSError):
         return 1
 

@@ -53,6 +53,7 @@ from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.node.replication.proposer import Proposer
 from molecule.node.replication.read_barrier import ReadBarrier, SharedCatchUp
 from molecule.node.replication.replica import Replica
+from molecule.node.retention.keyed_scanner import KeyedScanner
 from molecule.node.retention.scrub_api import ScrubApi
 from molecule.node.retention.scrubber import Scrubber
 from molecule.node.services.peer_service import PeerClients, PeerHandlers, PeerService
@@ -169,6 +170,7 @@ class Runtime:
         self._build_agent()
         self._build_network()
         self._build_scrubber()
+        self._build_keyed_scanner()
         self._build_servers()
         self.hand_over = GracefulShutdown(
             node=config.id,
@@ -393,6 +395,19 @@ class Runtime:
         )
         self._replica.add_listener(self._scrubber.entry_applied)
 
+    def _build_keyed_scanner(self) -> None:
+        self._keyed_scanner = KeyedScanner(
+            node=self._config.id,
+            replica=self._replica,
+            reader=self._opened.store.keyed,
+            records=RecordStore(lambda: self._replica.state, self._forwarder, wall_ms),
+            every_ms=self._config.limits.keyed_scan_every_ms,
+            voters=lambda: self._addresses.voters,
+            is_leader=lambda: self._driver.is_leader,
+            now_ms=wall_ms,
+        )
+        self._replica.add_listener(self._keyed_scanner.entry_applied)
+
     def _build_network(self) -> None:
         self._test = cluster_tester(self._config.id, self._leader_id, self._leader, self._clients)
         self._network = NetworkComponents(
@@ -598,6 +613,7 @@ class Runtime:
                 group.create_task(self._standby_lag.run())
                 group.create_task(self._standby_barrier.run())
                 group.create_task(self._scrubber.run())
+                group.create_task(self._keyed_scanner.run())
                 group.create_task(self._token_expiry.run())
                 group.create_task(self._network.monitor.run())
                 group.create_task(self._opened.failed())

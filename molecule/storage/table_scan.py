@@ -38,13 +38,14 @@ class TableScan:
     table: str
     columns: Sequence[str]
     key: Sequence[str]
+    rows_max: int = _ROWS_MAX
     _last_key: Sequence[Any] = ()
     _batch_rows: int = _ROWS_FIRST
-    _rows_max: int = _ROWS_MAX
 
     def __post_init__(self) -> None:
-        self._rows_max = _JOURNAL_ROWS_MAX if self.table == "journal_parts" else _ROWS_MAX
-        self._batch_rows = min(self._batch_rows, self._rows_max)
+        if self.table == "journal_parts":
+            self.rows_max = _JOURNAL_ROWS_MAX
+        self._batch_rows = min(self._batch_rows, self.rows_max)
 
     def query(self) -> tuple[str, Sequence[Any]]:
         """Return the statement that selects the next batch, and its parameters."""
@@ -79,7 +80,7 @@ class TableScan:
         by_name = dict(zip(self._selected(), values, strict=True))
         self._last_key = [by_name[name][-1] for name in self.key or ("rowid",)]
         fitting = len(texts[0]) * 2 * _BATCH_BYTES // sum(map(len, texts))
-        self._batch_rows = max(1, min(fitting, 2 * self._batch_rows, self._rows_max))
+        self._batch_rows = max(1, min(fitting, 2 * self._batch_rows, self.rows_max))
         return list(zip(*values[: len(self.columns)], strict=True))
 
     def _selected(self) -> Sequence[str]:

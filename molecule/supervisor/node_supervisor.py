@@ -38,6 +38,9 @@ from molecule.supervisor.memory_cgroup import MemoryCgroup, enable_worker_limits
 EXIT_CONFIG: Final = 78
 """Exit code (EX_CONFIG) of a child that reported a configuration error. It is not restarted."""
 
+EXIT_DAMAGED: Final = 65
+"""Exit code (EX_DATAERR) of a node process whose keyed store is damaged. It is not restarted."""
+
 EXIT_RESTART: Final = 75
 """Exit code of a child that requests an immediate restart, after installing a snapshot."""
 
@@ -153,7 +156,10 @@ class Supervisor:
             if code is None:
                 return
             await self._reap_workers()
-            if code == EXIT_CONFIG:
+            if code == EXIT_DAMAGED:
+                # Only the other voters can raise an alert, because this one will not return.
+                await self._report_death(incarnation, "its keyed store is damaged", is_damaged=True)
+            if code in (EXIT_CONFIG, EXIT_DAMAGED):
                 self._stop_with_code(EXIT_CONFIG)
                 return
             # The next incarnation may start while the report is still being sent.
@@ -257,7 +263,9 @@ class Supervisor:
                 facts = {"pid": process.pid, "exit": code, "ended_with": _describe_exit(code)}
                 _log("worker_died", worker=worker, **facts, reason="its node process ended")
 
-    async def _report_death(self, incarnation: str, evidence: str) -> None:
+    async def _report_death(
+        self, incarnation: str, evidence: str, *, is_damaged: bool = False
+    ) -> None:
         """Report a node process's exit to the cluster.
 
         A short-lived child does this, because it needs imports that the supervisor must avoid.
@@ -268,6 +276,7 @@ class Supervisor:
             self._programs.report,
             MOLECULE_LIFE=incarnation,
             MOLECULE_EVIDENCE=evidence,
+            MOLECULE_DAMAGED="1" if is_damaged else "",
             MOLECULE_REPORT_WITHIN_S=str(
                 _REPORT_STOPPING_S if self._stopping.is_set() else _REPORT_S
             ),

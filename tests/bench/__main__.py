@@ -53,6 +53,7 @@ from tests.bench.company import workload as company
 from tests.bench.depth import (
     console_lists,
     erasure,
+    keyed_scan,
     outage_backlog,
     record_search,
     repair_plan,
@@ -156,6 +157,13 @@ WORKLOADS: Final = {
         is_repeated=False,
         settings=stored_keys.SETTINGS,
     ),
+    keyed_scan.NAME: Workload(
+        keyed_scan.measure,
+        keeps_processes=False,
+        keeps_leader=False,
+        is_repeated=False,
+        settings=keyed_scan.SETTINGS,
+    ),
     "tracing": Workload(
         record_search.measure, keeps_processes=False, keeps_leader=False, is_repeated=False
     ),
@@ -238,6 +246,7 @@ _DESCRIPTIONS: Final = {
     "replay": "replaying 10,000 executions: CPU, memory and an API's latency (one node)",
     "kernels": "column kernels, relative to one document at a time (no cluster)",
     "stored-keys": "cost per key, memory and failover with 10,000,000 keys in the keyed store",
+    "keyed-scan": "elections and latency while three voters scan 10,000,000 stored keys",
     "distance": "loads, transfers and APIs at 40 ms and 200 ms, beside plain scripts (one node)",
     "outage-backlog": "CPU time for each input that waits for an outage, at two backlog sizes",
     "distant-voters": "`map-and-calls` with a round trip of 2 ms between the voters",

@@ -456,6 +456,12 @@ CASES: Final = (
         quiet=(Line("keyed_store_fill_ratio", "0x99"),),
     ),
     Case(
+        "KeyedStoreDamaged",
+        fires=(Line("keyed_store_damaged", "1x99", {"peer": "n2", "cause": "damaged"}),),
+        quiet=(Line("keyed_store_damaged", "0x99", {"peer": "n2", "cause": "damaged"}),),
+        labels={"peer": "n2", "cause": "damaged"},
+    ),
+    Case(
         "SiteOutboxNearlyFull",
         fires=(Line("site_outbox_fill_ratio", "1x99", _OUTBOX),),
         quiet=(Line("site_outbox_fill_ratio", "0x80 1x2 0x20", _OUTBOX),),

@@ -133,6 +133,19 @@ groups:
       first: Check the free disk space of every voter, then raise `limits.stored_keys_max` on each.
       runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
         }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/KeyedStoreNearlyFull.md'
+  - alert: KeyedStoreDamaged
+    expr: max without (instance, pod) (molecule_keyed_store_damaged) > 0
+    for: 0s
+    keep_firing_for: 60s
+    labels:
+      severity: page
+      owner: platform
+      product: molecule
+    annotations:
+      summary: The keyed store of voter {{ $labels.peer }} is {{ $labels.cause }}.
+      first: Run `molecule doctor`. Replace a damaged voter, because a restart does not repair it.
+      runbook: '{{ with query "molecule_public_url_info or last_over_time(molecule_public_url_info[1d])"
+        }}{{ . | first | label "url" }}{{ end }}/docs/runbooks/KeyedStoreDamaged.md'
   - alert: AdmissionRefusing
     expr: max without (instance, pod) (molecule_storage_level) > 1
     for: 60s

@@ -18,6 +18,7 @@ CLOCK_FIX: Final = "check time synchronization with `chronyc tracking` or `timed
 _EXPIRY_NOTE_MS: Final = 21 * DAY_MS
 _EXPIRY_FAULT_MS: Final = 3 * DAY_MS
 _DESCRIPTORS_FRACTION_MAX: Final = 0.8
+_DAMAGE_RUNBOOK: Final = "docs/runbooks/KeyedStoreDamaged.md"
 _DUPLICATE_FAULT_MS: Final = 900_000
 """How long a refused duplicate is a fault. Each new attempt renews the finding."""
 _LAG_ENTRIES: Final = 1_000
@@ -35,6 +36,7 @@ _PLANNED_RESTART: Final = "exit code 75"
 
 def findings(snapshot: ClusterSnapshot) -> Iterator[Finding]:
     """Yield the findings of all node checks, most important first."""
+    yield from _keyed_stores(snapshot)
     yield from _leadership(snapshot)
     yield from _stalls(snapshot)
     yield from _reachability(snapshot)
@@ -47,8 +49,33 @@ def findings(snapshot: ClusterSnapshot) -> Iterator[Finding]:
     yield from _machines(snapshot)
 
 
+def _damaged(cluster: Mapping[str, Any]) -> list[str]:
+    return [node["id"] for node in cluster.get("nodes", ()) if node.get("damaged")]
+
+
+def _keyed_stores(snapshot: ClusterSnapshot) -> Iterator[Finding]:
+    for name in _damaged(snapshot.cluster["cluster"]):
+        hint = (
+            "a restart does not help: check its disk, then replace the voter with an empty data "
+            f"directory; follow {_DAMAGE_RUNBOOK}"
+        )
+        yield Finding("fault", name, "stopped, because its keyed store is damaged", hint)
+    for sample in snapshot.leader.metrics.all("keyed_store_damaged") if snapshot.leader else ():
+        if sample.labels["cause"] == "disputed":
+            message = "its keyed store differs from another voter's, and no majority decides"
+            hint = f"let every voter take part in the next scan; follow {_DAMAGE_RUNBOOK}"
+            yield Finding("fault", sample.labels["peer"], message, hint)
+
+
 def _reachability(snapshot: ClusterSnapshot) -> Iterator[Finding]:
+    cluster = snapshot.cluster["cluster"]
+    damaged = _damaged(cluster)
+    addresses = {
+        node.get("http_address") for node in cluster.get("nodes", ()) if node["id"] in damaged
+    }
     for node in snapshot.nodes:
+        if node.id in damaged or node.url.partition("://")[2] in addresses:
+            continue
         ready = node.response(routes.READINESS_PATH)
         name = node.id or node.url
         if "certificate has expired" in node.error:
@@ -83,7 +110,7 @@ def _reachability(snapshot: ClusterSnapshot) -> Iterator[Finding]:
                 f"molecule cluster changes --kind watchdog; then molecule node undrain {node['id']}"
             )
             yield Finding("fault", node["id"], message, hint)
-        if not node["up"]:
+        if not node["up"] and node["id"] not in damaged:
             yield _lost_node(node, snapshot.at_ms)
 
 
@@ -194,10 +221,13 @@ def _leadership(snapshot: ClusterSnapshot) -> Iterator[Finding]:
 def _quorum_advice(cluster: Mapping[str, Any]) -> str:
     nodes = {node["id"]: node for node in cluster.get("nodes", ())}
     voters = {name: nodes.get(name, {}) for name in cluster["voters"]}
-    if down := [name for name, node in voters.items() if not node.get("up")]:
+    damaged = _damaged(cluster)
+    if down := [name for name, node in voters.items() if not (node.get("up") or name in damaged)]:
         return f"start the voters that are down: {', '.join(down)}"
     affected = [
-        name for name, node in voters.items() if node.get("stalled") or node.get("unhealthy")
+        name
+        for name, node in voters.items()
+        if node.get("stalled") or node.get("unhealthy") or name in damaged
     ]
     if affected:
         return f"see the findings on {', '.join(affected)}; until then, restart no other voter"

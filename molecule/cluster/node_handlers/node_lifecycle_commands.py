@@ -184,6 +184,8 @@ def report_node_death(
 
     changes.dirty.mark("nodes", node.id)
     node.past_lives = (*node.past_lives, command.life)[-_PAST_RUNS_MAX:]
+    # The run that finds the damage may not have registered yet.
+    node.is_damaged = node.is_damaged or command.is_damaged
     if node.life != command.life:
         # The dead run's registration may still be in flight and would end the run that replaced it.
         return Applied(node.incarnation, {"repeated": True})

@@ -103,6 +103,7 @@ FIELDS: Final[dict[str, int]] = {
     "RecordCalls.logged_in": 11,
     "ReleaseProcess.verify_for_ms": 8,
     "ReleaseProcess.trusts_keys": 12,
+    "ReportNodeDeath.is_damaged": 12,
     "VersionOptions.traits": 8,
     "CollectDocument.refers_to": 8,
     "CompareSet.refers_to": 8,

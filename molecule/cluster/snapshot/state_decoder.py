@@ -160,6 +160,7 @@ def _load_node(state: ClusterState, key: str, value: bytes) -> None:
         installed=tuple(row.installed),
         duplicate_at_ms=row.duplicate_at_ms,
         duplicate_location=row.duplicate_location,
+        is_damaged=row.is_damaged,
     )
 
 

@@ -174,6 +174,7 @@ def _encode_node(state: ClusterState, key: str) -> bytes | None:
         installed=node.installed,
         duplicate_at_ms=node.duplicate_at_ms,
         duplicate_location=node.duplicate_location,
+        is_damaged=node.is_damaged,
     ).SerializeToString(deterministic=True)
 
 

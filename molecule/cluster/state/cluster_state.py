@@ -150,6 +150,8 @@ class Node:
     duplicate_at_ms: int = 0
     duplicate_location: str = ""
     """The host and data directory of the last process that was refused this node's ID."""
+    is_damaged: bool = False
+    """True if the voter has stopped because its keyed store is damaged, until it is replaced."""
     held: dict[ExecutionId, None] = field(default_factory=dict)
     """Executions assigned to the node, in fencing token order; rebuilt when a snapshot is
     loaded.

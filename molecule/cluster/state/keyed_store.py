@@ -146,6 +146,10 @@ class KeyedStore:
         pending = [(key, one) for key, one in self._pending.items() if one and start <= key < end]
         yield from heapq.merge(sorted(pending), self._unchanged_between(start, end, page))
 
+    def unflushed(self) -> dict[bytes, Entry | None]:
+        """Return a copy of the changes that hide the disk's entries. None is a deletion."""
+        return dict(self._pending)
+
     def load(self, key: bytes, entry: Entry) -> None:
         """Add an entry from a snapshot row. The counts have rows of their own."""
         self._set_pending(key, entry)

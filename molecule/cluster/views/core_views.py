@@ -58,6 +58,7 @@ def node_view(state: ClusterState, node: Node) -> dict[str, Any]:
         "installed": list(node.installed),
         "duplicate_at_ms": node.duplicate_at_ms,
         "duplicate_location": node.duplicate_location,
+        "damaged": node.is_damaged,
     }
 
 

@@ -160,6 +160,15 @@ _PAGES: Final = (
         "Check the free disk space of every voter, then raise `limits.stored_keys_max` on each.",
     ),
     Alert(
+        "KeyedStoreDamaged",
+        "page",
+        "platform",
+        0,
+        Threshold("molecule_keyed_store_damaged", 0),
+        "The keyed store of voter {peer} is {cause}.",
+        "Run `molecule doctor`. Replace a damaged voter, because a restart does not repair it.",
+    ),
+    Alert(
         "AdmissionRefusing",
         "page",
         "platform",

@@ -276,6 +276,8 @@ class Limits(Settings):
     """
     stored_keys_max: int = 100_000_000
     """Keys in the keyed store on each voter's disk. At this limit, new keys are refused."""
+    keyed_scan_every_ms: int = 86_400_000
+    """Interval at which the voters scan their keyed stores and compare them."""
     queue_items_max: int = 50_000
     """Items in one queue, site outbox or site inbox."""
     queue_item_bytes_max: int = 64 * 1024

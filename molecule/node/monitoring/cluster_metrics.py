@@ -27,6 +27,7 @@ from molecule.node.clocks import aligned_timers
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.leader import trigger_health
 from molecule.node.monitoring import edi_exchanges, sync_gauges
+from molecule.node.retention import keyed_comparison
 from molecule.raft.model.configuration import Configuration
 from molecule.scheduler.stalled_voters import StallCause, StalledVoters
 from molecule.telemetry.metrics.cluster_metrics import ClusterGauges
@@ -211,6 +212,14 @@ class ClusterMetricsCollector:
             environment_quota=quota,
             stored_keys={(): state.keyed.total},
             keyed_store_fill={(): state.keyed.total / state.keyed.keys_max},
+            keyed_store_scanned={
+                (name,): report.keys
+                for name, report in keyed_comparison.last_reports(state, state.nodes).items()
+            },
+            keyed_store_damaged={
+                **{(name, "disputed"): 1 for name in keyed_comparison.disputed(state)},
+                **{(one.id, "damaged"): 1 for one in state.nodes.values() if one.is_damaged},
+            },
             queue_depth=depths,
             queue_oldest_s=oldest_s,
             edi_overdue=await edi_exchanges.count_overdue(state, now_ms),

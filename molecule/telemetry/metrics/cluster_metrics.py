@@ -43,6 +43,8 @@ class ClusterGauges:
     edi_overdue: Values = field(default_factory=dict)
     stored_keys: Values = field(default_factory=dict)
     keyed_store_fill: Values = field(default_factory=dict)
+    keyed_store_scanned: Values = field(default_factory=dict)
+    keyed_store_damaged: Values = field(default_factory=dict)
     sync_records: Values = field(default_factory=dict)
     sync_held: Values = field(default_factory=dict)
     sync_undecided: Values = field(default_factory=dict)
@@ -140,6 +142,16 @@ _GAUGES: Final[Mapping[str, tuple[str, Labels, str]]] = {
     ),
     "stored_keys": ("keyed_store_keys", (), "Keys in the keyed store"),
     "keyed_store_fill": ("keyed_store_fill_ratio", (), "Stored keys relative to stored_keys_max"),
+    "keyed_store_scanned": (
+        "keyed_store_scanned_keys",
+        ("peer",),
+        "Keys that a voter has checked for the last comparison that it took part in",
+    ),
+    "keyed_store_damaged": (
+        "keyed_store_damaged",
+        ("peer", "cause"),
+        "1 for each voter whose keyed store is `damaged`, or `disputed` by another voter",
+    ),
     "sync_records": ("sync_records", PROCESS, "Records that a sync tracks, in any state"),
     "sync_held": (
         "sync_held_records",

@@ -904,19 +904,23 @@ class ReportNodeDeath(_message.Message):
     NODE_FIELD_NUMBER: _builtins.int
     LIFE_FIELD_NUMBER: _builtins.int
     EVIDENCE_FIELD_NUMBER: _builtins.int
+    IS_DAMAGED_FIELD_NUMBER: _builtins.int
     node: _builtins.str
     life: _builtins.str
     evidence: _builtins.str
+    is_damaged: _builtins.bool
+    """Its keyed store is damaged, so it will not start again."""
     def __init__(
         self,
         *,
         node: _builtins.str = ...,
         life: _builtins.str = ...,
         evidence: _builtins.str = ...,
+        is_damaged: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["evidence", b"evidence", "life", b"life", "node", b"node"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["evidence", b"evidence", "is_damaged", b"is_damaged", "life", b"life", "node", b"node"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -480,6 +480,7 @@ class NodeRow(_message.Message):
     INSTALLED_FIELD_NUMBER: _builtins.int
     DUPLICATE_AT_MS_FIELD_NUMBER: _builtins.int
     DUPLICATE_LOCATION_FIELD_NUMBER: _builtins.int
+    IS_DAMAGED_FIELD_NUMBER: _builtins.int
     WITNESS_FIELD_NUMBER: _builtins.int
     LOCATION_FIELD_NUMBER: _builtins.int
     STANDBY_FIELD_NUMBER: _builtins.int
@@ -510,6 +511,7 @@ class NodeRow(_message.Message):
     """Log index of the drain command."""
     duplicate_at_ms: _builtins.int
     duplicate_location: _builtins.str
+    is_damaged: _builtins.bool
     witness: _builtins.bool
     location: _builtins.str
     """Empty: the default location."""
@@ -555,6 +557,7 @@ class NodeRow(_message.Message):
         installed: _abc.Iterable[_builtins.str] | None = ...,
         duplicate_at_ms: _builtins.int = ...,
         duplicate_location: _builtins.str = ...,
+        is_damaged: _builtins.bool = ...,
         witness: _builtins.bool = ...,
         location: _builtins.str = ...,
         standby: _builtins.bool = ...,
@@ -565,7 +568,7 @@ class NodeRow(_message.Message):
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["drain_actor", b"drain_actor", "drain_at_ms", b"drain_at_ms", "drain_index", b"drain_index", "drain_life", b"drain_life", "drain_until_ms", b"drain_until_ms", "duplicate_at_ms", b"duplicate_at_ms", "duplicate_location", b"duplicate_location", "health_cause", b"health_cause", "health_detail", b"health_detail", "http_address", b"http_address", "id", b"id", "incarnation", b"incarnation", "installed", b"installed", "is_draining", b"is_draining", "is_unreachable", b"is_unreachable", "is_up", b"is_up", "labels", b"labels", "life", b"life", "location", b"location", "lost_at_ms", b"lost_at_ms", "lost_reason", b"lost_reason", "past_lives", b"past_lives", "registered_at_ms", b"registered_at_ms", "rpc_address", b"rpc_address", "signs", b"signs", "slots", b"slots", "software", b"software", "standby", b"standby", "unreachable_connections", b"unreachable_connections", "voter", b"voter", "witness", b"witness", "zone", b"zone"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["drain_actor", b"drain_actor", "drain_at_ms", b"drain_at_ms", "drain_index", b"drain_index", "drain_life", b"drain_life", "drain_until_ms", b"drain_until_ms", "duplicate_at_ms", b"duplicate_at_ms", "duplicate_location", b"duplicate_location", "health_cause", b"health_cause", "health_detail", b"health_detail", "http_address", b"http_address", "id", b"id", "incarnation", b"incarnation", "installed", b"installed", "is_damaged", b"is_damaged", "is_draining", b"is_draining", "is_unreachable", b"is_unreachable", "is_up", b"is_up", "labels", b"labels", "life", b"life", "location", b"location", "lost_at_ms", b"lost_at_ms", "lost_reason", b"lost_reason", "past_lives", b"past_lives", "registered_at_ms", b"registered_at_ms", "rpc_address", b"rpc_address", "signs", b"signs", "slots", b"slots", "software", b"software", "standby", b"standby", "unreachable_connections", b"unreachable_connections", "voter", b"voter", "witness", b"witness", "zone", b"zone"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -66,7 +66,7 @@ async def measure(site: BenchCluster, figures: Figures, scale: Scale) -> None:
 
 async def _sample(site: BenchCluster, count: int, scale: Scale) -> _Sample:
     async with shared_store(site, await site.leader()) as store:
-        await _fill(store, count - _STORE_KEYS)
+        await fill(store, count - _STORE_KEYS)
         store_us = await _store_us(store, count)
     await _claim(site, f"warm {count}", lists=2)
     roles, lists = site.pids(), 2 if scale.is_quick else 8
@@ -79,7 +79,7 @@ async def _sample(site: BenchCluster, count: int, scale: Scale) -> _Sample:
     return _Sample(store_us, cluster_us, memory_mb, failovers_ms)
 
 
-async def _fill(store: StateStore, count: int) -> None:
+async def fill(store: StateStore, count: int) -> None:
     """Add evenly spread keys in ascending order, which is fastest, until `count` exist."""
     state = (await restore_state_machine(store)).state
     added, until_ms = count - state.keyed.count(_SPACE), state.time_ms + _HOUR_MS

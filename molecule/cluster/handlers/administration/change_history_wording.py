@@ -212,7 +212,8 @@ def duplicate_node(_state: ClusterState, command: wire.NoteDuplicateNode) -> Des
 
 
 def node_death(_state: ClusterState, command: wire.ReportNodeDeath) -> Description:
-    return "node", command.node, "ended"
+    cause = ", because its keyed store is damaged" if command.is_damaged else ""
+    return "node", command.node, f"ended{cause}"
 
 
 def node_expiry(_state: ClusterState, command: wire.ExpireNode) -> Description:

@@ -68,6 +68,7 @@ class NodeShape(Restarting):
     installed: NotRequired[Metadata[list[str]]]
     duplicate_at_ms: NotRequired[Metadata[int]]
     duplicate_location: NotRequired[SiteOnly[str]]
+    damaged: NotRequired[Metadata[bool]]
 
 
 class NodePage(TypedDict):

@@ -398,6 +398,17 @@ def test_a_worker_pod_that_was_scaled_down_is_no_problem(labels, draining, level
     assert [one.level for one in findings_by_subject(healthy).values()] == levels
 
 
+def test_a_voter_with_a_damaged_keyed_store_is_replaced_instead_of_started():
+    healthy = HealthyCluster()
+    cluster = healthy.cluster["cluster"]
+    cluster["nodes"][2] |= {"up": False, "damaged": True}
+    cluster["may_lose_voters"] = 0
+    found = findings_by_subject(healthy)
+    assert "keyed store is damaged" in found["n3"].told
+    assert "replace the voter" in found["n3"].then
+    assert not any(one.then.startswith("start") for one in found.values())
+
+
 def test_the_restart_after_receiving_a_snapshot_is_no_problem():
     healthy = HealthyCluster()
     healthy.metrics["n2"] += (
