@@ -690,7 +690,6 @@ class _Builder:
                 each.value != each.default.release_0_5 for each in definition.omitted_settings
             ),
             guarantees=guarantees.describe(definition),
-            file=definition.file,
         )
 
     def _gates(self, definition: ProcessDefinition) -> tuple[GatePolicy, ...]:

@@ -24,7 +24,7 @@ from molecule.definition.imported import packaging
 from molecule.definition.process import accepted_warnings
 from molecule.definition.process.language_versions import as_text
 from molecule.definition.process.model import ProcessDefinition, StepNode
-from molecule.definition.resources import route_checks
+from molecule.definition.resources import route_checks, shared_tables
 from molecule.definition.resources.build_results import Connection, ParsedRepository
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, load
@@ -139,7 +139,8 @@ def of_package(
 def coded_warnings(package: bytes, registry: Registry, limits: Limits) -> dict[str, Any]:
     """Describe the coded `warnings` that a version does not accept, and what its `steps` accept.
 
-    The steps are keyed by path, and the empty path stands for the whole process.
+    The steps are keyed by path, and the empty path stands for the whole process. `table_writes` are
+    for the warnings that depend on other processes.
     """
     content = packages.contents(package)
     files, is_pinned = _encode_files(content["files"]), package_marks.is_pinned(package)
@@ -167,6 +168,10 @@ def coded_warnings(package: bytes, registry: Registry, limits: Limits) -> dict[s
     return {
         "warnings": [{"finding": asdict(each), "step": step} for each, step in warnings.items()],
         "steps": steps | {"": at("", content["file"], 1, 1)},
+        "table_writes": [
+            tuple(write)
+            for write in (shared_tables.of_process(main.definition, main.root) if main else ())
+        ],
     }
 
 

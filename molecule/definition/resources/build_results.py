@@ -196,7 +196,6 @@ class BuiltVersion:
     """Whether the process relies on a default that was different in release 0.5.0."""
     guarantees: tuple[GuaranteeLine, ...] = ()
     changed_steps: tuple[ChangedStep, ...] = ()
-    file: str = ""
 
 
 @dataclass(frozen=True, slots=True)

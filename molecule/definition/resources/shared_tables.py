@@ -1,7 +1,10 @@
-"""Warn if several processes write the same rows of a table without comparing source versions."""
+"""Warn if several processes write the same rows of a table, so that one can undo another."""
 
+import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from fnmatch import fnmatchcase
+from itertools import product
 from typing import Final, NamedTuple
 
 from molecule.definition.analysis import block_members, step_roles
@@ -14,6 +17,8 @@ from molecule.model.effect import WriteKind
 from molecule.model.errors import Finding
 
 _CODE: Final = WarningCode.SHARED_TABLE
+_PREFIX_CODE: Final = WarningCode.SHARED_PREFIX
+_WILDCARD: Final = re.compile(r"[*?\[]")
 
 
 class TableWrite(NamedTuple):
@@ -29,10 +34,14 @@ class TableWrite(NamedTuple):
     has_version: bool
     stores_versions: bool
     is_accepted: bool
+    copies: Sequence[str] = ()
+    """For a replication's write, its patterns of source tables. `table` is then their prefix."""
 
 
 def of_process(definition: ProcessDefinition, root: YamlNode) -> list[TableWrite]:
     """Return the keyed writes to tables. A called process is part of its callers."""
+    if definition.trigger.capabilities.replicates:
+        return list(_replica_writes(definition, root))
     if definition.trigger.capabilities.is_called or not definition.write_order.writes:
         return []
     writes = []
@@ -62,19 +71,78 @@ def of_process(definition: ProcessDefinition, root: YamlNode) -> list[TableWrite
     return writes
 
 
-def warnings(by_process: Mapping[str, Sequence[TableWrite]]) -> Iterator[Finding]:
+def _replica_writes(definition: ProcessDefinition, root: YamlNode) -> Iterator[TableWrite]:
+    """Yield the writes that name their tables after the source's."""
+    config, place = definition.trigger.config, definition.trigger.place
+    for step in step_roles.nested(definition.steps):
+        if step.joins_rows and step.connection and not step.config.has("table"):
+            at = step.place if step.place.file == definition.file else place
+            yield TableWrite(
+                step.connection,
+                (config.optional_text("prefix") or "").lower(),
+                step.path,
+                (at.file, at.line, at.column),
+                columns=(),
+                deletes=False,
+                has_version=False,
+                stores_versions=False,
+                is_accepted=_PREFIX_CODE in accepted_warnings.codes_at(root, at.line, at.column),
+                copies=[pattern.lower() for pattern in config.texts("tables")],
+            )
+
+
+def warnings(writes: Mapping[str, Sequence[TableWrite]]) -> Iterator[Finding]:
     """Yield a warning for each step that can replace another process's newer row."""
+    return (warning for _, warning in by_process(writes))
+
+
+def by_process(writes: Mapping[str, Sequence[TableWrite]]) -> Iterator[tuple[str, Finding]]:
+    """Yield each of the `warnings` with its process."""
     tables: dict[tuple[str, str], list[tuple[str, TableWrite]]] = defaultdict(list)
-    for process, writes in by_process.items():
-        for write in writes:
-            tables[write.connection, write.table].append((process, write))
+    replicas: dict[tuple[str, str], list[tuple[str, TableWrite]]] = defaultdict(list)
+    for process, own in writes.items():
+        for write in own:
+            group = replicas if write.copies else tables
+            group[write.connection, write.table].append((process, write))
+    for writers in replicas.values():
+        yield from _prefix_warnings(writers)
     for writers in tables.values():
         # Thousands of processes may share a table, but they have few different sets of columns.
         kinds = _two_of_each_kind(writers)
         for process, write in (one for one in writers if not one[1].is_accepted):
             rivals = (one for one in kinds if one[0] != process)
             if text := next(filter(None, (_risk(write, *one) for one in rivals)), None):
-                yield OptionalAdvisory(*write.place, write.step, *text, _CODE)
+                yield process, OptionalAdvisory(*write.place, write.step, *text, _CODE)
+
+
+def _prefix_warnings(writers: Sequence[tuple[str, TableWrite]]) -> Iterator[tuple[str, Finding]]:
+    for process, write in (one for one in writers if not one[1].is_accepted):
+        rivals = (name for name, other in writers if name != process and _may_meet(write, other))
+        if rival := next(rivals, ""):
+            what = (
+                f"the replication {rival} may write tables of the same names, and overwrite these"
+            )
+            hint = "give each replication's trigger a `prefix` of its own"
+            yield process, OptionalAdvisory(*write.place, write.step, what, hint, _PREFIX_CODE)
+
+
+def _may_meet(one: TableWrite, other: TableWrite) -> bool:
+    """Return whether two replications may select tables of the same name."""
+    own, theirs = ([x for x in each.copies if not x.startswith("!")] for each in (one, other))
+    for pair in product(own, theirs):
+        if name := next((each for each in pair if not _WILDCARD.search(each)), ""):
+            if _selects(one.copies, name) and _selects(other.copies, name):
+                return True
+        elif f"!{pair[0]}" not in other.copies and f"!{pair[1]}" not in one.copies:
+            shorter, longer = sorted((_WILDCARD.split(each)[0] for each in pair), key=len)
+            if longer.startswith(shorter):
+                return True
+    return False
+
+
+def _selects(patterns: Sequence[str], name: str) -> bool:
+    matching = [each for each in patterns if fnmatchcase(name, each.removeprefix("!"))]
+    return bool(matching) and not any(each.startswith("!") for each in matching)
 
 
 def _two_of_each_kind(writers: Sequence[tuple[str, TableWrite]]) -> list[tuple[str, TableWrite]]:

@@ -33,6 +33,7 @@ class WarningCode(StrEnum):
     PARTIAL_REPLACEMENT = auto()
     RETURNED_FILE = auto()
     SHARED_CATCH = auto()
+    SHARED_PREFIX = auto()
     SHARED_TABLE = auto()
     UNDECLARED_DELETE = auto()
 

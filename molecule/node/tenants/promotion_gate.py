@@ -131,8 +131,13 @@ class PromotionGate:
             return
         current = await self._sources.settings(environment)
         if is_strict(proposal.settings if content.changes_settings else current):
-            packages = [await self._package(proposal, item) for item in versions]
-            await strict_environments.require_accepted(self._sources, environment, packages)
+            changed = {item.process: b"" for item in content.processes if not item.version}
+            for item in content.new_versions:
+                changed[item.process] = await self._package(proposal, item)
+            packages = {item.process: changed.pop(item.process) for item in versions}
+            await strict_environments.require_accepted(
+                self._state(), self._sources, environment, packages, changed
+            )
 
     async def _check(
         self, proposal: Proposal, content: Content, rule: PromotionRule

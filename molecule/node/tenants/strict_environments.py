@@ -3,17 +3,18 @@
 A version that is already active is never refused, so turning `strict` on stops nothing.
 """
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Mapping
 from typing import Final, NamedTuple
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.definition.process import accepted_warnings
+from molecule.definition.resources import shared_tables
 from molecule.definition.resources.environment_codec import is_strict
+from molecule.definition.resources.shared_tables import TableWrite
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.errors import Finding, InvalidProcess
 from molecule.node.access import visibility
 from molecule.node.queries.deployed.source_files import SourceQueries
-from molecule.wire.v1 import worker_pb2 as w
 
 _REFUSALS_MAX: Final = 100
 
@@ -29,36 +30,55 @@ class StepWarning(NamedTuple):
 
 
 async def require_accepted(
-    sources: SourceQueries, environment: str, packages: Iterable[bytes]
+    state: ClusterState,
+    sources: SourceQueries,
+    environment: str,
+    packages: Mapping[str, bytes],
+    changed: Mapping[str, bytes],
 ) -> None:
-    """Raise `InvalidProcess` with the coded warnings that these versions do not accept."""
-    refusals: dict[Finding, None] = {}
-    for package in packages:
-        for entry in (await sources.coded_warnings(package))["warnings"]:
-            warning = Finding(**entry["finding"])
-            refusals[accepted_warnings.refusal(warning, entry["step"], environment)] = None
-        if len(refusals) >= _REFUSALS_MAX:
-            break
+    """Raise `InvalidProcess` with the coded warnings that `packages` do not accept.
+
+    `changed` has the other versions that the same deployment activates, and empty bytes for each
+    process that it deletes. Both are keyed by process.
+    """
+    found = await _find(state, sources, environment, packages, changed)
+    refusals = {
+        accepted_warnings.refusal(warning, step, environment): None
+        for warnings in found.values()
+        for warning, step in warnings
+    }
     if refusals:
         raise InvalidProcess(tuple(refusals)[:_REFUSALS_MAX])
 
 
-def require_no_shared_tables(
-    state: ClusterState, environment: str, reply: w.WorkerReply, warnings: Iterable[Finding]
-) -> None:
-    """Raise `InvalidProcess` with the warnings that only a whole repository can show."""
-    shared = [one for one in warnings if one.code == WarningCode.SHARED_TABLE]
-    if not (shared and is_strict(reply.environment_settings)):
-        return
-    active = {(each.process, each.version) for each in state.deployed_in(environment)}
-    files = {each.file for each in reply.versions if (each.process, each.version) not in active}
-    refusals = [
-        accepted_warnings.refusal(one, one.where.rpartition("/")[2], environment)
-        for one in shared
-        if one.file in files
-    ]
-    if refusals:
-        raise InvalidProcess(tuple(refusals[:_REFUSALS_MAX]))
+async def _find(
+    state: ClusterState,
+    sources: SourceQueries,
+    environment: str,
+    packages: Mapping[str, bytes],
+    changed: Mapping[str, bytes],
+) -> dict[str, list[tuple[Finding, str]]]:
+    """Return each package's warnings with their steps, also those due to another process."""
+    found: dict[str, list[tuple[Finding, str]]] = {}
+    writes: dict[str, list[TableWrite]] = {}
+    for process, package in packages.items():
+        described = await sources.coded_warnings(package)
+        found[process] = [(Finding(**x["finding"]), x["step"]) for x in described["warnings"]]
+        writes[process] = [TableWrite(*each) for each in described["table_writes"]]
+    connections = {write.connection for own in writes.values() for write in own}
+    others = {name: each for name, each in changed.items() if each and connections}
+    for deployment in state.deployed_in(environment):
+        version = state.versions[deployment.process, deployment.version]
+        stays = deployment.process not in packages and deployment.process not in changed
+        if stays and any(gate.connection in connections for gate in version.gates):
+            others[deployment.process] = await sources.package(version)
+    for process, package in others.items():
+        described = await sources.coded_warnings(package)
+        writes[process] = [TableWrite(*each) for each in described["table_writes"]]
+    for process, warning in shared_tables.by_process(writes):
+        if process in found:
+            found[process].append((warning, warning.where.rpartition("/")[2]))
+    return found
 
 
 async def of_version(sources: SourceQueries, package: bytes) -> list[Finding]:
@@ -104,15 +124,15 @@ async def tolerated(
     """
     if not is_strict(settings) or is_strict(await sources.settings(environment)):
         return []
-    warnings = []
-    for deployment in sorted(state.deployed_in(environment), key=lambda each: each.process):
-        process = deployment.process
-        if process in replaced or not visibility.includes(environment, process):
-            continue
-        package = await sources.package(state.versions[process, deployment.version])
-        if codes := sorted({each.code for each in await of_version(sources, package)}):
-            warnings.append(
-                f"{process} keeps running, but {environment} is strict and will refuse its next "
-                f"version unless that fixes or accepts these warnings: {', '.join(codes)}"
-            )
-    return warnings
+    packages: dict[str, bytes] = {
+        each.process: await sources.package(state.versions[each.process, each.version])
+        for each in state.deployed_in(environment)
+        if each.process not in replaced and visibility.includes(environment, each.process)
+    }
+    found = await _find(state, sources, environment, packages, dict.fromkeys(replaced, b""))
+    return [
+        f"{process} keeps running, but {environment} is strict and will refuse its next version "
+        f"unless that fixes or accepts these warnings: {', '.join(codes)}"
+        for process in sorted(found)
+        if (codes := sorted({warning.code for warning, _ in found[process]}))
+    ]

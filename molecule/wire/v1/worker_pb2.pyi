@@ -3142,7 +3142,6 @@ class BuiltVersion(_message.Message):
     GUARANTEES_FIELD_NUMBER: _builtins.int
     REFUSALS_FIELD_NUMBER: _builtins.int
     CHANGED_STEPS_FIELD_NUMBER: _builtins.int
-    FILE_FIELD_NUMBER: _builtins.int
     process: _builtins.str
     version: _builtins.str
     package: _builtins.bytes
@@ -3151,8 +3150,6 @@ class BuiltVersion(_message.Message):
     """It relies on a default that was different in release 0.5.0."""
     guarantees: _builtins.bytes
     """A JSON list of `GuaranteeLine`."""
-    file: _builtins.str
-    """Its process file."""
     @_builtins.property
     def options(self) -> _commands_pb2.VersionOptions: ...
     @_builtins.property
@@ -3178,11 +3175,10 @@ class BuiltVersion(_message.Message):
         guarantees: _builtins.bytes = ...,
         refusals: _abc.Iterable[Global___FoundFault] | None = ...,
         changed_steps: _abc.Iterable[Global___ChangedStep] | None = ...,
-        file: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["options", b"options"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["changed_steps", b"changed_steps", "components", b"components", "differs_if_pinned", b"differs_if_pinned", "file", b"file", "guarantees", b"guarantees", "options", b"options", "package", b"package", "process", b"process", "refusals", b"refusals", "trigger_on", b"trigger_on", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["changed_steps", b"changed_steps", "components", b"components", "differs_if_pinned", b"differs_if_pinned", "guarantees", b"guarantees", "options", b"options", "package", b"package", "process", b"process", "refusals", b"refusals", "trigger_on", b"trigger_on", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

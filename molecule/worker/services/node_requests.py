@@ -197,7 +197,6 @@ def _build_reply(built: BuildResult) -> w.WorkerReply:
                 differs_if_pinned=version.differs_if_pinned,
                 guarantees=orjson.dumps(version.guarantees),
                 changed_steps=[w.ChangedStep(**asdict(one)) for one in version.changed_steps],
-                file=version.file,
             )
             for version in built.versions
         ],

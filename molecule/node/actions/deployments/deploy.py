@@ -434,11 +434,6 @@ class Deployer:
             packages = (built.package for built in local)
             await check_shared_settings(self._sources, packages, reply.environment_settings)
         self._check_rates(reply.versions)
-        if folders is None:  # The hub has checked its own repository.
-            warnings = _findings(reply.warnings)
-            strict_environments.require_no_shared_tables(
-                self._state(), environment, reply, warnings
-            )
         current = await self._sources.settings(environment)
         needed_connections.check_kept(
             self._state(), environment, current, reply.environment_settings

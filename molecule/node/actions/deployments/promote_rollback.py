@@ -198,7 +198,11 @@ class VersionActions:
         )
         if is_new and is_strict(await self._sources.settings(activation.environment)):
             await strict_environments.require_accepted(
-                self._sources, activation.environment, [package]
+                self._state(),
+                self._sources,
+                activation.environment,
+                {activation.version.process: package},
+                {},
             )
         return list(map(str, await strict_environments.of_version(self._sources, package)))
 

@@ -128,8 +128,14 @@ class SourceQueries:
         return [(setting, used) for setting, used in orjson.loads(encoded)]
 
     async def coded_warnings(self, package: bytes) -> JsonObject:
-        """Have a worker list a package's coded `warnings`, and what its `steps` accept."""
-        return await self._ask(w.DescribeVersion(package=package, warnings_only=True))
+        """Have a worker list a package's coded `warnings`, its `steps` and its `table_writes`."""
+        key = hashlib.sha256(b"warnings" + package).digest()
+        if (encoded := self._destinations.get(key)) is None:
+            request = w.DescribeVersion(package=package, warnings_only=True)
+            encoded = orjson.dumps(await self._ask(request))
+            self._destinations.put(key, encoded, len(key) + len(encoded))
+        described: JsonObject = orjson.loads(encoded)
+        return described
 
     async def openapi(self, version: Version) -> JsonObject:
         """Have a worker describe a version's listener. The result is empty if it cannot."""

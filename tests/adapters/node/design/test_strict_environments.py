@@ -22,6 +22,7 @@ steps:
 """
 RISKY = SAFE.replace(", in_progress: fail", "")
 ACCEPTED = SAFE.replace("in_progress: fail", "accept_warnings: [dropped_duplicate]")
+EXTRACT = "{id: read, type: sql.extract, connection: erp}"
 APPLY, PLAN = "POST apply?environment=prod", "POST apply/plan?environment=prod"
 HUB = replace(user("deployer"), kind=ActorKind.HUB, name="user:ben")
 
@@ -101,6 +102,49 @@ async def test_the_designer_shows_the_refusal_and_keeps_the_setting(node):
     findings = (await node.api("POST lint", draft))["findings"]
     errors = [each["code"] for each in findings if each["severity"] == "error"]
     assert errors == ["dropped_duplicate"]
+
+
+def writer(name, trigger, steps):
+    text = f"{{molecule: 2, process: {name}, trigger: {trigger}, steps: [{steps}]}}"
+    return {f"processes/{name}.yaml": text}
+
+
+@pytest.mark.parametrize(
+    ("trigger", "steps", "code"),
+    [
+        (
+            "{type: manual}",
+            "{id: put, type: sql.upsert, connection: db, table: t, match: id}",
+            "shared_table",
+        ),
+        (
+            "{type: sql.replicate, method: full, connection: erp, tables: ['*']}",
+            EXTRACT + ", {id: put, type: sql.write, connection: db}",
+            "shared_prefix",
+        ),
+    ],
+)
+async def test_a_single_process_is_compared_with_the_deployed_ones(node, trigger, steps, code):
+    def files(environment, name):
+        addresses = "{db: {url: 'sqlite:////srv/a.db'}, erp: {url: 'sqlite:////srv/b.db'}}"
+        return writer(name, trigger, steps) | {
+            "connections/db.yaml": "{connection: db, connector: sql}",
+            "connections/erp.yaml": "{connection: erp, connector: sql}",
+            f"environments/{environment}.yaml": (
+                f"{{environment: {environment}, strict: true, connections: {addresses}}}"
+            ),
+        }
+
+    await node.api(APPLY, {"files": files("prod", "first")})
+    await node.api("POST apply?environment=dev", {"files": files("dev", "second")})
+    for request, body in (
+        ("POST processes/second/promote", {"environment": "prod", "from_environment": "dev"}),
+        (f"{APPLY}&process=second", {"files": writer("second", trigger, steps)}),
+        (APPLY, {"files": files("prod", "second")}),
+    ):
+        (finding,) = (await node.api(request, body, status=422))["findings"]
+        assert f"`accept_warnings: [{code}]` to step put" in finding["hint"]
+    await node.api(f"{APPLY}&prune=true", {"files": files("prod", "second")})
 
 
 async def test_the_switch_names_the_processes(node):

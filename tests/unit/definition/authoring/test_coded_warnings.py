@@ -142,11 +142,41 @@ def test_a_refund_in_a_called_process_is_checked_with_its_callers_dedup(connecti
         (HOURLY, [READ, REPLACE]),
         (HOURLY, [READ, "{id: all, type: combine}", PAY]),
         (HOURLY, [STATEMENT[:-1] + ", write_kind: clear}", READ, INSERT]),
-        (WATCH, [BOOK.replace("sql.insert", "sql.upsert, match: id")]),
+        (
+            WATCH[:-1] + ", if_same_name: correction}",
+            [BOOK.replace("sql.insert", "sql.upsert, match: id")],
+        ),
     ],
 )
 def test_a_protected_process_is_allowed(trigger, steps):
     assert refusals(trigger, steps, "") == set()
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "is_refused"),
+    [
+        ("tables: ['*']", "tables: ['*']", True),
+        ("tables: ['*']", "tables: [Orders]", True),
+        ("tables: [orders]", "tables: [orders, lines]", True),
+        ("tables: ['ord*']", "tables: ['*s']", True),
+        ("tables: ['*'], prefix: a_", "tables: ['*'], prefix: b_", False),
+        ("tables: [orders]", "tables: [lines]", False),
+        ("tables: ['*', '!orders']", "tables: [orders]", False),
+        ("tables: ['*', '!log*']", "tables: ['log*']", False),
+        ("tables: ['a*']", "tables: ['b*']", False),
+    ],
+)
+def test_replications_into_one_database_need_different_names(first, second, is_refused):
+    steps = (
+        "{id: read, type: sql.extract, connection: db}, {id: put, type: sql.write, connection: db}"
+    )
+    files = SHARED | {
+        f"processes/{name}.yaml": f"molecule: 2\nprocess: {name}\nsteps: [{steps}]\n"
+        f"trigger: {{type: sql.replicate, method: full, connection: db, {tables}}}"
+        for name, tables in (("first", first), ("second", second))
+    }
+    result = lint({path: text.encode() for path, text in files.items()}, REGISTRY, Limits())
+    assert [each.code or each.what for each in result.faults] == ["shared_prefix"] * 2 * is_refused
 
 
 LISTEN = "{type: http.listen, path: /orders}"
