@@ -101,6 +101,9 @@ class WriteKind(StrEnum):
 
 PARTIAL_CODES: Final = frozenset({"partly_applied", "partly_refused"})
 """The error codes of requests that the target has carried out in part."""
+LIST_REFUSED: Final = "; the request was a list, and the response has no result for each item"
+ITEMS_REFUSED: Final = "; the request held a list, and the response has no result for each item"
+"""The ends of the errors of `error_if` by which a repair knows that some items may be accepted."""
 
 
 def names_of_error(error_class: ErrorClass, code: str) -> set[str]:

@@ -32,6 +32,11 @@ def resume(case: Case, request: RepairRequest) -> Plan:
     # An operator who asks for the resume may have deployed a version that accepts the gap.
     if case.lacks_rows and failed and failed.needs_list and not request.ways:
         refusal = refusal or "its saved list lacks the rows that failed"
+    if case.forgotten and failed and not request.ways:
+        # Otherwise the objection to a rerun would keep a correction from ever taking effect.
+        former = (case.former_profile or case.profile).steps.get(failed.path)
+        if case.is_resumed or (former and former.mapping != failed.mapping):
+            refusal = refusal or "its saved documents may lack the correction"
     if case.is_closed and not case.others.finished_read:
         refusal = refusal or "its failure was dismissed"
     objections = [Objection(Risk.IMPOSSIBLE, refusal)] if refusal else []
@@ -102,7 +107,11 @@ def _plan(  # noqa: PLR0917
     objections: list[Objection],
 ) -> Plan:
     owed = [one for one in owed if one.path not in request.skipped]
-    order = ordering.check(case, request, owed, way)
+    first = case.profile.steps.get(start)
+    # The other documents of a resume may still take any path.
+    is_single = way is Way.REDRIVE or max(case.past.received.values(), default=0) == 1
+    passed_by = first.alternatives if first and is_single and case.past.is_complete else ()
+    order = ordering.check(case, request, [x for x in owed if x.path not in passed_by], way)
     objections += ordering.later_reruns(case, [s for s in owed if s.path not in case.repeatable])
     objections += shared_source.check(case, request, owed, way)
     objections += lookups.check(case, start, owed) if request.start is None else ()

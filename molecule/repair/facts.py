@@ -123,6 +123,8 @@ class NewerWork:
     """An unfinished execution with newer data that may concern the same records."""
     predicted: Mapping[PredictedWrite, tuple[NewerWrite, ...]] = field(default_factory=dict)
     """For a failure that is older than the write log: each write, with the newer ones."""
+    message_keys: int = 0
+    """The number of different keys among the messages of the repair's own input, if known."""
     must_rewrite: bool = False
     """Whether only writing all rows of such a failure again keeps their order."""
 
@@ -180,11 +182,17 @@ class Case:
     """The writes that the execution has left out."""
     guarded: frozenset[str] = frozenset()
     """The steps for which the cluster still knows each record that the attempts have sent."""
+    forgotten: tuple[str, ...] = ()
+    """The steps whose started executions the cluster may no longer know by their keys."""
+    partly_refused: str = ""
+    """The step whose request of several items was refused by a response that names none."""
     past: PastEffects = field(default_factory=PastEffects)
     newer: NewerWork = field(default_factory=NewerWork)
     others: OtherRuns = field(default_factory=OtherRuns)
     difference: Difference | None = None
     """The result of a new read, if a first plan has needed one."""
+    overtaken: tuple[str, ...] = ()
+    """The writes of unclear age whose records, after a new read, a newer input has written."""
     whole: "Case | None" = None
     """For a dead letter or a part: the latest attempt at the whole input, if it was asked for."""
 
@@ -239,6 +247,8 @@ class Plan:
     """For `ASK`: the writes whose targets could get a record twice with `may_repeat`."""
     drops_rows: bool = False
     """Whether it leaves out the stored rows that have changed or left the source."""
+    is_current: bool = False
+    """Whether all its writes count as new, and not as old as the input."""
     may_overwrite: bool = False
     objections: tuple[Objection, ...] = ()
     """The reasons for `ASK` or `WAIT`, or else the risks that the operator has accepted."""

@@ -19,11 +19,32 @@ _CHANGED_SOURCE: Final = Objection(
     advice="restore the source and use `execution retry`, or use --dismiss once a later run has "
     "delivered the rows",
 )
+_PARTLY_REFUSED: Final = (
+    "`error_if` has failed a request of several items, and the target may have accepted some from"
+)
+_CHECK_ITEMS: Final = (
+    "check the target, and if it has some, submit the others as a new input and use `molecule "
+    "repair --dismiss`; with `item_errors`, only refused items are sent again"
+)
+_OVERTAKEN: Final = (
+    "a step's own code may mix the old input into the new read, so the values of a later run "
+    "would stay in"
+)
+_KEEP_LATER: Final = "if they should stay, use `molecule repair --dismiss`"
 
 
 def plan(case: Case, request: RepairRequest) -> Plan:
     """Return what the case still owes, and the safe way to deliver it."""
     chosen = _choose(case, request)
+    step, starts = case.partly_refused, chosen.way in (Way.RESUME, Way.REDRIVE, Way.RERUN)
+    if step and starts and not (request.may_repeat or step in request.skipped):
+        doubt = Objection(Risk.REPEAT, _PARTLY_REFUSED, (step,), _CHECK_ITEMS)
+        return Plan(way=Way.ASK, execution=case.execution, objections=(doubt,), duplicating=(step,))
+    if case.overtaken and source_changes.unclear_writes(case, chosen):
+        if not request.may_overwrite:
+            stale = Objection(Risk.OVERWRITE, _OVERTAKEN, case.overtaken, _KEEP_LATER)
+            return Plan(way=Way.ASK, execution=case.execution, objections=(stale,))
+        chosen = replace(chosen, is_current=True)
     if (objection := source_changes.objection(case, request, chosen)) is None:
         return chosen
     if request.rows is Rows.CURRENT:
@@ -233,6 +254,7 @@ def _prefers_rerun(case: Case) -> bool:
     return bool(case.version) or case.is_resumed or (case.has_bad_data and case.is_load)
 
 
-def _severity(candidate: Plan) -> tuple[bool, bool, bool]:
+def _severity(candidate: Plan) -> tuple[bool, int, bool]:
     risks = {one.risk for one in candidate.objections}
-    return Risk.IMPOSSIBLE in risks, Risk.OVERWRITE in risks, candidate.way is Way.RESUME
+    overwriting = sum(len(x.steps) or 1 for x in candidate.objections if x.risk is Risk.OVERWRITE)
+    return Risk.IMPOSSIBLE in risks, overwriting, candidate.way is Way.RESUME

@@ -251,6 +251,15 @@ def _with_same_keys(case: Case, steps: list[StepProfile]) -> Iterator[Objection]
     if removing := {path: None for one in ran for path in one.removed_by if path in paths}:
         reason = "these steps may remove rows that a later write would skip as already written"
         yield Objection(Risk.REPEAT, reason, tuple(removing), "declare their `write_kind`")
+    if forgotten := tuple(one.path for one in ran if one.path in case.forgotten):
+        reason = (
+            "`dedup_window` has passed, so these steps would start their executions a second time"
+        )
+        advice = (
+            "if they have started all of them, leave them out with `molecule repair --skip STEP`; "
+            "a step with `once_per` remembers its executions for longer"
+        )
+        yield Objection(Risk.REPEAT, reason, forgotten, advice)
     keyed = tuple(one.path for one in ran if one.needs_reads)
     # A read is recorded before any of its rows is written.
     has_written = not past.is_complete or any(path in past.affected for path in keyed)

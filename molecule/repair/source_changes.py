@@ -62,6 +62,17 @@ def required_check(case: Case, request: RepairRequest, chosen: Plan) -> Check | 
     return Check.PRESENT if chosen.way is Way.RERUN and chosen.reads_again and is_owed else None
 
 
+def unclear_writes(case: Case, chosen: Plan) -> tuple[str, ...]:
+    """Return the writes of a plan that reads again, but whose rows count as old as its input."""
+    is_whole = chosen.way is Way.RERUN and not chosen.begins_at
+    steps = case.profile.steps.values() if is_whole else ()
+    return tuple(
+        one.path
+        for one in steps
+        if one.has_unclear_age and not one.has_source_version and one.path not in chosen.skipped
+    )
+
+
 def uses_stored_rows(chosen: Plan) -> bool:
     """Return whether a plan starts with documents that an earlier attempt has produced."""
     is_part = chosen.way is Way.RERUN and bool(chosen.begins_at)

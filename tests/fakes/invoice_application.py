@@ -39,7 +39,7 @@ class Billing:
     def rows(self, table):
         return sorted(self.sql(f"SELECT id, price FROM {table}"))
 
-    async def deploy(self, *steps, **head):
+    async def deploy(self, *steps, others=(), **head):
         process = {"molecule": 2, "process": "job", "trigger": {"type": "manual"}, **head}
         process["steps"] = list(map(yaml.safe_load, steps))
         connections = {
@@ -47,7 +47,7 @@ class Billing:
             "files": ("file", {"root": str(self.folder)}),
             "api": ("http", {"base_url": f"http://127.0.0.1:{self.port}"}),
         }
-        await self.node.apply(repository([process], connections))
+        await self.node.apply(repository([process, *others], connections))
 
     async def run(self, *values, refused=()):
         """Run the process once, while the application refuses these ids."""

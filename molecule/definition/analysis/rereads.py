@@ -172,15 +172,16 @@ def removing_steps(every: list[StepNode], write: StepNode) -> list[StepNode]:
     return [
         step
         for step in takewhile(lambda one: one is not write, every)
-        if step.writes.kind in _REMOVING and step_roles.delivers(step)
-        if step.connection == write.connection and _may_remove(step.writes, write.writes)
-        if not any(_are_alternatives(block, step, write) for block in every)
+        if step_roles.delivers(step)
+        if step.connection == write.connection and may_remove(step.writes, write.writes)
+        if not any(are_alternatives(block, step, write) for block in every)
     ]
 
 
-def _may_remove(first: Writes, later: Writes) -> bool:
+def may_remove(first: Writes, later: Writes) -> bool:
+    """Return whether a write may remove rows of the kind that another stores on its connection."""
     if first.kind is not WriteKind.DELETE:
-        return True
+        return first.kind in _REMOVING
     if later.kind is WriteKind.OVERWRITE and first.key == later.key:
         return False
     return not (first.targets and later.targets) or _share_target(first, later)
@@ -190,7 +191,7 @@ def _share_target(first: Writes, later: Writes) -> bool:
     return not set(first.targets).isdisjoint(later.targets)
 
 
-def _are_alternatives(block: StepNode, *steps: StepNode) -> bool:
+def are_alternatives(block: StepNode, *steps: StepNode) -> bool:
     """Return whether `block` sends each document to at most one of the steps."""
     if block.spec.per != "document" or not all(step_roles.is_inside(s.path, block) for s in steps):
         return False

@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from itertools import dropwhile
 
+from molecule.component.data_flow import Records
 from molecule.definition.analysis import (
     block_members,
     origins,
@@ -90,6 +91,8 @@ class _Analysis:
             if allows_overlap
             else self._turns() or self._input_key(list(writes.values())) or self._message_key(),
             allows_overlap=allows_overlap,
+            message_key=self._copied_message_key(),
+            unclear_ages=frozenset(x for x, one in writes.items() if self._has_unclear_age(one)),
             has_messages=self._definition.trigger.batches_messages,
         )
 
@@ -209,9 +212,8 @@ class _Analysis:
         used = self._lineage.of_result(step)
         for one in filter(step_roles.reads, step_roles.before(self._top, step.path)):
             if one.output.mode is OutputMode.REPLACE and one.path in used.reads:
-                is_current = one.spec.reads_current or not any(expressions_in(one.config))
                 is_source = used.inputs <= self._inputs(one) or self._is_polled(one)
-                return one.path if is_current and is_source and one.effect is Effect.PURE else ""
+                return one.path if is_source and _reads_current(one) else ""
         return ""
 
     def _is_polled(self, read: StepNode) -> bool:
@@ -269,6 +271,28 @@ class _Analysis:
             destination=_encoded(shared),
         )
 
+    def _copied_message_key(self) -> tuple[tuple[str, ...], ...]:
+        """Return the fields of the input that every message's key copies, if all do so alike."""
+        keys = {
+            tuple(self._lineage.of_setting(step, one) for one in expressions_in(key))
+            for step in self._every
+            if (key := step.writes.ordering_key)
+        }
+        parts = {tuple(x.source if not x.is_converted else None for x in key) for key in keys}
+        sources = parts.pop() if len(parts) == 1 else ()
+        return tuple(_encoded(filter(None, sources))) if all(sources) else ()
+
+    def _has_unclear_age(self, write: OrderedWrite) -> bool:
+        """Return whether only a step's own code could mix the input into the rows of a read."""
+        if write.follows_read or not self._definition.trigger.capabilities.only_starts:
+            return False
+        earlier = step_roles.before(self._top, write.step.path)
+        since_read = list(dropwhile(lambda one: not _reads_current(one), earlier))
+        return any(
+            one.capabilities.reads_context or not one.names_its_inputs or _is_free(one)
+            for one in since_read[1:]
+        )
+
     def _destination(self, step: StepNode) -> set[tuple[int, tuple[str, ...]]]:
         """Return the input fields that the step copies into its destination, by position."""
         fields = set()
@@ -307,6 +331,17 @@ class _Analysis:
         return (
             InputKey(_encoded(inputs), is_exact=False, is_required=bool(strict)) if inputs else None
         )
+
+
+def _reads_current(step: StepNode) -> bool:
+    """Return whether a step replaces its documents with a source's present data."""
+    is_read = step_roles.reads(step) and step.output.mode is OutputMode.REPLACE
+    is_current = step.spec.reads_current or not any(expressions_in(step.config))
+    return is_read and is_current and step.effect is Effect.PURE
+
+
+def _is_free(step: StepNode) -> bool:
+    return step.kind == "step" and not step.paths and step.data_flow.records is Records.UNKNOWN
 
 
 def _union(each: Iterable[Origin]) -> Origin:

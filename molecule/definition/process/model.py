@@ -673,6 +673,10 @@ class WriteOrder:
     scheduling_waits: frozenset[str] = frozenset()
     """The waits after which a document is as new as the time that its data has set."""
     input_key: InputKey | None = None
+    message_key: tuple[tuple[str, ...], ...] = ()
+    """The paths in an encoded input that the key of every ordered message copies."""
+    unclear_ages: frozenset[str] = frozenset()
+    """The writes that follow a read, unless a step's own code mixes the input into them."""
     allows_overlap: bool = False
     has_messages: bool = False
 

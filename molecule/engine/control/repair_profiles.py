@@ -73,6 +73,7 @@ class _Analysis:
             reads_current=self._current_source() is not None,
             is_ordered=self._is_ordered,
             has_one_record=not (definition.trigger.batches_messages or definition.rereads.reads),
+            message_key=self._message_key(),
             batches_messages=definition.trigger.batches_messages,
             orders_writes=definition.batching.orders_writes,
             undoes=any(one.undo for one in self._every),
@@ -95,6 +96,8 @@ class _Analysis:
         decided_by, updates = self._decisions.get(path, ("", ()))
         stores_bookmark = any(path in one.puts for one in self._bookmarks.values())
         once_key, once_for_ms = self._once_key(node)
+        members = list(filter(step_roles.delivers, step_roles.nested(node.members)))
+        versioned = [node] if node.has_source_version else members
         return StepProfile(
             path=path,
             index=index,
@@ -137,6 +140,12 @@ class _Analysis:
             once_key=once_key,
             reports_items=node.capabilities.reports_items,
             once_for_ms=once_for_ms,
+            has_source_version=bool(versioned) and all(x.has_source_version for x in versioned),
+            has_version_column=bool(versioned) and all(x.writes.version_column for x in versioned),
+            undone_removals=tuple(self._undone_removals(node)) if is_write else (),
+            alternatives=tuple(x.path for x in self._writes.values() if self._excludes(node, x)),
+            has_unclear_age=path in self._definition.write_order.unclear_ages,
+            starts_process=_started_process(node),
             has_once_per=node.once_per is not None,
             is_final=step_roles.is_final(node),
             joins_rows=node.joins_rows
@@ -178,8 +187,34 @@ class _Analysis:
     def _depends_on_order(self, write: StepNode) -> bool:
         kind = write.writes.kind
         if kind in _ADDING:
-            return bool(self._removing[write.path]) or (kind is WriteKind.SEND and self._is_ordered)
+            is_in_order = self._is_ordered or bool(write.writes.ordering_key)
+            return bool(self._removing[write.path]) or (kind is WriteKind.SEND and is_in_order)
         return not write.writes.is_private
+
+    def _message_key(self) -> tuple[tuple[str, ...], ...]:
+        order = self._definition.write_order
+        if not order.message_key:
+            return ()
+        own = order.input_key
+        has_same_key = own is not None and own.is_exact and tuple(own.paths) == order.message_key
+        is_covered = (
+            one.writes.ordering_key or (has_same_key and one.path in order.writes)
+            for one in self._writes.values()
+            if self._depends_on_order(one)
+        )
+        return order.message_key if all(is_covered) else ()
+
+    def _excludes(self, step: StepNode, other: StepNode) -> bool:
+        return any(rereads.are_alternatives(block, step, other) for block in self._every)
+
+    def _undone_removals(self, write: StepNode) -> Iterator[str]:
+        logged = self._definition.write_order.writes
+        for one in self._writes.values() if write.path in logged else ():
+            is_keyless = one.path not in logged and one.connection == write.connection
+            # A document that passes both has put its record into the log.
+            is_instead = one.when or write.when or self._excludes(write, one)
+            if is_keyless and is_instead and rereads.may_remove(one.writes, write.writes):
+                yield one.path
 
     def _names_records(self, write: StepNode) -> bool:
         if self._removing[write.path] and write.writes.targets:
@@ -246,6 +281,13 @@ class _Analysis:
         is_current = source.spec.reads_current or _is_fixed(source)
         ordered = (one for one in self._writes.values() if self._depends_on_order(one))
         return source if is_current and all(one.path in fed for one in ordered) else None
+
+
+def _started_process(node: StepNode) -> str | None:
+    if not node.capabilities.starts_process:
+        return None
+    name = node.config.template("process")
+    return str(name.shape) if name.fixed else ""
 
 
 def _is_fixed(node: StepNode) -> bool:

@@ -30,12 +30,12 @@ async def test_a_repair_does_not_undo_later_messages_of_its_batch(others, tmp_pa
     assert rows == [(2, "new"), (3, "z")]
 
 
-@pytest.mark.parametrize("warns", [False, True])
-async def test_the_plan_warns_only_about_a_write_without_a_key(warns, tmp_path, database):
+@pytest.mark.parametrize("asks", [False, True])
+async def test_the_plan_asks_only_about_a_write_without_a_key(asks, tmp_path, database):
     write = {"type": "sql.execute", "connection": "db", "effect": "idempotent"}
     write["statement"] = "REPLACE INTO t (id, name) VALUES (:id, :name)"
     write["parameters"], count = {"id": "id", "name": "name"}, 3
-    write |= {} if warns else {"record_key": {"row": "id"}}
+    write |= {} if asks else {"record_key": {"row": "id"}}
     steps = [
         {"id": "rows", "type": "split", "path": "rows", "max": count},
         {"id": "save", **write, "on_error": "dead_letter"},
@@ -49,9 +49,8 @@ async def test_the_plan_warns_only_about_a_write_without_a_key(warns, tmp_path, 
         )
         (letter,) = (await node.read(LIST_DEAD_LETTERS.name, ""))["items"]
         redrive = await node.act(REDRIVE_DEAD_LETTER.name, letter["id"], plan=True)
-    assert ("warning" in redrive["plan"]) == warns
-    assert "to redrive from step save" in str(plan)
-    assert ("same key, step save overwrites that row" in str(plan)) == warns
+    assert ("a later row of its input" in redrive["plan"]["refused"]) == asks
+    assert ("to run again from the first" if asks else "to redrive from step save") in str(plan)
 
 
 def partial_upsert(database, level, **settings):

@@ -120,7 +120,8 @@ class BodyCheck:
         refusal = find_refusal(client.base_url, request.body, body) if self.detects else None
         if self.in_verify and refusal and not refusal.is_inconclusive:
             refusal = None  # The conditions of `verify` may depend on a "not found" error.
-        warning, is_partial = "", refusal is not None and refusal.is_partial
+        warning = note = ""
+        is_partial = refusal is not None and refusal.is_partial
         if self.only_warns and refusal and not refusal.is_transient:
             warning = (
                 f"; warning: the response reports an error ({refusal.code}); set "
@@ -136,11 +137,13 @@ class BodyCheck:
                 )
                 code = _PARTLY_REFUSED if is_mixed else BODY_ERROR
                 refusal = Refusal(code, self._reason(body), is_partial=is_partial)
+                if not (is_mixed or is_partial):
+                    note = bulk_responses.unexplained_items(request.body, body)
         except StepError as error:
             if refusal is None:
                 raise unchecked_error(request, status, error.message) from None
         if refusal is not None:
-            raise refusal_error(client, request, response, refusal)
+            raise refusal_error(client, request, response, refusal, note)
         return warning
 
     def _reason(self, body: Any) -> str:
@@ -162,7 +165,7 @@ def body_expression(config: Config, name: str, subject: str = "response") -> Exp
 
 
 def refusal_error(
-    client: HttpSender, request: Request, response: RawResponse, refusal: Refusal
+    client: HttpSender, request: Request, response: RawResponse, refusal: Refusal, note: str = ""
 ) -> StepError:
     """Return the definite error for a refusal, with the response in `$error`."""
     status, headers, content = response
@@ -178,7 +181,7 @@ def refusal_error(
             "`item_results` sets only those aside"
         )
     return StepError(
-        f"{request.target} -> {status} {reason}",
+        f"{request.target} -> {status} {reason}{note}",
         error_class=ErrorClass.TRANSIENT_DEFINITE if refusal.is_transient else ErrorClass.PERMANENT,
         error_code="partly_applied" if refusal.is_partial else refusal.code,
         **generic.facts,

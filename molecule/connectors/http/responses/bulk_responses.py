@@ -8,6 +8,7 @@ from typing import Any
 import orjson
 
 from molecule.connectors.http.simple_requests import SAFE_METHODS
+from molecule.model.effect import ITEMS_REFUSED, LIST_REFUSED
 from molecule.model.errors import StepError
 
 
@@ -44,6 +45,17 @@ def accepts_some(
                 if not is_error([result] if name is None else body | {name: [result]}):
                     return True
     return False
+
+
+def unexplained_items(message: Mapping[str, Any], body: Any) -> str:
+    """Return the end of the error for a refused write of several items without a result each."""
+    content = message.get("content")
+    if message["method"] in SAFE_METHODS or (count := count_items(content)) == 1:
+        return ""
+    lists = body.values() if isinstance(body, dict) else [body]
+    if any(isinstance(one, list) and len(one) == count for one in lists):
+        return ""
+    return LIST_REFUSED if isinstance(orjson.loads(content or ""), list) else ITEMS_REFUSED
 
 
 def _has_error(result: Any) -> bool:

@@ -35,6 +35,17 @@ class StepProfile:
     logged_key: str = ""
     """The target and the key under which the write log lists its records, if it does."""
     logged_targets: tuple[str, ...] = ()
+    has_source_version: bool = False
+    has_version_column: bool = False
+    """Whether the target compares that version, whoever has written the record."""
+    undone_removals: tuple[str, ...] = ()
+    """The writes without a key that a document may pass instead, and that may remove its record."""
+    alternatives: tuple[str, ...] = ()
+    """The writes on the other paths of a block that sends each document along one path."""
+    has_unclear_age: bool = False
+    """Whether it writes the rows of a read, unless a step's own code mixes the input into them."""
+    starts_process: str | None = None
+    """The process that it starts; empty if the name is computed."""
     reapplies_writes: bool = False
     """Whether a rerun sets the records of its written documents again."""
     appends_list: bool = False
@@ -111,6 +122,8 @@ class RepairProfile:
     """Whether the executions of one concurrency key run one at a time."""
     has_one_record: bool = False
     """Whether an execution's business keys describe all that it writes."""
+    message_key: tuple[tuple[str, ...], ...] = ()
+    """The paths in an encoded input that name the record of every write whose order matters."""
     batches_messages: bool = False
     orders_writes: bool = False
     """Whether a batch must leave the same data as its messages one at a time."""
@@ -129,6 +142,14 @@ class RepairProfile:
     def logged_keys(self) -> set[str]:
         """The keys under which the write log lists the records of this version."""
         return {step.logged_key for step in self.steps.values() if step.logged_key}
+
+    @property
+    def may_duplicate(self) -> bool:
+        """Whether a second execution with the same input may have a second effect."""
+        adding = (
+            x for x in self.steps.values() if x.is_final or x.appends_list or x.relies_on_keys
+        )
+        return not all(one.has_once_per or one.has_own_key for one in adding)
 
     @property
     def saves_progress(self) -> bool:

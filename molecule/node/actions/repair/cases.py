@@ -4,10 +4,11 @@ from collections import defaultdict
 from dataclasses import dataclass, replace
 from typing import Final, Protocol, TypeVar
 
+from molecule.cluster.lifecycle import dedup_window
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.data import key_sets
 from molecule.cluster.state.cluster_state import Version
-from molecule.model.effect import Effect
+from molecule.model.effect import ITEMS_REFUSED, LIST_REFUSED, Effect
 from molecule.model.records.write_claims import OUTDATED
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.model.runtime.versions.repair_profile import RepairProfile
@@ -29,6 +30,8 @@ from molecule.wire.v1 import worker_pb2 as w
 _BAD_DATA_CODES: Final = ("data", "bad_record")
 _ATTEMPTS_MAX: Final = 1_000
 """The timelines of further attempts are not read, so their effects count as unknown."""
+_SAFE_SHARE_OF_WINDOW: Final = 0.9
+"""The rest of a key's lifetime is left for the repair to start."""
 Index = TypeVar("Index", bound=Neighbours)
 
 
@@ -51,6 +54,16 @@ class Subject:
     neighbour: Neighbour | None = None
     point: c.ResumePoint | None = None
     letter: DeadLetterRow | None = None
+
+
+def _partly_refused(case: Case, path: str, code: str, error: str) -> str:
+    """Return the step if `error_if` has failed a `once` request that held several records."""
+    step = (case.former_profile or case.profile).steps.get(path)
+    if code != "error_in_body" or step is None or step.effect is not Effect.ONCE:
+        return ""
+    # A list inside an object may be the lines of one order, which is refused as a whole.
+    is_bulk = LIST_REFUSED in error or (step.joins_rows and ITEMS_REFUSED in error)
+    return path if is_bulk else ""
 
 
 class CaseReader:
@@ -138,6 +151,7 @@ class CaseReader:
             case,
             letter=letter,
             refused_write=row.error if row.error_code == OUTDATED else "",
+            partly_refused=_partly_refused(case, letter.failed_at, row.error_code, row.error),
             taken_over_by=taken_over_by,
             has_unclear_rerun=bool(record and is_purged and record.rerun_index > row.log_index)
             or await self._may_have_met_again(case, family),
@@ -188,6 +202,8 @@ class CaseReader:
             past=past,
         )
         case = replace(case, guarded=await self._guarded(case, attempts))
+        step = _partly_refused(case, view["step"], view["error_code"], view["error"])
+        case = replace(case, forgotten=await self._forgotten(case, view), partly_refused=step)
         case = replace(case, others=await self.history.find(case, view))
         if case.is_part:
             return replace(
@@ -234,6 +250,31 @@ class CaseReader:
                 or not (path in past.keyed if one.effect is Effect.ONCE else keeps_keys)
             }
         return frozenset(guarded)
+
+    async def _forgotten(self, case: Case, view: View) -> tuple[str, ...]:
+        """Return the steps whose executions a rerun would start again, with a second effect."""
+        steps = [x for x in case.profile.steps.values() if x.starts_process is not None]
+        if not (
+            steps := [
+                x for x in steps if x.path not in case.guarded and case.past.may_have_run(x.path)
+            ]
+        ):
+            return ()
+        state, environment = self._sources.state(), view["environment"]
+        first = await self._sources.view(view["origin"])
+        age_ms = state.time_ms - (first["accepted_at_ms"] if first else 0)
+        forgotten = {}
+        for (where, process), deployment in list(state.deployments.items()):
+            paths = [one.path for one in steps if one.starts_process in ("", process)]
+            version = state.versions.get((process, deployment.version))
+            if where != environment or not paths or version is None:
+                continue
+            if age_ms > dedup_window.window_ms(state, version) * _SAFE_SHARE_OF_WINDOW:
+                profile = await self._sources.former_profile((where, process), version.id)
+                forgotten |= dict.fromkeys(paths if not profile or profile.may_duplicate else ())
+            if len(forgotten) == len(steps):
+                break
+        return tuple(forgotten)
 
     async def _rerun_after(self, case: Case, family: Family) -> str | None:
         """Return a later rerun that has met the documents of the case again."""
@@ -341,8 +382,12 @@ class CaseReader:
         rivals = {x.path: newer_work.under_other_keys(index, own, profile, x) for x in rekeyed}
         unchecked = {path: other for path, (other, _) in rivals.items()}
         unchecked |= {one.path: newer.related for one in keyed if has_gap}
+        removals = {one.path: newer_work.removal(index, own, one) for one in keyed}
+        unchecked |= {path: other for path, other in removals.items() if other}
         unlisted = frozenset(path for path, (_, has_sibling) in rivals.items() if has_sibling)
-        return replace(newer, unchecked=unchecked, unlisted_rows=unlisted)
+        return replace(
+            newer, unchecked=unchecked, unlisted_rows=unlisted, message_keys=own.message_keys
+        )
 
     def _position(self, view: View, point: c.ResumePoint | None) -> SavedPosition:
         if view["state"] != ExecutionState.FAILED:

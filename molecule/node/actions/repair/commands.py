@@ -204,7 +204,11 @@ class RepairCommands:
             self._cases.history.planned.append(subject.view)
         seen_index = self._cases.seen_index
         repair = c.Repair(execution=plan.execution, seen_index=seen_index, skipped=plan.skipped)
-        if subject.neighbour is not None and subject.neighbour.data_age is not None:
+        if plan.is_current:
+            state = self._sources.state()
+            repair.age.input_ms, repair.age.input_serial = state.time_ms, state.serial_last + 1
+            repair.age.may_overwrite = True
+        elif subject.neighbour is not None and subject.neighbour.data_age is not None:
             repair.age.CopyFrom(subject.neighbour.data_age)
             repair.age.may_overwrite = plan.may_overwrite
             if plan.way is Way.RERUN and not subject.case.is_part:

@@ -1,6 +1,7 @@
 """Index the executions of a process by the age of their data, for writes that have no key."""
 
 import asyncio
+from base64 import b64decode
 from bisect import bisect_left, bisect_right, insort
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
@@ -18,8 +19,9 @@ from molecule.model.codec import payload
 from molecule.model.document import is_batch
 from molecule.model.errors import NotFound
 from molecule.model.naming import part_ids
+from molecule.model.records import record_labels, tally
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.model.runtime.versions.repair_profile import StepProfile
+from molecule.model.runtime.versions.repair_profile import RepairProfile, StepProfile
 from molecule.node.actions.repair.sources import Owner, RepairSources, letter_id
 from molecule.node.operation_handlers import View
 from molecule.repair.families import Family
@@ -57,6 +59,8 @@ class Neighbour:
     is_set_aside: bool = False
     """Whether its data is a record that a trigger has set aside."""
     data_age: DataAge | None = None
+    message_keys: int = 0
+    """The number of its labels, if they are the keys of its messages."""
 
     def shares_file_with(self, other: "Neighbour") -> bool:
         """Return whether one was set aside from the other's file, so neither is the newer one."""
@@ -143,14 +147,18 @@ class Neighbours:
         dated = view if first == name else await self._sources.view(first)
         age = (dated["accepted_at_ms"], dated.get("serial", 0)) if dated else (0, 0)
         labels: Iterable[object] = ()
+        keys: list[str] = []
         if profile is not None and profile.is_ordered and view["concurrency_key"]:
             labels = [view["concurrency_key"]]
+        elif profile is not None and (keys := await self._message_keys(profile, dated)):
+            labels = keys
         elif profile is not None and profile.has_one_record and await self._is_one_message(dated):
             labels = view["track"].items()
         is_queued = profile is not None and profile.is_ordered
         hashes = frozenset(map(hash, labels))
         group, key = (dated["group"], dated["idempotency_key"]) if dated else ("", "")
         result = Neighbour(name, origin, age, hashes, origin != name, is_queued, group)
+        result.message_keys = len(keys)
         if not key.startswith(REDRIVE_KEY_PREFIX):
             return result
         try:
@@ -190,6 +198,13 @@ class Neighbours:
         return Neighbour(
             name, name, age, frozenset(), is_repair=True, group=group, is_set_aside=True
         )
+
+    async def _message_keys(self, profile: RepairProfile, view: View | None) -> list[str]:
+        """Return digests of the keys of an input's messages, or none if one is unknown."""
+        if not profile.message_key or view is None or view["input_size_bytes"] > INPUT_BYTES_MAX:
+            return []
+        key = record_labels.InputKey(profile.message_key, is_exact=True, is_required=True)
+        return record_labels.digests(key, await self._sources.input(view["id"]) or b"[]")
 
     async def _is_one_message(self, view: View | None) -> bool:
         """Return whether the business keys, which are the first document's, cover the input."""
@@ -249,12 +264,25 @@ class Neighbours:
         if profile is None:
             return (StepProfile(path="", index=0),)
         steps = tuple(one for one in profile.steps.values() if one.depends_on_order)
+        if removals := {path for one in steps for path in one.undone_removals}:
+            past, idle = await self._sources.past(view), _bypassed_steps(view)
+            unused = {path for path in removals if path in idle or not past.may_have_run(path)}
+            steps = tuple(one for one in steps if one.path not in unused)
         if _is_clean(view) and not profile.reads:
             return steps
         if profile.passes_reserved_rows and view["state"] == ExecutionState.COMPLETED:
             return steps
         past = await self._sources.past(view)
         return tuple(one for one in steps if past.may_have_run(one.path)) or None
+
+
+def _bypassed_steps(view: View) -> set[str]:
+    """Return the steps that a completed execution's counts show to have selected no document."""
+    packed = b64decode(view.get(tally.FIELD, "")) if _is_clean(view) else b""
+    steps = orjson.loads(tally.unpack(packed))[1:] if packed else ()
+    return {
+        facts[0] for facts, counts in steps if 0 < counts.get("bypassed", 0) == counts["received"]
+    }
 
 
 def _is_clean(view: View) -> bool:

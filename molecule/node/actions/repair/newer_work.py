@@ -43,6 +43,16 @@ def under_other_keys(
     return newer, any(one.has_same_input(own) for one in rivals)
 
 
+def removal(index: Neighbours, own: Neighbour, step: StepProfile) -> str:
+    """Return a newer execution that may have removed a step's record without naming it."""
+    rivals = (
+        executions.newer_than(own)
+        for steps, executions in index.by_writes.items()
+        if any(one.path in step.undone_removals for one in steps)
+    )
+    return next(filter(None, rivals), "")
+
+
 def _may_share_records(profile: RepairProfile, step: StepProfile, other: StepProfile) -> bool:
     if other.logged_key:
         is_replaced = other.logged_key not in profile.logged_keys

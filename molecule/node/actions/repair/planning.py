@@ -186,6 +186,9 @@ class Planning:
             whole = await self._whole(subject)
         case = replace(case, whole=whole.case if whole else None)
         plan = planner.plan(case, request)
+        if self.reads and (steps := source_changes.unclear_writes(case, plan)):
+            case = replace(case, overtaken=await self.reads.overtaken(subject, steps))
+            plan = planner.plan(case, request)
         if self.reads and (check := source_changes.required_check(case, request, plan)):
             difference = await self.reads.compare(subject, plan, check)
             plan = planner.plan(replace(case, difference=difference), request)

@@ -118,6 +118,21 @@ class SourceReads:
             is_delivered=partial(self._is_delivered, subject, plan, steps, written),
         )
 
+    async def overtaken(self, subject: Subject, steps: Sequence[str]) -> tuple[str, ...]:
+        """Return the steps whose records, after a new read, a newer input has written."""
+        origin = await self.sources.view(subject.case.origin)
+        read = await self._read_of(subject, Check.PRESENT)
+        written = await self._written_since(subject, origin["accepted_at_ms"] if origin else 0)
+        if not written or read is None:
+            return tuple(steps) if written else ()
+        current = await self._current(subject, read, Check.PRESENT)
+        named = {
+            one.step
+            for one in current.writes
+            if not written.isdisjoint(split_digests(bytes.fromhex(one.logged)))
+        }
+        return tuple(path for path in steps if current.problem or path in named)
+
     async def note_start(self, subject: Subject, plan: Plan) -> None:
         """Remember the rows that a repair is about to take out of a worklist."""
         source, is_stored = subject.case.profile.source, source_changes.uses_stored_rows(plan)
@@ -147,7 +162,7 @@ class SourceReads:
     async def _current(self, subject: Subject, read: _Read, check: Check) -> Preview:
         """Return what a new run with the same input would write."""
         case, source = subject.case, subject.case.profile.source
-        job = case.others.job if check is Check.PRESENT else read.view["id"]
+        job = (check is Check.PRESENT and case.others.job) or read.view["id"]
         name = (self.command, subject.owner, subject.version.id, job)
         read_at_s, current = self.recent.shared.get(name) or (0.0, None)
         if current is None or _now_s() > read_at_s + _REUSE_S:

@@ -190,3 +190,31 @@ async def test_a_partial_refusal_stays_open_if_a_later_request_fails_otherwise(b
     with pytest.raises(MoleculeError, match="must not happen twice"):
         await bank.node.retry(name)
     assert sorted(bank.sent()) == ALL[1:]
+
+
+@pytest.mark.parametrize("action", ["repair", "retry"])
+@pytest.mark.parametrize(
+    ("steps", "asks"),
+    [
+        ([send("body: '${rows}', error_if: ok = false")], True),
+        ([READ, COMBINE, send("body: {rows: '${$}'}, error_if: ok = false")], True),
+        ([send("error_if: ok = false")], False),
+    ],
+    ids=["list", "combined rows", "order with lines"],
+)
+async def test_a_bulk_refusal_that_names_no_item_needs_a_person(lists, steps, asks, action):
+    requests = []
+
+    async def serve(request):
+        requests.append(await request.json())
+        return web.json_response({"ok": len(requests) > 1})
+
+    async with RawTestServer(serve, host="127.0.0.1") as server:
+        lists.connections["bank"] = ("http", {"base_url": f"http://127.0.0.1:{server.port}"})
+        await lists.apply(*steps)
+        await lists.run(BATCH, state="FAILED")
+        outcome = await lists.node.bulk(action, {"process": "job"})
+        assert ("may have accepted some" in str(outcome), len(requests)) == (asks, 2 - asks)
+        if asks:
+            await lists.node.bulk(action, {"process": "job"}, repeat=True)
+        assert requests[1] == requests[0]
