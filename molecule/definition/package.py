@@ -241,6 +241,7 @@ def open_package(
             default_order=default_order(definition),
             may_reorder=definition.batching.may_reorder,
             key_kept_ms=resent_requests.key_kept_ms(definition, limits),
+            reruns_at_once=resent_requests.reruns_at_once(definition),
         ),
     )
 

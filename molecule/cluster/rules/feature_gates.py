@@ -45,6 +45,7 @@ FIELDS: Final[dict[str, int]] = {
     "SubmitExecution.key_kept_ms": 11,
     "SubmitExecution.file_modified_ms": 11,
     "SubmitExecution.file_name_digest": 12,
+    "SubmitExecution.reruns_at_once": 12,
     "ClaimWrites.versions": 12,
     "ClaimWrites.skips_search": 12,
     "WriteEntry.unwritten_versions": 12,

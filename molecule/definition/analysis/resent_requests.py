@@ -1,10 +1,10 @@
-"""Decide how long a listener's `dedup` key must stop a resent request."""
+"""Decide how long a listener's `dedup` key stops a resent request."""
 
 from typing import Final
 
 from molecule.component.writes import declared_by
 from molecule.config import Limits
-from molecule.definition.analysis import step_roles
+from molecule.definition.analysis import block_members, step_roles
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.model.effect import Effect, WriteKind
 
@@ -26,6 +26,21 @@ def key_kept_ms(definition: ProcessDefinition, limits: Limits) -> int:
     # must run, and running it duplicates nothing.
     may_duplicate = any(map(_may_duplicate, step_roles.nested(definition.steps)))
     return limits.listener_dedup_window_ms if may_duplicate else 0
+
+
+def reruns_at_once(definition: ProcessDefinition) -> bool:
+    """Return whether a resend may retry a failure without a repair's check for newer data."""
+    every = block_members.in_place_of_blocks(step_roles.nested(definition.steps))
+    writes = (one for one in every if step_roles.delivers(one))
+    return all(one.path in definition.write_order.writes or _has_no_order(one) for one in writes)
+
+
+def _has_no_order(write: StepNode) -> bool:
+    declared = write.writes
+    if write.capabilities.starts_process:
+        return False  # The other process may overwrite anything.
+    is_added = declared.kind in (WriteKind.APPEND, WriteKind.SEND) and not declared.ordering_key
+    return is_added or declared.is_private
 
 
 def _may_duplicate(step: StepNode) -> bool:

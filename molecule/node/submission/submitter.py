@@ -14,7 +14,7 @@ from dataclasses import replace
 
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.rules import feature_gates
-from molecule.cluster.rules.executions import data_loss_window
+from molecule.cluster.rules.executions import data_loss_window, event_reruns
 from molecule.cluster.rules.scheduling import maintenance_mode, quotas
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.cluster.state.command_outcome import Rejected
@@ -33,6 +33,7 @@ from molecule.model.errors import (
 from molecule.model.naming import execution_ids
 from molecule.model.naming.ids import NodeId, ProcessName, VersionId
 from molecule.model.runtime import overload_error
+from molecule.model.runtime.versions import version_traits
 from molecule.node.access import promotion_rules, site_attachment_records
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.payload_store import PayloadStore
@@ -195,8 +196,8 @@ class Submitter:
             submit_command.trace, submit_command.idempotency_key = request.credentials.trace, key
             submit_command.has_waiting_caller = request.wait_ms > 0
             self._backdate_before_finalizing(submit_command)
-            if stamp.key_kept_ms and position in derived_keys:
-                self._keep_key(submit_command, stamp.key_kept_ms)
+            if position in derived_keys:
+                self._keep_key(submit_command, stamp, version)
             commands.append(
                 await self._run_first(request, submit_command, version)
                 or self._with_hint(submit_command, hinted)
@@ -222,10 +223,15 @@ class Submitter:
                 )
         return answers, index
 
-    def _keep_key(self, command: c.SubmitExecution, kept_ms: int) -> None:
-        """Have a listener's `dedup` key outlive the deduplication window."""
-        if self._state().rules_version >= feature_gates.RECORD_GUARANTEES:
-            command.key_kept_ms = kept_ms
+    def _keep_key(self, command: c.SubmitExecution, stamp: w.DoorStamp, version: Version) -> None:
+        """Set how long a listener's `dedup` key lasts, and what a resend does after a failure."""
+        rules = self._state().rules_version
+        has_writes = not (version.is_pure or version_traits.ONLY_READS in version.traits)
+        if has_writes and rules >= feature_gates.RELEASE_0_8:
+            command.rerun_failed_before_ms = event_reruns.ONLY_TRACKED
+            command.reruns_at_once = stamp.reruns_at_once
+        if stamp.key_kept_ms and rules >= feature_gates.RECORD_GUARANTEES:
+            command.key_kept_ms = stamp.key_kept_ms
             # Otherwise, resending a request that failed would do nothing for all that time.
             command.rerun_failed_before_ms = wall_ms()
 

@@ -315,6 +315,7 @@ async def _evaluate_admission(
                 track=dict(stamp.track),
                 idempotency_key=stamp.idempotency_key,
                 key_kept_ms=admission.key_kept_ms if request.is_listener_request else 0,
+                reruns_at_once=admission.reruns_at_once,
                 input=converted,
             )
         )

@@ -15,6 +15,7 @@ from molecule.cluster.rules.executions import (
     awaited_restarts,
     child_executions,
     dispatched_records,
+    event_reruns,
     fencing,
     repairs,
     state_effect_results,
@@ -101,6 +102,8 @@ def _start(
             dispatched_records.on_awaited(state, child, submission)
         if failed:  # A repair of the failed one would deliver the record again.
             repairs.on_redelivered(state, failed, child, changes)
+        if not (command.wait or command.HasField("record")):
+            event_reruns.on_dispatched(state, execution, changes)
         writers.on_dispatched(state, execution, child, changes)
         if execution.progress is not None and execution.progress.assume:
             # The child may have been started before a restore, under an id that was lost.

@@ -9,6 +9,7 @@ performed a `once` effect or ran a compensation.
 
 from typing import Final
 
+from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.executions import child_executions, repairs, stored_keys
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState
@@ -26,9 +27,13 @@ ALLOWED: Final = "allowed"
 RUNNING: Final = RERUN_RUNNING
 BLOCKED: Final = "blocked"
 COMPLETED: Final = "completed"
+RESUMED: Final = "resumed"
 """The values of `EndedExecution.rerun`. It is empty unless the submission set
-`rerun_failed_before_ms`, which older rules versions ignore.
+`rerun_failed_before_ms`, which older rules versions ignore. `RESUMED` is `BLOCKED` after a resume
+has completed, which is then the successor.
 """
+ONLY_TRACKED: Final = 1
+"""A `rerun_failed_before_ms` that no failure precedes. A repeat still gets a repair's result."""
 REDRIVE_KEY_PREFIX: Final = "deadletter/"
 
 
@@ -39,7 +44,9 @@ def as_rerun(state: ClusterState, command: wire.SubmitExecution) -> wire.SubmitE
     known = state.keys.get(IdempotencyKey(command.idempotency_key))
     original = stored_keys.find(state, known)
     before_ms = command.rerun_failed_before_ms
-    if command.key_kept_ms:  # Within the window, a caller gets the first result, even a failure.
+    if command.reruns_at_once and known != command.execution:
+        before_ms = state.time_ms + 1
+    elif command.key_kept_ms:  # Within the window, a caller gets the first result, even a failure.
         before_ms = state.time_ms - state.bounds.dedup_window_ms
     if (
         original is None
@@ -64,7 +71,8 @@ def successor_outcome(
     if ended is None:
         return None
     running = state.executions.get(ExecutionId(ended.successor))
-    if ended.rerun == COMPLETED:
+    # A resume leaves the dead letters of a file open, so its trigger must not count it as done.
+    if ended.rerun == COMPLETED or (ended.rerun == RESUMED and not command.trigger_token):
         successor_state = ExecutionState.COMPLETED
     elif running is not None and running.group == command.group:
         successor_state = running.state
@@ -80,7 +88,7 @@ def superseded_by(state: ClusterState, origin: str, execution: str) -> str:
     That execution has processed the documents of the earlier dead letters, or left its own.
     """
     ended = stored_keys.find(state, origin)
-    successor = ended.successor if ended is not None else ""
+    successor = ended.successor if ended is not None and ended.rerun != RESUMED else ""
     # Execution ids sort by their time of creation.
     return successor if successor > (part_ids.parent_of(execution) or execution) else ""
 
@@ -104,7 +112,9 @@ def on_accepted(
             execution.lasting_effects += version_traits.MAY_REMOVE_OWN_ROWS in traits
         return
     original = stored_keys.find(state, execution.origin)
-    if original is not None and original.rerun in (ALLOWED, RUNNING, BLOCKED):
+    if original is None or (original.rerun == RESUMED and _is_part(execution)):
+        return
+    if original.rerun in (ALLOWED, RUNNING, BLOCKED, RESUMED):
         if command.rerun_failed_before_ms:
             repairs.on_redelivered(state, original.successor or original.id, execution, changes)
         # Only one successor is tracked at a time, so a concurrent one rules out further reruns.
@@ -122,6 +132,14 @@ def count_lasting_effects(
     if whole.is_rerunnable:
         changes.touch(whole)
         whole.lasting_effects += count
+
+
+def on_dispatched(state: ClusterState, caller: Execution, changes: Changes) -> None:
+    """Rule out the rerun of a request whose key outlives that of an execution it has started."""
+    whole = child_executions.parent_or_self(state, caller)
+    if whole.is_rerunnable and state.rules_version >= feature_gates.RELEASE_0_8:
+        first = stored_keys.find(state, whole.origin) or whole
+        count_lasting_effects(state, caller, int(first.key_kept_ms > 0), changes)
 
 
 def first_status(execution: Execution) -> str:
@@ -143,6 +161,11 @@ def on_finished(
     is_completed = execution.state is ExecutionState.COMPLETED
     if is_completed and not _is_part(execution):
         return _update(state, original, COMPLETED, execution.id, changes)
+    if original.rerun == RESUMED:
+        return None
+    is_whole = not (execution.begins_at or is_redrive(execution))
+    if is_completed and is_whole and state.rules_version >= feature_gates.RELEASE_0_8:
+        return _update(state, original, RESUMED, execution.id, changes)
     is_tracked = original.rerun == RUNNING and execution.is_rerunnable
     status = ALLOWED if is_tracked and not is_completed and _left_no_trace(execution) else BLOCKED
     return _update(state, original, status, original.successor, changes)

@@ -6,9 +6,11 @@ from contextlib import asynccontextmanager, closing
 from types import SimpleNamespace
 
 import pytest
+import yaml
 
 from molecule.config import Limits
 from molecule.node.replication import storage_rows
+from tests.fakes.invoice_application import open_billing
 from tests.fakes.working_node import working_node
 from tests.tidy.source import ROOT
 
@@ -97,3 +99,65 @@ async def test_a_process_that_only_overwrites_accepts_a_later_update(tmp_path):
         await erp.post(order())
         await erp.post(order(4), after_days=1)
         assert erp.sql() == [("A", 8), ("B", 8)]
+
+
+LISTENER = {"type": "http.listen", "method": "POST", "path": "/job", "dedup": "event"}
+WRITE = "{id: write, type: http.request, connection: api, method: %s, path: '%s'}"
+PAY, PUT = WRITE % ("POST", "/"), WRITE % ("PUT", "/${id}")
+
+
+@pytest.fixture
+async def billing(tmp_path):
+    async with open_billing(tmp_path) as opened:
+        yield opened
+
+
+async def send(billing, event, price, refused=()):
+    """Post an event about record 1, and return the state of the execution that answers."""
+    billing.refused = refused
+    billing.node.node.at_ms += 10
+    name = await billing.node.post({"event": event, "id": 1, "price": price})
+    await billing.node.settle()
+    billing.refused = ()
+    return (await billing.node.read("execution", name))["state"]
+
+
+@pytest.mark.parametrize("write", [PAY, PUT])
+async def test_a_resend_retries_a_failure_at_once(billing, write):
+    await billing.deploy(write, trigger=LISTENER)
+    states = [await send(billing, "a", 5, refused) for refused in ([1], [1], [], [])]
+    assert states == ["FAILED", "FAILED", "COMPLETED", "COMPLETED"]
+    assert (billing.records, await billing.open_failures()) == ([{"id": 1, "price": 5}], 0)
+
+
+async def test_a_retried_resend_does_not_replace_a_newer_event(billing):
+    await billing.deploy(PUT, trigger=LISTENER)
+    await send(billing, "a", 5, refused=[1])
+    await send(billing, "b", 6)
+    assert (await send(billing, "a", 5), billing.records) == ("COMPLETED", [{"id": 1, "price": 6}])
+
+
+@pytest.mark.parametrize("first", [[], [PAY.replace("write", "pay")]], ids=["no key", "paid"])
+async def test_a_resend_that_may_not_retry_gets_the_result_of_the_repair(billing, first):
+    lock = """{id: lock, type: sql.execute, connection: db, effect: idempotent,
+      statement: 'UPDATE invoices SET price = 5 WHERE id = 1'}"""
+    await billing.deploy(*first, lock, trigger=LISTENER)
+    billing.sql("INSERT INTO locked VALUES (1)")
+    await send(billing, "a", 5)
+    billing.sql("DELETE FROM locked")
+    assert await send(billing, "a", 5) == "FAILED"
+    assert await billing.repair() == []
+    assert await send(billing, "a", 5) == "COMPLETED"
+    assert (len(billing.records), billing.rows("invoices")[0]) == (len(first), (1, 5))
+
+
+async def test_a_late_resend_starts_no_child_again(billing):
+    child = {"molecule": 2, "process": "child", "trigger": {"type": "manual"}}
+    child["steps"] = [yaml.safe_load(PAY)]
+    keep = "{id: keep, type: sql.insert, connection: db, table: prices, values: {id: id, price: price}}"  # noqa: E501
+    start = "{id: start, type: dispatch, process: child}"
+    await billing.deploy(start, keep, trigger=LISTENER, others=[child])
+    await send(billing, "a", 0)
+    billing.node.node.at_ms += DAY_MS
+    await billing.node.node.deploy("unrelated")
+    assert (await send(billing, "a", 0), billing.paid) == ("FAILED", [1])
