@@ -28,6 +28,7 @@ from molecule.definition.resources import route_checks, shared_tables
 from molecule.definition.resources.build_results import Connection, ParsedRepository
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, load
+from molecule.expression.tokenizer import tokenize
 from molecule.model.codec import lossless_json
 from molecule.model.effect import Effect
 from molecule.model.errors import Finding, InvalidProcess
@@ -168,11 +169,27 @@ def coded_warnings(package: bytes, registry: Registry, limits: Limits) -> dict[s
     return {
         "warnings": [{"finding": asdict(each), "step": step} for each, step in warnings.items()],
         "steps": steps | {"": at("", content["file"], 1, 1)},
+        "writes": list(_writes(main.definition)) if main else [],
         "table_writes": [
             tuple(write)
             for write in (shared_tables.of_process(main.definition, main.root) if main else ())
         ],
     }
+
+
+def _writes(definition: ProcessDefinition) -> Iterator[dict[str, Any]]:
+    """Yield each step with an effect and its `once_per`, which a deployment compares."""
+    for step in definition.declared_steps():
+        if (own := step.once_per) is not None:
+            yield {
+                "step": step.path,
+                "name": own.name,
+                "key": own.key.source.strip(),
+                "tokens": " ".join(token.text for token in tokenize(own.key.source)),
+                "keep_ms": own.keep_ms,
+            }
+        elif step.effect is not Effect.PURE:
+            yield {"step": step.path}
 
 
 def in_environment(package: bytes, settings: bytes, registry: Registry, limits: Limits) -> Fit:

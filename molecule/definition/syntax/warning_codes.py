@@ -14,6 +14,7 @@ class WarningCode(StrEnum):
     """A kind of wrong result. `docs/reference/strict-environments.md` explains each one."""
 
     # Repeated effects
+    FORGOTTEN_KEYS = auto()
     GROWN_FILE = auto()
     IGNORED_IDEMPOTENCY_KEY = auto()
     MISSING_EFFECT_KEY = auto()

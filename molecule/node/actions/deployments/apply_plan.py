@@ -30,6 +30,7 @@ from molecule.node.actions.deployments import (
     changed_defaults,
     changed_guarantees,
     drift,
+    forgotten_keys,
     missing_credentials,
     runs_at_warnings,
     setting_changes,
@@ -214,6 +215,7 @@ class ApplyPlanner:
             + await self._deployer.tolerated(environment, reply, pruned)
             + impact.warnings
             + await runs_at_warnings.for_build(state, self._sources, environment, reply)
+            + await forgotten_keys.for_build(state, self._sources, actor, environment, reply)
             + await changed_defaults.for_build(state, self._sources, environment, reply)
             + await site_send_warnings.for_build(state, self._sources, environment, reply)
             + (await self._site_warnings(actor, environment, reply) if self._site_warnings else [])

@@ -50,6 +50,7 @@ from molecule.node.actions.deployments import (
     cluster_capacity,
     deploy_batches,
     drift,
+    forgotten_keys,
     needed_connections,
     required_software,
     runs_at_warnings,
@@ -213,6 +214,9 @@ class Deployer:
             changes = apply_checks.ApplyChanges(self._state(), environment, settings, reply)
             changes.require_apply(actor, pruned)
         merge.require_settled()
+        forgotten = await forgotten_keys.for_build(
+            self._state(), self._sources, actor, environment, reply
+        )
         deleted = [undeploy.deletion_view(self._state(), deployment) for deployment in pruned]
         replaced = []
         if not is_edit:
@@ -299,6 +303,7 @@ class Deployer:
             "warnings": warnings
             + merge.warnings()
             + tolerated
+            + forgotten
             + defaults
             + moves
             + unchecked

@@ -40,6 +40,7 @@ from molecule.node.actions.deployments import (
     changed_defaults,
     cluster_capacity,
     drift,
+    forgotten_keys,
     missing_credentials,
     required_software,
     runs_at_warnings,
@@ -204,7 +205,20 @@ class VersionActions:
                 {activation.version.process: package},
                 {},
             )
-        return list(map(str, await strict_environments.of_version(self._sources, package)))
+        return await self._coded_warnings(activation, package)
+
+    async def _coded_warnings(self, activation: _Activation, package: bytes) -> list[str]:
+        environment = activation.environment
+        # A rollback must work during an incident, so it is never refused for its keys.
+        is_rollback = activation.action == "rollback"
+        forgotten = await forgotten_keys.for_version(
+            self._state(),
+            self._sources,
+            (environment, activation.version.process),
+            package,
+            b"" if is_rollback else await self._sources.settings(environment),
+        )
+        return [*map(str, await strict_environments.of_version(self._sources, package)), *forgotten]
 
     @handles_action(ROLL_BACK)
     async def _handle_roll_back(self, call: ActionCall[RollbackArguments]) -> View:
@@ -268,12 +282,11 @@ class VersionActions:
         defaults = await changed_defaults.for_version(
             state, self._sources, environment, activation.version.process, package
         )
-        coded = await strict_environments.of_version(self._sources, package)
         return {
             **fit,
             "destinations": description["destinations"],
             "changed_defaults": defaults,
-            "coded_warnings": list(map(str, coded)),
+            "coded_warnings": await self._coded_warnings(activation, package),
         }
 
     async def _activate(

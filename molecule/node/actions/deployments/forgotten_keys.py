@@ -1,0 +1,120 @@
+"""Warn if a new version no longer recognises the records that its `once_per` steps have sent."""
+
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
+
+from molecule.access.policy import Actor, ActorKind
+from molecule.cluster.state.cluster_state import ClusterState
+from molecule.definition.syntax.warning_codes import WarningCode
+from molecule.model.naming.ids import ProcessName
+from molecule.node.clocks.time_slices import in_slices
+from molecule.node.queries.deployed.source_files import SourceQueries
+from molecule.node.tenants import strict_environments
+from molecule.node.tenants.strict_environments import StepWarning
+from molecule.wire.v1 import worker_pb2 as w
+
+_SENT_AGAIN: Final = "so a record that was already sent is sent again if it comes back"
+_UNLESS: Final = "unless no such record can come back"
+
+
+class Write(NamedTuple):
+    """A step with an effect. The other fields describe its `once_per`, and are empty without."""
+
+    step: str
+    name: str = ""
+    key: str = ""
+    tokens: str = ""
+    """The key's expression without white space and comments."""
+    keep_ms: int = 0
+
+    @property
+    def setting(self) -> str:
+        """The step's `once_per`, as a file has it."""
+        return f"`once_per: {{{self.name}: {self.key}}}`"
+
+
+async def for_build(
+    state: ClusterState,
+    sources: SourceQueries,
+    actor: Actor,
+    environment: str,
+    build: w.WorkerReply,
+) -> list[str]:
+    """Return the warnings for the versions of an `apply`, or raise in a strict environment."""
+    # A hub has checked each edit, but a site may skip versions or receive a rollback.
+    settings = b"" if actor.kind is ActorKind.HUB else build.environment_settings
+    warnings = []
+    async for built in in_slices(build.versions):
+        deployed = state.deployments.get((environment, ProcessName(built.process)))
+        if deployed is not None and deployed.version != built.version:
+            name = (environment, deployed.process)
+            warnings += await for_version(state, sources, name, built.package, settings)
+    return warnings
+
+
+async def for_version(
+    state: ClusterState,
+    sources: SourceQueries,
+    name: tuple[str, ProcessName],
+    package: bytes,
+    settings: bytes,
+) -> list[str]:
+    """Return the warnings for a package that replaces a deployment, or raise if it is strict.
+
+    A deleted deployment counts, because its keys outlive it. Empty `settings` are never strict.
+    """
+    deployed = state.deployments.get(name)
+    version = state.versions.get((deployed.process, deployed.version)) if deployed else None
+    former = await sources.package(version) if version else b""
+    if b"once_per" not in former or former == package:
+        return []
+    before, after = [
+        [Write(**one) for one in (await sources.coded_warnings(each))["writes"]]
+        for each in (former, package)
+    ]
+    warnings = list(dict.fromkeys(compare(before, after)))
+    return await strict_environments.review(sources, name[0], settings, package, warnings)
+
+
+def compare(before: Sequence[Write], after: Sequence[Write]) -> Iterator[StepWarning]:
+    """Yield a warning for each step that takes the place of one with `once_per`, but not its keys.
+
+    A step that is removed without a successor sends nothing, so it needs no keys.
+    """
+    for old in (one for one in before if one.name):
+        for new in _successors(old, before, after):
+            if problem := _problem(old, new):
+                yield StepWarning(WarningCode.FORGOTTEN_KEYS, new.step, *problem)
+
+
+def _successors(old: Write, before: Sequence[Write], after: Sequence[Write]) -> list[Write]:
+    if same_step := [one for one in after if one.step == old.step and one.name == old.name]:
+        return same_step
+    former_steps = {one.step for one in before}
+    added = [one for one in after if one.step not in former_steps]
+    if same_name := [one for one in added if one.name == old.name]:
+        return [one for one in same_name if one.tokens == old.tokens] or same_name
+    if same_step := [one for one in after if one.step == old.step]:
+        return same_step
+    # Nothing says which new step, if any, does the work of the removed one.
+    former_keys = {(one.name, one.tokens) for one in before if one.name}
+    return [one for one in added if (one.name, one.tokens) not in former_keys]
+
+
+def _problem(old: Write, new: Write) -> tuple[str, str] | None:
+    """Return what the new step forgets, and the fix."""
+    hint = f"keep {old.setting}, {_UNLESS}"
+    if not new.name and new.step != old.step:
+        what = f"has no `once_per`, but may replace step {old.step}, which had one"
+        return f"{what}, {_SENT_AGAIN}", f"add {old.setting} if it does, {_UNLESS}"
+    if not new.name:
+        return f"`once_per` was removed, {_SENT_AGAIN}", hint
+    if new.name != old.name:
+        return f"the name of `once_per` changes from {old.name} to {new.name}, {_SENT_AGAIN}", hint
+    if new.tokens != old.tokens:
+        what = f"the key of `once_per` changes from `{old.key}` to `{new.key}`, {_SENT_AGAIN}"
+        return what, f"keep {old.setting}, unless both give the same values or no record comes back"
+    if new.keep_ms < old.keep_ms:
+        what = "`once_for` becomes shorter, so a record that comes back later is sent again"
+        return what, "keep the former `once_for`, unless no record comes back that late"
+    return None

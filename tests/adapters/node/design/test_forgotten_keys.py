@@ -1,0 +1,90 @@
+"""A deployment warns if an edit makes `once_per` forget its keys, and a strict one refuses it."""
+
+import pytest
+
+from tests.fakes.replaying_node import ReplayingNode
+from tests.fakes.working_node import working_node
+
+APPLY, PLAN = "POST apply?environment=prod", "POST apply/plan?environment=prod"
+KEY = "once_per: {payment: number}"
+
+
+def step(more=KEY, name="pay"):
+    return f"{{id: {name}, type: http.request, connection: bank, method: POST, path: /pay, {more}}}"
+
+
+def repository(*steps, environment="prod", strict="false"):
+    connections = "connections: {bank: {base_url: 'http://127.0.0.1:9'}}"
+    files = {
+        "processes/job.yaml": f"molecule: 2\nprocess: job\nsteps: [{', '.join(steps)}]\n",
+        "connections/bank.yaml": "connection: bank\nconnector: http\n",
+        f"environments/{environment}.yaml": (
+            f"environment: {environment}\nstrict: {strict}\n{connections}\n"
+        ),
+    }
+    return {"files": files}
+
+
+def forgotten(response):
+    return [one for one in response["warnings"] if one.endswith("[forgotten_keys]")]
+
+
+@pytest.fixture
+async def node(tmp_path):
+    async with working_node(tmp_path) as working:
+        yield ReplayingNode(working)
+
+
+async def test_the_plan_names_each_edit_that_forgets_keys(node):
+    await node.api(APPLY, repository(step()))
+    for edited, expected in {
+        step("once_per: {payout: number}"): "changes from payment to payout",
+        step("once_per: {payment: \"['DE', number]\"}"): "from `number` to `['DE', number]`",
+        step(f"{KEY}, once_for: 7d"): "`once_for` becomes shorter",
+        step(""): "`once_per` was removed",
+        step("", "transfer"): "may replace step pay",
+        step("once_per: {payout: number}", "transfer"): "changes from payment to payout",
+        step("once_per: {payment: id}", "transfer"): "from `number` to `id`",
+    }.items():
+        (warning,) = forgotten(await node.api(PLAN, repository(edited)))
+        assert expected in warning
+    assert forgotten(await node.api(APPLY, repository(step(""))))
+
+
+async def test_edits_that_keep_the_keys_are_quiet(node):
+    await node.api(APPLY, repository(step()))
+    for steps in (
+        [step(name="transfer"), step("", "notify")],
+        [f"{{id: all, type: foreach, steps: [{step()}]}}"],
+        [step(f"{KEY}, once_for: 500d")],
+        [step("once_per: {payment: ' number /* of the invoice */'}")],
+        [step(), step("once_per: {mail: number}", "mail")],
+        ["{id: nothing, type: map, to: {id: id}}"],
+    ):
+        assert not forgotten(await node.api(PLAN, repository(*steps))), steps
+
+
+async def test_a_strict_environment_refuses_until_the_step_accepts(node):
+    renamed = "once_per: {payout: number}"
+    await node.api(APPLY, repository(step(), strict="true"))
+    await node.api("POST apply?environment=dev", repository(step(renamed), environment="dev"))
+    promotion = {"environment": "prod", "from_environment": "dev"}
+    for request, body in (
+        (PLAN, repository(step(renamed), strict="true")),
+        (APPLY, repository(step(renamed), strict="true")),
+        ("POST processes/job/promote", promotion | {"plan": True}),
+        ("POST processes/job/promote", promotion),
+    ):
+        (finding,) = (await node.api(request, body, status=422))["findings"]
+        assert "`accept_warnings: [forgotten_keys]` to step pay" in finding["hint"]
+    accepted = step(f"{renamed}, accept_warnings: [forgotten_keys]")
+    assert not forgotten(await node.api(APPLY, repository(accepted, strict="true")))
+    assert forgotten(await node.api("POST processes/job/rollback", {"environment": "prod"}))
+
+
+async def test_a_promotion_and_its_plan_warn(node):
+    await node.api(APPLY, repository(step()))
+    await node.api("POST apply?environment=dev", repository(step(""), environment="dev"))
+    promotion = {"environment": "prod", "from_environment": "dev"}
+    for body in (promotion | {"plan": True}, promotion):
+        assert forgotten(await node.api("POST processes/job/promote", body))
