@@ -10,9 +10,10 @@ from tests.unit.definition.builders import REGISTRY
 from tests.unit.definition.late_flights import FILES, ROW
 
 
-def test_the_example_builds_without_a_finding_or_warning() -> None:
+def test_the_example_builds_with_warnings_only_about_corrected_files() -> None:
     built = build(FILES, "dev", REGISTRY)
-    assert (built.findings, built.warnings) == ((), ())
+    assert built.findings == ()
+    assert {each.code for each in built.warnings} == {"missing_once_per", "returned_file"}
     (version,) = built.versions
     assert (version.process, version.trigger_on) == ("late-flights", True)
     options = version.options

@@ -279,7 +279,7 @@ def test_a_trigger_on_a_process_outside_the_repository_gets_a_warning(
     text = f"trigger: {{type: process, process: {process}}}\nsteps: [{{id: s, type: stop}}]\n"
     built = with_files(processes__tell=f"molecule: 1\nprocess: tell\n{text}".encode())
     assert built.findings == ()
-    assert [one.what for one in built.warnings] == [
+    assert [one.what for one in built.warnings if not one.code] == [
         (
             f"this repository has no process {process} that runs its own executions, "
             "so the trigger fires only if it is deployed from elsewhere"

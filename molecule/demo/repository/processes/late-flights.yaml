@@ -9,6 +9,7 @@ trigger:
   format: csv
   compression: gzip
   per: document
+  if_same_name: correction
   after: {completed: {move: done/}, failed: {move: failed/}}
 options:
   failover: resume
