@@ -53,7 +53,9 @@ def reshapes(step: StepNode) -> bool:
 def _lookups(steps: Sequence[StepNode], every: list[StepNode], write: StepNode) -> Iterator[str]:
     earlier = list(step_roles.before(steps, write.path))
     around = [one for one in every if step_roles.is_inside(write.path, one)]
-    later = (write, *step_roles.after(steps, write.path))
+    # A plug-in creates through its own connection, while another path may update the record.
+    alternatives = step_roles.nested(one for one in around if _selects(one))
+    later = (write, *alternatives, *step_roles.after(steps, write.path))
     changed = {one.connection for one in later if step_roles.delivers(one)}
     for at, read in enumerate(earlier):
         is_lookup = read.kind == "operation" and read.effect is Effect.PURE

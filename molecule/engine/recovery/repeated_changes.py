@@ -15,7 +15,7 @@ from molecule.data.record_journal.journal import Kind
 from molecule.definition.process.model import ChangeReceiver, StepNode
 from molecule.engine.accounting import entries
 from molecule.engine.accounting import failures as failure_accounting
-from molecule.engine.flow import record_marks, step_contexts, step_outcomes
+from molecule.engine.flow import record_marks, record_names, step_contexts, step_outcomes
 from molecule.engine.flow.failures import dead_letter_parents
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Effects, Stage, walk
@@ -92,7 +92,8 @@ def set_aside(run: Run, frame: Effects, document: Document, failure: Failure) ->
     run.held.keeps_letters = True
     failure_accounting.on_error(run, frame.sequence, document, Kind.REJECTED, failure.code)
     letter = dead_letter_parents.attach(run, frame.sequence, document)
-    run.dead_letter(letter, failure, stood_at=frame.node.path, counts=False)
+    named = record_names.named(run, frame.node, document, failure)
+    run.dead_letter(letter, named, stood_at=frame.node.path, counts=False)
     if failure.code == REVERTED:
         return [document]
     step_outcomes.mark_lost(frame.sequence, document)
