@@ -85,6 +85,8 @@ class Interleaving:
         self._attempts, self._speeds = {}, {}
         self.overlaps = 0
         """The number of attempts that started while another one was running."""
+        self.idle_polls_max, self._idle_polls = None, 0
+        """If set, `settle` gives up on a wait for a record after skipping to it so many times."""
 
     async def advance(self, turns, *, only=None):
         """Play this many turns, of any execution or of one. Return False if work ran out."""
@@ -95,6 +97,7 @@ class Interleaving:
 
     async def settle(self):
         """Play until no execution can move."""
+        self._idle_polls = 0
         if await self.advance(_TURNS_MAX):
             raise AssertionError(f"stuck: executions do not end: {self._working.unfinished()}")
 
@@ -150,6 +153,7 @@ class Interleaving:
         for name, attempt in list(self._attempts.items()):
             if attempt.task.done():
                 del self._attempts[name]
+                self._idle_polls *= name in self._node.state.executions
                 await self._working.report_if_finished(attempt.task.result())
             elif attempt.is_fenced:
                 await self._attempts.pop(name).stop()
@@ -170,7 +174,12 @@ class Interleaving:
     def _skip_to_next_timer(self):
         state = self._node.state
         waiting = (one for one in state.executions.values() if one.state == "WAITING")
-        times = [self._due_ms(one) for one in waiting if one.wait_until_ms]
-        times += [one.until_ms for one in state.stragglers.values() if one.until_ms]
+        timed = [one for one in waiting if one.wait_until_ms]
+        times = [one.until_ms for one in state.stragglers.values() if one.until_ms]
+        if not times and all(one.reason == "record" for one in timed):
+            if self._idle_polls == self.idle_polls_max:
+                return False
+            self._idle_polls += 1
+        times += map(self._due_ms, timed)
         self._node.at_ms = max(self._node.at_ms, min(times, default=0))
         return bool(times)

@@ -7,7 +7,7 @@ import pytest
 
 from molecule.definition.process.options import OPTION_NAMES
 from tests.adapters.node.deployment_site import REGISTRY
-from tests.generated.operator.records import player
+from tests.generated.operator.records import hazards, player
 from tests.generated.operator.records.catalog import NEUTRAL_STEPS
 from tests.generated.operator.records.drawing import generate
 from tests.generated.operator.records.jobs import Job
@@ -153,4 +153,32 @@ async def test_an_empty_run_does_not_hide_the_one_that_sent_a_dead_letters_row(w
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [1126, 2101, 2430, 2841])
 async def test_a_question_after_a_doubt_or_a_cancellation_names_its_record(seed):
-    assert await player.check(generate(seed)) is None
+    assert await player.check(generate(seed, without=hazards.NAMES)) is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("answer", ["fail", "cancel"])
+async def test_a_question_after_an_abandoned_doubt_names_its_record(answer):
+    events = (("lose_responses", ((0,), False, False)), ("change", ((0, 1, 0), (1, 1, 0))))
+    events += (("answer", answer),)
+    job = Job("submissions", ("pay",), "diff", changes="new", events=events, hazard="doubts")
+    assert await player.check(job) is None
+
+
+@pytest.mark.slow
+async def test_a_repair_looks_again_before_a_plug_in_creates_a_record():
+    events = (("refuse", ("customers", (0,))), *_prices(1), *_prices(2))
+    job = Job("submissions", ("customers",), "all", block="dispatch and wait", events=events)
+    assert await player.check(replace(job, has_plug_ins=True)) is None
+
+
+@pytest.mark.slow
+async def test_a_second_writer_without_a_source_version_is_found():
+    events = (("pause", 0), *_prices(1), ("change_elsewhere", ((0, 2, 0),)), ("wait", 0))
+    job = Job("webhook", ("mirror",), events=events, hazard="second_writer")
+    assert await player.check(job) is None
+    assert (await player.check(replace(job, omitted=("source_version",)))).startswith("outdated")
+
+
+def test_every_hazard_is_drawn():
+    assert {generate(seed).hazard for seed in range(30)} == {"", *hazards.NAMES}

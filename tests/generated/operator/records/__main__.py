@@ -29,9 +29,9 @@ async def trace(job):
                 rows = await player.systems.rows(name, player.node, player.source.ids)
                 _print("   ", name, [tuple(row.values()) for row in rows])
 
-        player.node.after_execution = print_execution
         try:
             for event in (("redeploy", 0), *job.events, ("finish", 0)):
+                player.node.after_execution = print_execution  # A restore replaces the node.
                 _print(*event)
                 await player.play(*event)
         except AssertionError as error:

@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+RECORDS = range(4)
 FIELDS = ("id", "price", "stock", "version", "gone")
 _VALUES = "{'id': id, 'price': price, 'stock': stock}"
 _BODY = "${" + _VALUES + "}"
@@ -86,12 +87,13 @@ class Write:
     """For an effect, the field whose every value must arrive exactly once."""
     needs: str = ""
     """The step field that gives the write its key."""
+    takes_version: bool = False
 
 
 def _upsert(table, **fields):
     keyed = {"table": table, "match": ["id"]}
     upsert = _sql(table, "upsert", values=_VALUES, **keyed, **fields)
-    return Write([upsert], _sql(f"un{table}", "delete", **keyed), merges=True)
+    return Write([upsert], _sql(f"un{table}", "delete", **keyed), merges=True, takes_version=True)
 
 
 _FILE = {"connection": "files", "path": "out/${id}.json"}
@@ -108,7 +110,9 @@ WRITES = {
     "mirror": _upsert("mirror"),
     "exact": _upsert("exact", exactly_once=True),
     "put": Write(
-        [_http("put", "PUT", "/put/${id}", body=_BODY)], _http("unput", "DELETE", "/put/${id}")
+        [_http("put", "PUT", "/put/${id}", body=_BODY)],
+        _http("unput", "DELETE", "/put/${id}"),
+        takes_version=True,
     ),
     "patch": Write(
         [_http("patch", "PATCH", "/patch/${id}", body=_BODY, effect="idempotent")], merges=True
@@ -119,6 +123,7 @@ WRITES = {
             | _FILE
         ],
         {"id": "unfile", "type": "file.delete"} | _FILE,
+        takes_version=True,
     ),
     "table": Write(
         [{"id": "table", "type": "table.put", "value": _BODY} | _TABLE],
@@ -136,13 +141,14 @@ WRITES = {
             | {"parameters": _COLUMNS, "effect": "idempotent", "record_key": {"custom": "id"}}
         ],
         needs="record_key",
+        takes_version=True,
     ),
     "customers": Write(
         [_http("find", "GET", "/customers/${id}", output={"into": "found"}), _CUSTOMER]
     ),
-    "pay": Write([_http("pay", "POST", "/pay", effect="once")], counted_by="version"),
+    "pay": Write([_http("pay", "POST", "/pay/${version}", effect="once")], counted_by="version"),
     "invoice": Write(
-        [_http("invoice", "POST", "/invoice", once_per={"invoice": "id"})],
+        [_http("invoice", "POST", "/invoice/${id}", once_per={"invoice": "id"})],
         counted_by="id",
         needs="once_per",
     ),
@@ -154,6 +160,20 @@ WRITES = {
         counted_by="version",
     ),
 }
+RECEIPT = _sql("receipt", "upsert", table="receipts", match=["id"])
+RECEIPT |= {"values": {"id": "id", "number": "$number(sent.number)"}}
+"""Stores a part of the response to `invoice`."""
+
+
+def verify(target):
+    """Return the `verify` of an effect."""
+    path = f"/{target}/${{{WRITES[target].counted_by}}}"
+    return {
+        "steps": [_http(f"ask-{target}", "GET", path)],
+        "done_if": "status = 200 and body.count > 0",
+        "not_done_if": "status = 200 and body.count = 0",
+    }
+
 
 NEUTRAL_STEPS = {
     "lookup": _sql("", "lookup", statement="SELECT :id AS id", parameters={"id": "id"})

@@ -3,27 +3,32 @@
 from dataclasses import replace
 
 from tests.generated.operator.plans import COMMANDS, Draw
-from tests.generated.operator.records import catalog
-from tests.generated.operator.records.catalog import FEEDS, WRITES
+from tests.generated.operator.records import catalog, hazards
+from tests.generated.operator.records.catalog import FEEDS, RECORDS, WRITES
 from tests.generated.operator.records.jobs import Job
 
-RECORDS = range(4)
 _OWN_FEEDS = [name for name in FEEDS if name != "schedule" and name not in catalog.BROKERS]
 
 
 def generate(seed, without=()):
-    """Return the job of a seed. `without` names step fields, such as `once_per`, or blocks."""
+    """Return the job of a seed. `without` names hazards, step fields or blocks."""
     draw = Draw(seed)
     poll = draw.choice(list(catalog.POLLS)) if draw.random() < 0.45 else ""
     pushed = [*_OWN_FEEDS, "webhook", "files", *draw.some(list(catalog.BROKERS), 3)]
     feed = draw.choice(("submissions", "schedule") if poll else pushed)
+    rare = Draw(f"hazard {seed}")
+    has_hazard = seed % 3 != 2 and "once_per" not in without
+    hazard = hazards.choose(rare, without) if has_hazard else ""
+    feed, poll = hazards.feed_for(rare, hazard, feed, poll)
     pays = poll == "unpaid" or draw.random() < 0.45
     # Without `once_per`, these polls have no way to pay once.
     pays &= not ("once_per" in without and poll in ("all", "cursor", "bookmark"))
     while True:
         job = _job(draw, feed, poll)
         used = {job.block, *(WRITES[name].needs for name in job.writes)}
-        if job.has_effects == pays and used.isdisjoint(without) and is_well_defined(job):
+        is_wanted = hazards.allows(hazard, job) if hazard else job.has_effects == pays
+        if is_wanted and used.isdisjoint(without) and is_well_defined(job):
+            job = hazards.equipped(rare, hazard, job, without) if hazard else job
             job = replace(job, has_transactions=seed % 7 == 3 and "transaction" not in without)
             return replace(job, seed=seed, events=tuple(_events(draw, job)))
 
@@ -57,6 +62,10 @@ def is_well_defined(job):
     allows_overlap = "limit" in job.options.get("concurrency", {})
     # Each pair is a condition and what it requires.
     rules = (
+        (job.poll == "unpaid", job.has_effects),
+        (job.hazard, hazards.allows(job.hazard, job)),
+        (job.hazard == "restores" and job.has_effects, job.has_verify),
+        (job.has_receipts, "invoice" in job.writes),
         (job.changes == "deletes", states and all(one.delete for one in states)),
         (job.changes == "partial", states and all(one.merges for one in states)),
         # A table row and a `map` have every field.
@@ -91,8 +100,10 @@ def _events(draw, job):
         yield "mistake", 0
     for _ in range(draw.randint(2, 4)):
         yield from _disturbances(draw, job)
+        yield from hazards.before_change(draw, job)
         yield "change", tuple(_change(draw) for _ in range(draw.randint(1, 3)))
         yield draw.choice((("run", draw.randint(0, 8)), ("run", draw.randint(0, 30)), ("wait", 0)))
+        yield from hazards.after_change(draw, job, lambda: _change(draw))
         yield from _repetitions(draw, job)
         if not job.relies_on_mark:
             yield from draw.rarely(("cancel", draw.randrange(100)))

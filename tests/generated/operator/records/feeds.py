@@ -18,8 +18,11 @@ _INSERT = f"REPLACE INTO {{}} ({', '.join(FIELDS)}) VALUES (:{', :'.join(FIELDS)
 
 class Source:
     def __init__(self, job, node, systems):
-        self._job, self._node, self._systems, self._numbers = job, node, systems, count(1)
+        self._job, self.node, self._systems, self._numbers = job, node, systems, count(1)
         self.changes = []
+        self.inputs = []
+        """The rows of each input that the source has sent."""
+        self.withdrawn = set()
         self.was_skipped = False
         """True if the last poll that was due did not start an execution."""
 
@@ -28,6 +31,13 @@ class Source:
         return {row["id"] for row in self.changes}
 
     async def change(self, changes):
+        await self._send(self._apply(changes))
+
+    async def change_elsewhere(self, changes):
+        """Send changes to the second writer instead."""
+        await self.node.submit(*self._apply(changes), process="other")
+
+    def _apply(self, changes):
         job, first = self._job, len(self.changes)
         for version, (record, price, variation) in enumerate(changes, first):
             id_ = _FIRST_ID + record + 10 * version * (job.changes == "new")
@@ -39,7 +49,24 @@ class Source:
             if job.changes == "deletes" and not (is_repeated and FEEDS[job.feed].sends_lists):
                 row["gone"] = int(not variation)
             self.changes.append(row)
-        await self._send(self.changes[first:])
+        return self.changes[first:]
+
+    async def resend_old(self, number):
+        """Send any earlier change again, as a sender's late retry does."""
+        if self.changes:
+            await self._send([self.changes[number % len(self.changes)]])
+
+    async def replay(self, first):
+        """Send the inputs again that a restore has lost."""
+        if self._job.poll:
+            await self.poll()
+            return
+        for rows in self.inputs[first:]:
+            await self._send(rows)
+
+    async def withdraw(self, ids):
+        self.withdrawn |= ids
+        await self._systems.write("DELETE FROM source WHERE id = ?", [(one,) for one in ids])
 
     async def resend(self, records):
         """Send the latest change of these records again, as a new input."""
@@ -48,13 +75,13 @@ class Source:
             await self._send(rows)
 
     async def put_back(self):
-        await self._node.poll()
+        await self.node.poll()
         for path in sorted(self._systems.folder.glob("failed/*.jsonl")):
             path.rename(self._systems.folder / path.name)
-        await self._node.poll()
+        await self.node.poll()
 
     async def poll(self):
-        node, before = self._node, set(self._node.node.state.executions)
+        node, before = self.node, set(self.node.node.state.executions)
         if self._job.feed == "submissions":
             with contextlib.suppress(Overlap):
                 await node.submit({})
@@ -64,7 +91,8 @@ class Source:
         self.was_skipped = before.issuperset(node.node.state.executions)
 
     async def _send(self, rows):
-        job, node, kind = self._job, self._node, self._job.trigger["type"]
+        job, node, kind = self._job, self.node, self._job.trigger["type"]
+        self.inputs.append(rows)
         if job.poll or kind == "sql.watch":
             await self._systems.write(_INSERT.format("source" if job.poll else "outbox"), rows)
             await self.poll()
@@ -98,4 +126,4 @@ class Source:
             mock.patch.object(REGISTRY.triggers[broker].build, "run", run),
             mock.patch.object(REGISTRY.connectors[broker].build, "open"),
         ):
-            await (await self._node.trigger(TriggerRunner))._run_once()
+            await (await self.node.trigger(TriggerRunner))._run_once()

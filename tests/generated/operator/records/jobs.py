@@ -27,6 +27,13 @@ class Job:
     seed: int = 0
     """Chooses the interleaving."""
     events: tuple = ()
+    hazard: str = ""
+    has_verify: bool = False
+    has_receipts: bool = False
+    """Whether a later step stores the response to `invoice`."""
+    has_plug_ins: bool = False
+    omitted: tuple = ()
+    """The settings that the process lacks although its history needs them."""
 
     def __repr__(self):
         values = ((one, getattr(self, one.name)) for one in fields(self))
@@ -59,6 +66,7 @@ class Job:
             mapping["price"] += " + 1000" * is_mistaken
             steps.append({"id": "mapping", "type": "map", "to": mapping})
         steps += self._neutral_steps(0)
+        steps += [{"id": "present", "type": "present"}] * self.has_plug_ins
         body = self._body()
         steps += [{"id": "block"} | catalog.BLOCKS[self.block](body)] if self.block else body
         job = {"process": "job", "trigger": self.trigger, "options": self.options, "steps": steps}
@@ -68,6 +76,8 @@ class Job:
         if self.block.startswith(("call", "dispatch")):
             trigger = {"type": "called" if self.block == "call" else "manual"}
             processes.append({"process": "child", "trigger": trigger, "steps": body})
+        if self.hazard == "second_writer":
+            processes.append({"process": "other", "steps": body})
         if self.feed == "queue":
             put = {"id": "put", "type": "queue.put", "queue": "changes", "key": "$string(id)"}
             processes.append({"process": "producer", "steps": [put]})
@@ -77,11 +87,35 @@ class Job:
         steps = []
         for number, name in enumerate(self.writes):
             write = WRITES[name]
-            own = write.steps
+            own = [self._equipped(name, step) for step in write.steps]
             if self.changes == "deletes" and write.delete:
                 own = [write.delete | {"when": "gone = 1"}, own[0] | {"when": "gone = 0"}]
             steps += [*map(self._with_handling, own), *self._neutral_steps(number + 1)]
+        steps += [catalog.RECEIPT] * self.has_receipts
         return steps + [catalog.MARK] * (self.poll == "unpaid")
+
+    def _equipped(self, name, step):
+        """Return a step of a write, with the settings that the job's hazard adds."""
+        if step["type"] == "decision":
+            return step | {"else": [self._equipped(name, one) for one in step["else"]]}
+        if self.hazard == "second_writer":
+            if step["type"] == "sql.upsert":
+                step = step | {"values": {one: one for one in catalog.FIELDS[:4]}}
+            has_version = "source_version" not in self.omitted
+            return step | ({"source_version": "version"} if has_version else {})
+        if step.get("method") != "POST":
+            return step
+        if self.has_verify:
+            step = step | {"verify": catalog.verify(name)}
+        if self.has_receipts and name == "invoice":
+            step = step | {"output": {"into": "sent"}}
+            if self.has_verify and "verify.result" not in self.omitted:
+                step["verify"] |= {"result": "body"}
+        if self.has_plug_ins:
+            step = {key: step[key] for key in step if key not in ("method", "path", "body")}
+            step |= {"type": "desk.create", "connection": "desk", "target": name}
+            step["key"] = WRITES[name].counted_by or "id"
+        return step
 
     def _with_handling(self, step):
         if step["type"] == "decision":

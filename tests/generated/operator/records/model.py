@@ -38,3 +38,16 @@ def check_states(target, rows, changes, by_hand):
     )
     kind = "lost" if right.keys() - held.keys() else "outdated"
     assert held == right, f"{kind}: {target} has {held} instead of {right}"
+
+
+def check_withdrawn(target, rows, withdrawn):
+    sent = withdrawn.intersection(row["id"] for row in rows)
+    assert not sent, f"withdrawn: {target} has {sorted(sent)}, which had left the source"
+
+
+def check_receipts(receipts, invoices, changes, by_hand):
+    """Check that each invoice has the number of its own response, unless a person took it over."""
+    excused = {changes[version]["id"] for version in by_hand}
+    right = {row["id"]: at for at, row in enumerate(invoices, 1) if row["id"] not in excused}
+    held = {row["id"]: row["number"] for row in receipts if row["id"] not in excused}
+    assert held == right, f"receipt: the table has {held} instead of {right}"

@@ -19,12 +19,12 @@ from molecule.model.errors import (
 )
 from molecule.worker.attempts import attempt_start
 from molecule.worker.write_order import write_guard
-from tests.fakes.working_node import working_node
 from tests.generated.operator import questions
 from tests.generated.operator.commands import Commands
 from tests.generated.operator.plans import COMMANDS
-from tests.generated.operator.records import model
+from tests.generated.operator.records import model, plug_ins
 from tests.generated.operator.records.catalog import WRITES
+from tests.generated.operator.records.cluster import Cluster
 from tests.generated.operator.records.drawing import is_well_defined
 from tests.generated.operator.records.feeds import Source
 from tests.generated.operator.records.jobs import Job
@@ -38,15 +38,26 @@ _EVERYTHING = {"environment": "dev"}
 class Player(Commands):
     """Plays events. Executions move only in `run` and `wait`, so the other events overlap them."""
 
-    def __init__(self, job, node, systems):
-        self.job, self.node, self.systems = job, node, systems
-        self.source, self._turns = Source(job, node, systems), node.interleave(job.seed)
+    def __init__(self, job, cluster, systems):
+        self.job, self._cluster, self.systems = job, cluster, systems
+        self.source, self._backup = Source(job, cluster.node, systems), None
         self.change, self.resend = self.source.change, self.source.resend
+        self.change_elsewhere, self.resend_old = (
+            self.source.change_elsewhere,
+            self.source.resend_old,
+        )
         self._revision, self._is_mistaken = 0, False
         self.questions, self._unnamed = [], []
         self._by_hand = set()
         """The versions of the changes that a person has taken over, because the planner asked."""
-        node.was_performed = systems.performed_keys.__contains__
+        self._attach()
+
+    def _attach(self):
+        self.node = self.source.node = self._cluster.node
+        self._turns = self.node.interleave(self.job.seed)
+        self._turns.idle_polls_max = 3
+        self.node.was_performed = self.systems.performed_keys.__contains__
+        self.node.resolve = self._resolve
 
     async def play(self, event, argument):
         self.node.node.at_ms += 10
@@ -105,6 +116,82 @@ class Player(Commands):
         if names := [one.id for one in executions if not one.intents]:
             await self.node.act("cancel", names[number % len(names)])
 
+    async def lose_responses(self, argument):
+        """Leave the next effects of some records in doubt, while the operator is away."""
+        records, *loss = argument
+        self.systems.unanswered |= dict.fromkeys(records, tuple(loss))
+        self.node.was_performed = None
+
+    async def answer(self, answer):
+        """Check that the doubts hold up no other record, and give each of them this answer."""
+        await self.wait()
+        self._check_nothing_is_held_up()
+        self.systems.hidden.clear()
+        for name in list(self.node.node.state.parked):
+            if answer == "cancel":
+                await self.node.act("cancel", name)
+            elif name in self.node.node.state.parked:
+                await self._resolve(name, answer)
+        self.node.was_performed = self.systems.performed_keys.__contains__
+
+    async def _resolve(self, name, answer="truth"):
+        doubts = (await self.node.read("execution", name))["doubts"]
+        node = self.node.node
+        node.at_ms = max(node.at_ms, *(one["answer_not_before_ms"] for one in doubts))
+        for doubt in doubts:
+            arguments, own = {"reason": "checked"}, answer
+            if answer == "truth" or (answer == "ask" and not doubt["verifiable"]):
+                response = self._look_up(doubt)
+                own = "done" if response else "not_done"
+                if response and self.job.has_receipts and "verify.result" not in self.job.omitted:
+                    arguments["result"] = response
+            answers = [{"effect": doubt["effect_key"], "answer": own}]
+            await self.node.act("resolve", name, answers=answers, **arguments)
+
+    def _look_up(self, doubt):
+        if effect := re.search(r"/(pay|invoice)/(\d+)", doubt["target"]):
+            return self.systems.receipt(effect[1], int(effect[2]))
+        return doubt["effect_key"] in self.systems.performed_keys
+
+    def _check_nothing_is_held_up(self):
+        job, state = self.job, self.node.node.state
+        has_own_order = {"concurrency", "overlap"} & job.options.keys()
+        # An insert after `diff` has no key, so its runs keep their turns.
+        is_keyed = job.has_keys and "ledger" not in job.writes
+        # Nor has a `dispatch`, unless it inherits one.
+        is_keyed &= job.block != "dispatch and wait" or job.poll in ("dedup", "diff")
+        if (
+            job.poll
+            and is_keyed
+            and not has_own_order
+            and not state.deployments["dev", "job"].pause
+        ):
+            pending = [
+                x for x in state.executions.values() if (x.state, x.process) == ("PENDING", "job")
+            ]
+            assert not pending, f"held_up: later runs wait for a doubt: {self.node.unfinished()}"
+
+    async def back_up(self, _):
+        self._backup = len(self._cluster.log), len(self.source.inputs)
+
+    async def restore(self, days):
+        """Restore the last backup. After these days, the source delivers what was lost."""
+        if self._backup is None:
+            return
+        (length, inputs), self._backup = self._backup, None
+        await self._cluster.restore(length)
+        self._attach()
+        await self._cluster.release()
+        await self.days(days)
+        await self.source.replay(inputs)
+
+    async def withdraw(self, records):
+        """Take the unsent rows of these records out of the source, while no run has read them."""
+        await self.wait()
+        if not self.node.unfinished():
+            unsent = {one for one in self.source.ids if not self.systems.receipt("invoice", one)}
+            await self.source.withdraw({one for one in unsent if one % 10 in records})
+
     async def redeploy(self, _=0):
         self._revision += 1
         processes = self.job.processes(self._revision, is_mistaken=self._is_mistaken)
@@ -122,8 +209,12 @@ class Player(Commands):
         """Fix the causes and repair. The targets must then hold the result of a clean run."""
         await self.systems.refuse()
         self.systems.outage, self.node.before_commit = 0, None
+        self.systems.unanswered.clear()
         await self.unpause()
+        if not self.node.was_performed:
+            await self.answer("ask")
         await self.wait()
+        assert not self.node.unfinished(), f"stuck: {self.node.unfinished()}"
         if self._is_mistaken:
             await self._correct_mapping()
         await self._repair_everything()
@@ -197,12 +288,20 @@ class Player(Commands):
         for name in self.job.writes:
             rows = await self.systems.rows(name, self.node, self.source.ids)
             model.check_no_repeats(name, rows, WRITES[name].counted_by or "id")
+            if name == "invoice":
+                model.check_withdrawn(name, rows, self.source.withdrawn)
 
     async def _check_targets(self):
         await self._check_no_repeats()
-        changes, by_hand = self.source.changes, self._by_hand
+        changes, ids = self.source.changes, self.source.ids
+        by_hand = self._by_hand | {
+            x["version"] for x in changes if x["id"] in self.source.withdrawn
+        }
         for name in self.job.writes + ("source",) * (self.job.poll == "unpaid"):
-            rows = await self.systems.rows(name, self.node, self.source.ids)
+            rows = await self.systems.rows(name, self.node, ids)
+            if name == "invoice" and self.job.has_receipts:
+                receipts = await self.systems.rows("receipts", self.node, ids)
+                model.check_receipts(receipts, rows, changes, by_hand)
             if name == "source":
                 paid = [row for row in rows if row["paid"]]
                 model.check_effects("paid", paid, changes, by_hand, key="id")
@@ -221,16 +320,19 @@ def _limits(batch_rows):
 
 @contextlib.asynccontextmanager
 async def player_of(job):
-    with TemporaryDirectory() as folder:
-        async with (
-            open_systems(Path(folder), job) as systems,
-            working_node(Path(folder), _limits(job.batch_rows)) as node,
-        ):
-            with (
-                mock.patch.object(attempt_start, "start_clock", return_value=node.node.now_ms),
-                mock.patch.object(write_guard, "_PAUSES_S", (0,)),
+    with (
+        TemporaryDirectory() as folder,
+        plug_ins.installed(),
+        mock.patch.object(write_guard, "_PAUSES_S", (0,)),
+    ):
+        cluster = Cluster(Path(folder), _limits(job.batch_rows))
+        async with open_systems(Path(folder), job) as systems, contextlib.AsyncExitStack() as stack:
+            await cluster.start()
+            stack.push_async_callback(cluster.stop)
+            with mock.patch.object(
+                attempt_start, "start_clock", return_value=lambda: cluster.node.node.at_ms
             ):
-                yield Player(job, node, systems)
+                yield Player(job, cluster, systems)
 
 
 async def check(job):
@@ -263,6 +365,7 @@ async def report(job, problem):
         await simplify(events=job.events[:at] + job.events[at + 1 :])
     for name in job.writes:
         await simplify(writes=(name,))
-    for name, default in vars(Job(job.feed, job.writes, job.poll, seed=job.seed)).items():
+    plain = Job(job.feed, job.writes, job.poll, seed=job.seed)
+    for name, default in vars(replace(plain, hazard=job.hazard, omitted=job.omitted)).items():
         await simplify(**{name: default})
     return f"{problem}\n  {job}\n"

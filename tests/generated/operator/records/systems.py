@@ -18,7 +18,11 @@ _TABLES = {
     "outbox": f"id INTEGER, {_CHANGE}, number INTEGER PRIMARY KEY AUTOINCREMENT",
     "children": f"id INTEGER, {_ROW}",
     "ledger": "id INTEGER, price INTEGER, version INTEGER",
-} | dict.fromkeys(("mirror", "exact", "custom"), f"id INTEGER PRIMARY KEY, {_ROW}")
+    "custom": f"id INTEGER PRIMARY KEY, {_ROW}",
+    "receipts": "id INTEGER PRIMARY KEY, number INTEGER",
+} | dict.fromkeys(("mirror", "exact"), f"id INTEGER PRIMARY KEY, {_ROW}, version INTEGER")
+_EFFECTS = {"pay": "version", "invoice": "id"}
+"""The field by which the path of a request names each effect."""
 _REFUSE = """
 CREATE TRIGGER refuse_{0}_{1} BEFORE {1} ON {0} WHEN EXISTS (
   SELECT 1 FROM refused WHERE target = '{0}' AND (record = new.id % 10 OR price = new.price))
@@ -33,9 +37,14 @@ class Systems:
         self.performed_keys = set()
         self.outage = 0
         """The number of requests that the application still answers with 503."""
+        self.unanswered = {}
+        """The records whose next effect gets status 500: whether it happens, and is then hidden."""
+        self.hidden = set()
+        """The effects that cannot be looked up, by target and key."""
         tables = [name for name in job.writes if name in _TABLES]
+        always = ("source", "outbox", "receipts")
         script = ["PRAGMA synchronous = OFF", "PRAGMA journal_mode = WAL", "BEGIN"]
-        script += [f"CREATE TABLE {one} ({_TABLES[one]})" for one in ("source", "outbox", *tables)]
+        script += [f"CREATE TABLE {one} ({_TABLES[one]})" for one in (*always, *tables)]
         script += ["CREATE TABLE refused (target, record, price)"]
         script += [_REFUSE.format(one, verb) for one in tables for verb in ("INSERT", "UPDATE")]
         database.executescript(";".join([*script, _REFUSE.format("source", "UPDATE"), "COMMIT"]))
@@ -48,6 +57,8 @@ class Systems:
             "files": ("file", {"root": str(self.folder)}),
             "app": ("http", {"base_url": f"http://127.0.0.1:{self.port}"}),
         }
+        if self._job.has_plug_ins:
+            connections["desk"] = ("desk", connections["app"][1])
         if (feed := self._job.feed) in BROKERS:
             connections["bus"] = (feed, BROKERS[feed][1])
         return repository(processes, connections)
@@ -79,6 +90,12 @@ class Systems:
             return [json.loads(one.content)["value"] for one in answers if one.content]
         return self._resources[target]
 
+    def receipt(self, target, key):
+        """Return the response to an effect, or None if it has not happened."""
+        rows = self._resources[target]
+        numbers = [at for at, one in enumerate(rows, 1) if one[_EFFECTS[target]] == key]
+        return {"count": len(numbers), "number": numbers[0]} if numbers else None
+
     async def serve(self, reader, writer):
         closed = contextlib.suppress(asyncio.IncompleteReadError, ConnectionError)
         with contextlib.closing(writer), closed:
@@ -87,33 +104,46 @@ class Systems:
                 length = re.search(r"(?i)content-length: (\d+)", head)
                 body = await reader.readexactly(int(length[1]) if length else 0)
                 method, path, _ = head.split(" ", 2)
-                status, count = self._respond(method, path, json.loads(body or "{}"))
+                status, reply = self._respond(method, path, json.loads(body or "{}"))
                 if status == 200 and (key := re.search(r"(?i)idempotency-key: (\S+)", head)):
                     self.performed_keys.add(key[1])
-                content = b"" if method == "HEAD" else b'{"count": %d}' % count
+                content = b"" if method == "HEAD" else json.dumps(reply).encode()
                 writer.write(
                     b"HTTP/1.1 %d X\r\nContent-Type: application/json\r\n" % status
                     + b"Content-Length: %d\r\n\r\n%s" % (len(content), content)
                 )
 
     def _respond(self, method, path, row):
-        """Return the status, and the number of rows that the record had."""
+        """Return the status and the body. Its `count` is the number of the record's rows."""
         if self.outage:
             self.outage -= 1
-            return 503, 0
+            return 503, {}
         target, _, name = path[1:].partition("/")
-        id_, rows = int(name or row.get("id", 0)), self._resources[target]
+        id_, rows = int(row.get("id") or name or 0), self._resources[target]
         existing = [one for one in rows if one["id"] == id_]
+        if method == "GET" and target in _EFFECTS:
+            is_hidden = (target, id_) in self.hidden
+            return (500, {}) if is_hidden else (200, self.receipt(target, id_) or {"count": 0})
         if method in ("GET", "HEAD"):
-            return 200, len(existing)
+            return 200, {"count": len(existing)}
         if {(target, id_ % 10, None), (target, None, row.get("price"))} & set(self._refused):
-            return 422, 0
+            return 422, {}
+        if target in _EFFECTS:
+            return self._perform(target, row)
         if existing and method != "POST":
             rows.remove(existing[0])
             row = existing[0] | row if method == "PATCH" else row
         if method != "DELETE":
             rows.append(row)
-        return 200, len(existing)
+        return 200, {"count": len(existing)}
+
+    def _perform(self, target, row):
+        key, loss = row[_EFFECTS[target]], self.unanswered.pop(row["id"] % 10, None)
+        is_performed, is_hidden = loss or (True, False)
+        self._resources[target] += [row] * is_performed
+        if is_hidden:
+            self.hidden.add((target, key))
+        return (500, {}) if loss else (200, self.receipt(target, key))
 
 
 @contextlib.asynccontextmanager
