@@ -34,7 +34,7 @@ steps:
         connection: warehouse
         table: sales
         match: [id]
-        accept_warnings: [shared_table]   # the shop and the stores never use the same ID
+        accept_warnings: [shared_table]   # give the shop and the stores separate ranges of IDs
         exactly_once: true
         timeout: 1m
         on_error: fail_document
