@@ -31,6 +31,8 @@ export function usePromotionPlan(source: Deployment, target = "", replaced?: str
   const plan = planning.data?.environment === target ? planning.data : undefined;
   const hasConflicts = Boolean(plan?.conflicts?.length);
   const failures = plan?.failing_tests ?? [];
+  // A warning about a possible wrong result ends with its code.
+  const risks = plan?.warnings.filter((each) => /\[\w+\]$/.test(each)) ?? [];
   return {
     change: {
       candidate: { environment: target, from_environment: source.environment, ...merge.body },
@@ -49,6 +51,11 @@ export function usePromotionPlan(source: Deployment, target = "", replaced?: str
     notice: (
       <>
         {merge.show(reportOf(planning.error) ?? plan)}
+        {risks.length > 0 && (
+          <Notice tone="warning" title="You can promote, but check these first">
+            {risks.join("\n")}
+          </Notice>
+        )}
         {failures.length > 0 && (
           <Notice tone="danger" title="Saved tests fail with this version">
             {failures.join("\n")}
