@@ -18,7 +18,7 @@ from molecule.model.operations.declaration.parameters import (
     PROCESS,
     Parameter,
 )
-from molecule.model.operations.declaration.placement import Reach, Relayed
+from molecule.model.operations.declaration.placement import NeedsOptIn, Reach, Relayed
 from molecule.model.operations.declaration.routes import CustomRoute, JsonBody, Route
 from molecule.model.operations.declaration.scopes import Scope
 from molecule.model.responses.bulk_actions import BulkItemPage, BulkPage, BulkShape
@@ -83,7 +83,7 @@ BulkOptions = TypedDict(
         "version": Metadata[str],
         "repeat": Metadata[bool],
         "overwrite": Metadata[bool],
-        "rows": Metadata[str],
+        "rows": Annotated[Metadata[str], NeedsOptIn("operate")],
         "skip": Metadata[list[str]],
         "dismiss": Metadata[bool],
     },
