@@ -7,9 +7,9 @@ from fnmatch import fnmatchcase
 from itertools import product
 from typing import Final, NamedTuple
 
-from molecule.definition.analysis import block_members, step_roles
+from molecule.definition.analysis import step_roles
 from molecule.definition.process import accepted_warnings
-from molecule.definition.process.model import ProcessDefinition
+from molecule.definition.process.model import OrderedWrite, ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import OptionalAdvisory
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.warning_codes import WarningCode
@@ -36,6 +36,8 @@ class TableWrite(NamedTuple):
     is_accepted: bool
     copies: Sequence[str] = ()
     """For a replication's write, its patterns of source tables. `table` is then their prefix."""
+    versioned_as: str = ""
+    """The name of the `record_key` under which the transaction around it compares versions."""
 
 
 def of_process(definition: ProcessDefinition, root: YamlNode) -> list[TableWrite]:
@@ -45,10 +47,8 @@ def of_process(definition: ProcessDefinition, root: YamlNode) -> list[TableWrite
     if definition.trigger.capabilities.is_called or not definition.write_order.writes:
         return []
     writes = []
-    for step in block_members.in_place_of_blocks(step_roles.nested(definition.steps)):
-        plan, declared = definition.write_order.writes.get(step.path), step.writes
-        if plan is None or not plan.key or plan.parent_key:
-            continue
+    for step, plan in _keyed_writes(definition):
+        declared, block = step.writes, None if plan.step is step else plan.step
         mapping, deletes = step.capabilities.row_mapping, declared.kind is WriteKind.DELETE
         columns = set(map(str.casefold, mapping.items)) if mapping and not deletes else set()
         # A step of a called process is reported at the start of its caller's file.
@@ -61,14 +61,25 @@ def of_process(definition: ProcessDefinition, root: YamlNode) -> list[TableWrite
                 declared.targets[0],
                 step.path,
                 (definition.file, *place),
-                sorted(columns - plan.key),
+                sorted(columns.difference(map(str.casefold, declared.key))),
                 deletes,
                 step.has_source_version,
-                plan.stores_versions,
+                plan.stores_versions and block is None,
                 _CODE in accepted_warnings.codes_at(root, *place),
+                versioned_as=block.writes.targets[0] if block and block.source_version else "",
             )
         )
     return writes
+
+
+def _keyed_writes(definition: ProcessDefinition) -> Iterator[tuple[StepNode, OrderedWrite]]:
+    """Yield each write of rows by key, with its own plan or that of the transaction around it."""
+    for plan in definition.write_order.writes.values():
+        if plan.key and not plan.parent_key:
+            yield plan.step, plan
+        for member in step_roles.nested(plan.step.members):
+            if member.writes.is_tabular and member.writes.key:
+                yield member, plan
 
 
 def _replica_writes(definition: ProcessDefinition, root: YamlNode) -> Iterator[TableWrite]:
@@ -148,7 +159,7 @@ def _selects(patterns: Sequence[str], name: str) -> bool:
 def _two_of_each_kind(writers: Sequence[tuple[str, TableWrite]]) -> list[tuple[str, TableWrite]]:
     kinds: dict[object, dict[str, TableWrite]] = defaultdict(dict)
     for process, write in writers:
-        if len(own := kinds[tuple(write.columns), write.deletes]) < 2:
+        if len(own := kinds[tuple(write.columns), write.deletes, write.versioned_as]) < 2:
             own[process] = write
     return [one for own in kinds.values() for one in own.items()]
 
@@ -158,6 +169,13 @@ def _risk(write: TableWrite, process: str, other: TableWrite) -> tuple[str, str]
     is_disjoint = write.columns and other.columns and set(write.columns).isdisjoint(other.columns)
     if is_disjoint or (write.deletes and other.deletes):
         return None
+    if write.versioned_as:
+        what = f"the process {process} writes {write.table} without this transaction's version"
+        hint = (
+            "put its steps in a `transaction` with `source_version` too, and name the "
+            f"`record_key` of both `{write.versioned_as}`"
+        )
+        return None if other.versioned_as == write.versioned_as else (what, hint)
     if not write.has_version:
         return (
             f"the process {process} also writes {write.table}, and either can replace newer data",

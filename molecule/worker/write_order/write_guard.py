@@ -222,9 +222,27 @@ class WriteGuard:
             except StepError as error:
                 return self._refused(item, opened, failures.from_error(error))
             verdicts = [by_arrival | own for by_arrival, own in zip(verdicts, older, strict=True)]
+            refused = self._after_lost_versions(form, verdicts)
+            if refused and (failure := form.refusal(refused)):
+                return self._refused(item, opened, failure)
         if not any(verdicts):
             return await self._send(item, opened)
         return await self._send_remainder(form, verdicts, opened)
+
+    def _after_lost_versions(
+        self, form: RequestForm, verdicts: list[dict[int, Verdict]]
+    ) -> dict[int, Failure]:
+        """Refuse the documents whose newer version a restore may have taken from the cluster."""
+        order = self._order
+        if order.may_overwrite or (order.input_ms or order.submitted_at_ms) > order.keys_lost_at_ms:
+            return {}
+        return {
+            document: _after_restore(part, at)
+            for part, own in zip(form.parts, verdicts, strict=True)
+            if part.plan.step.source_version and not part.plan.follows_read
+            for at, (document, _) in enumerate(part.records.rows)
+            if at not in own
+        }
 
     async def _claim(self, entry: WriteEntry, versions: dict[bytes, str]) -> NewerEntries | None:
         return await self._log.claim(entry, versions, wants_own_input=self._is_repeat)
@@ -426,6 +444,16 @@ def _older(part: Part, at: int) -> Failure:
         f"the record {record} was not written, because its target has a newer source version. "
         "The step cannot leave the write out and continue, because its response is used. Set "
         "`output: keep` on the step, or close this failure with `molecule repair --dismiss`"
+    )
+    return Failure(ErrorClass.DATA, OUTDATED, message, part.plan.block or part.plan.step.path)
+
+
+def _after_restore(part: Part, at: int) -> Failure:
+    record = " ".join(map(str, part.records.keys[at]))
+    message = (
+        f"the record {record} was not written: its data is from before a restore, which may have "
+        "lost a newer source version. Check the record, then use `molecule repair` with "
+        "--overwrite to write it, or with --dismiss"
     )
     return Failure(ErrorClass.DATA, OUTDATED, message, part.plan.block or part.plan.step.path)
 

@@ -64,6 +64,17 @@ def test_two_processes_that_write_one_table(first, second, names):
     assert found == [(name, "save", "shared_table") for name in names]
 
 
+def test_a_transaction_shares_its_versions_only_with_one_of_the_same_name():
+    def block(name):
+        own = {"record_key": {name: "id"}, "source_version": "v", "steps": [UPSERT]}
+        return {"id": "whole", "type": "transaction", "connection": "db"} | own
+
+    job, found = process(block("order")), ("job", "whole/save", "shared_table")
+    assert warned(job, process(block("order"), name="other")) == []
+    assert warned(job, process(VERSIONED, name="other")) == [found]
+    assert warned(job, process(block("sale"), name="other")) == [found, ("other", *found[1:])]
+
+
 @pytest.mark.parametrize(
     ("job", "found"),
     [

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import sqlite3
+from dataclasses import replace
 
 import pytest
 from aiohttp import web
@@ -163,6 +164,24 @@ async def test_an_upsert_needs_no_further_commit(tmp_path):
         await shop.run(order(2))
         await shop.run(order(1))
         assert (shop.rows(), claims) == ([(1, 2)], [])
+
+
+async def test_after_a_restore_the_repair_of_an_earlier_input_asks(tmp_path):
+    async with writers(tmp_path, [PUT]) as shop:
+        await shop.run(order(1), refusing=[1])
+        shop.sql("INSERT INTO t VALUES (1, 2, 'written in the data-loss window')")
+        node = shop.node.node
+        node.at_ms += 1_000
+        state, name = node.state, ("dev", "job")
+        state.generation = replace(state.generation, number=1)
+        state.deployments[name] = replace(state.deployments[name], keys_lost_at_ms=node.at_ms)
+        node.at_ms += 1_000
+        await shop.run(order(1, id_=2))
+        await shop.node.bulk("repair")
+        assert shop.rows() == [(1, 2), (2, 1)]
+        assert "from before a restore" in str(await shop.open_failures())
+        await shop.node.bulk("repair", overwrite=True)
+        assert (shop.rows(), await shop.open_failures()) == ([(1, 1), (2, 1)], [])
 
 
 IN_ONE_PROCESS = [UPSERT | {"when": "s != 'deleted'"}, DELETE | {"when": "s = 'deleted'"}]
