@@ -29,12 +29,14 @@ def check(case: Case, start: str, owed: Sequence[StepProfile]) -> Iterator[Objec
     others, creating = case.others, [one for one in owed if one.decided_by]
     if not creating:
         return
-    if others.creating:
-        reason = f"execution {others.creating} has not finished, and may create the same record"
+    outdated = [one for one in stale(case.profile, start) if one in creating]
+    # An unfinished run of the same source goes first, and the stored lookup would miss its records.
+    is_shared = case.profile.source is not None and case.profile.source.is_shared
+    if rival := others.creating or (others.running if outdated and is_shared else ""):
+        reason = f"execution {rival} has not finished, and may create the same record"
         yield Objection(Risk.BUSY, reason, advice="repeat the command when it has finished")
         return
     advice = "if the target has the record, use `molecule repair --dismiss`"
-    outdated = [one for one in stale(case.profile, start) if one in creating]
     if outdated and others.created_since:
         reason = (
             f"execution {others.created_since} may have created the record since step "

@@ -173,6 +173,19 @@ async def test_a_repair_looks_again_before_a_plug_in_creates_a_record():
 
 
 @pytest.mark.slow
+async def test_a_resume_does_not_create_what_a_waiting_run_creates_first():
+    events = (
+        ("refuse", ("customers", (0,))),
+        *_prices(1),
+        ("pause", 0),
+        ("poll", 0),
+        ("resume", 0),
+    )
+    job = Job("submissions", ("customers",), "all", events=events, has_plug_ins=True)
+    assert await player.check(job) is None
+
+
+@pytest.mark.slow
 async def test_a_second_writer_without_a_source_version_is_found():
     events = (("pause", 0), *_prices(1), ("change_elsewhere", ((0, 2, 0),)), ("wait", 0))
     job = Job("webhook", ("mirror",), events=events, hazard="second_writer")

@@ -27,13 +27,15 @@ def find(steps: Sequence[StepNode]) -> dict[str, Decision]:
     every = list(step_roles.nested(steps))
     writes = list(filter(step_roles.delivers, every))
     lookups = {one.path: next(_lookups(steps, every, one), "") for one in writes}
+    connections = {one.path: one.connection for one in every}
     return {
         write.path: Decision(
             lookup,
             tuple(
                 one.path
                 for one in writes
-                if lookups[one.path] == lookup and one.connection == write.connection
+                if lookups[one.path] == lookup
+                if one.connection in (write.connection, connections[lookup])
                 if one is not write and one.writes.kind not in (WriteKind.APPEND, WriteKind.SEND)
             ),
         )

@@ -268,7 +268,9 @@ class Player(Commands):
         versions = re.findall(r"'version': (\d+)", str(shown["documents"]))
         # A cancelled poll has neither an input nor a failed row, so it has no record to name.
         is_run = self.job.poll and "." not in name and not versions
-        is_empty = is_run and (await self.node.read("execution", name))["state"] == "CANCELLED"
+        # Nor has one that the answer `fail` has ended without a worker.
+        view = await self.node.read("execution", name) if is_run else {}
+        is_empty = view.get("state") == "CANCELLED" or view.get("error_code") == "in_doubt_failed"
         if not (is_empty or self._names_record(f"{item.get('record')}: {item['detail']}")):
             self._unnamed.append(item["detail"])
         # The input of a poll has no rows, so the person must check them all.
