@@ -10,6 +10,7 @@ from molecule.model.runtime.versions.version_traits import (
     TAKES_TURNS,
 )
 from tests.unit.cluster.builders import Replica
+from tests.unit.cluster.state.test_operator_controls import restored
 
 SCHEDULED = {"process": "poll", "group": "schedule"}
 
@@ -66,3 +67,12 @@ def test_a_parked_run_keeps_its_turn_unless_every_write_has_a_key(traits):
     park(replica, token)
     first = replica.state.executions["first"]
     assert run_queues.is_queued_for_key(replica.state, first) is not bool(traits)
+
+
+@pytest.mark.parametrize(("rules", "passes"), [(11, False), (RULES_VERSION, True)])
+def test_a_run_that_waits_for_a_record_gives_up_its_turn_also_in_a_snapshot(rules, passes):
+    replica, token = running(PASSES_PARKED_RUN, rules=rules)
+    replica.submit("second", **SCHEDULED)
+    replica.end("first", token, "WAITING", reason="record", wait_ms=5_000)
+    assert bool(replica.execution("second").ready_serial) is passes
+    assert restored(replica).key_queues == replica.state.key_queues
