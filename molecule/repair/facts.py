@@ -49,6 +49,8 @@ class Objection(NamedTuple):
     advice: str = ""
     loses_data: bool = False
     """Whether accepting it may lose rows, so that no refusal suggests the flag that does."""
+    records: tuple[str, ...] = ()
+    """Clauses with the keys of the rows that it concerns. Only an error may show them."""
 
     def __str__(self) -> str:
         return f"{self.reason}: {', '.join(self.steps)}" if self.steps else self.reason
@@ -247,6 +249,8 @@ class Plan:
     """For `ASK`: the writes whose targets could get a record twice with `may_repeat`."""
     drops_rows: bool = False
     """Whether it leaves out the stored rows that have changed or left the source."""
+    has_all_rows: bool = False
+    """Whether a comparison has shown that no stored row is given up."""
     is_current: bool = False
     """Whether all its writes count as new, and not as old as the input."""
     may_overwrite: bool = False

@@ -46,7 +46,7 @@ def plan(case: Case, request: RepairRequest) -> Plan:
             return Plan(way=Way.ASK, execution=case.execution, objections=(stale,))
         chosen = replace(chosen, is_current=True)
     if (objection := source_changes.objection(case, request, chosen)) is None:
-        return chosen
+        return replace(chosen, has_all_rows=bool(case.difference and not case.difference.unknown))
     if request.rows is Rows.CURRENT:
         if reread := _new_read(case, request):
             return reread
@@ -83,7 +83,7 @@ def _choose(case: Case, request: RepairRequest) -> Plan:
                 return _question(case, request, Plan(way=Way.RERUN, objections=(_CHANGED_SOURCE,)))
             request = replace(request, ways=(Way.RERUN,), has_new_keys=True)
     candidates = list(_candidates(case, request))
-    if request.rows is Rows.STORED and case.is_load:
+    if request.rows is Rows.STORED and (case.is_load or case.profile.lookup):
         stored = filter(source_changes.uses_stored_rows, candidates)
         candidates = [one for one in stored if not _severity(one)[0]] or candidates
     given = ((Risk.REPEAT, request.may_repeat), (Risk.OVERWRITE, request.may_overwrite))
@@ -133,6 +133,12 @@ def explain(refused: Plan) -> str:
     advice = filter(None, (*(one.advice for one in final), *_consents(refused, final)))
     reasons, actions = "; ".join(map(str, final)), "; ".join(dict.fromkeys(advice))
     return f"{reasons}. {actions[0].upper()}{actions[1:]}" if actions else reasons
+
+
+def named_records(refused: Plan) -> str:
+    """Return a sentence to append to an error, with the keys of the rows in question."""
+    records = ", ".join(record for one in refused.objections for record in one.records)
+    return f". In the failed read, {records}" if records else ""
 
 
 def _consents(refused: Plan, objections: Collection[Objection]) -> Iterator[str]:

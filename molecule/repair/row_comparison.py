@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 
 ROWS_MAX: Final = 20_000
 """Longer lists are compared only by the digest of the whole read."""
+NEEDS_RESPONSE: Final = "the process needs a signal or the response to a write first"
 
 
 class PlannedWrite(NamedTuple):
@@ -23,6 +24,8 @@ class PlannedWrite(NamedTuple):
     """A digest of the key of its record, if the step declares one."""
     logged: str = ""
     """The digests under which the write log lists its records, in hexadecimal."""
+    name: str = ""
+    """Its `once_per` key, for a person."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,6 +47,7 @@ class Difference:
     changed: tuple[PlannedWrite, ...] = ()
     left: tuple[PlannedWrite, ...] = ()
     """Includes the rows without a key that may only have changed."""
+    has_unchanged: bool = False
     unknown: str = ""
     """Why the rows could not be compared."""
 
@@ -67,6 +71,7 @@ def compare(
         rows[write.document].append(write)
     in_place = {(one.step, one.document): one.content for one in current}
     changed, left, has_kept_place = list[PlannedWrite](), list[PlannedWrite](), False
+    has_unchanged = False
     for writes in reversed(rows.values()):
         differing = []
         for write in writes:
@@ -74,6 +79,7 @@ def compare(
             contents[name := (write.step, write.content, write.key)] -= not write.key
             if contents[name] < bool(write.key):
                 differing.append(write)
+        has_unchanged |= not differing
         has_kept_place |= all(in_place.get((x.step, x.document)) == x.content for x in writes)
         first = next((one for one in differing if one.step in steps), None)
         if first is None or is_delivered(writes):
@@ -84,4 +90,6 @@ def compare(
             # A row that had left would have moved the later ones to other positions.
             is_there = has_kept_place and (first.step, first.document) in in_place
         (changed if is_there else left).append(first)
-    return Difference(changed=tuple(changed[::-1]), left=tuple(left[::-1]))
+    return Difference(
+        changed=tuple(changed[::-1]), left=tuple(left[::-1]), has_unchanged=has_unchanged
+    )

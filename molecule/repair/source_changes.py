@@ -9,12 +9,14 @@ step that cannot be taken back, and no failure is closed by a read that is known
 
 from collections.abc import Sequence
 from enum import Enum, auto
+from itertools import islice
 from typing import Final
 
 from molecule.model.effect import Effect, WriteKind
+from molecule.model.runtime.versions.repair_profile import StepProfile
 from molecule.repair import shared_source
 from molecule.repair.facts import Case, Objection, Plan, RepairRequest, Risk, Rows, Way
-from molecule.repair.row_comparison import ROWS_MAX, Difference, PlannedWrite
+from molecule.repair.row_comparison import NEEDS_RESPONSE, ROWS_MAX, Difference, PlannedWrite
 
 _ROWS_NAMED_MAX: Final = 5
 _CHANGED: Final = "the source has changed since the failed read"
@@ -39,19 +41,17 @@ class Check(Enum):
 
 def required_check(case: Case, request: RepairRequest, chosen: Plan) -> Check | None:
     """Return the comparison on which a plan depends, if any."""
-    source = case.profile.source
-    if source is None or request.rows is Rows.STORED or request.has_new_keys:
+    source, read = case.profile.source, _read_step(case)
+    if read is None or read.effect is not Effect.PURE:
         return None
-    if not case.is_load or case.profile.steps[source.step].effect is not Effect.PURE:
+    if request.rows is Rows.STORED or request.has_new_keys:
         return None
     if uses_stored_rows(chosen):
         is_comparable = not (request.is_corrected or _has_taken_rows(case))
         return Check.UNCHANGED if is_comparable and final_steps(case, chosen) else None
-    if (
-        request.rows is Rows.CURRENT
-        or source.is_certain
-        or case.past.passed[source.step] > ROWS_MAX
-    ):
+    if source is None or source.is_certain or not case.is_load:
+        return None
+    if request.rows is Rows.CURRENT or case.past.passed[source.step] > ROWS_MAX:
         return None
     if chosen.way is Way.NOTHING:
         is_assumed = not case.taken_over_by and shared_source.is_assumed(case, chosen.execution)
@@ -60,6 +60,14 @@ def required_check(case: Case, request: RepairRequest, chosen: Plan) -> Check | 
         return None  # The operator has asked to send the whole source again.
     is_owed = case.letter or case.has_letters or not case.ran_to_end
     return Check.PRESENT if chosen.way is Way.RERUN and chosen.reads_again and is_owed else None
+
+
+def _read_step(case: Case) -> StepProfile | None:
+    """Return the step that has read the list, or else the single record, of stored documents."""
+    profile = case.profile
+    return profile.steps.get(
+        profile.source.step if profile.source and case.is_load else profile.lookup
+    )
 
 
 def unclear_writes(case: Case, chosen: Plan) -> tuple[str, ...]:
@@ -82,8 +90,8 @@ def uses_stored_rows(chosen: Plan) -> bool:
 def final_steps(case: Case, chosen: Plan) -> tuple[str, ...]:
     """Return the steps that stored rows would reach, and whose effect no later run corrects."""
     steps, source = case.profile.steps, case.profile.source
-    first = steps.get(chosen.begins_at)
-    if source is None or first is None or first.index <= steps[source.step].index:
+    first, read = steps.get(chosen.begins_at), _read_step(case)
+    if read is None or first is None or first.index <= read.index:
         return ()
     # Other documents of a resume may be at any step of the block that failed.
     start = steps[first.path.partition("/")[0]] if chosen.way is Way.RESUME else first
@@ -91,7 +99,7 @@ def final_steps(case: Case, chosen: Plan) -> tuple[str, ...]:
         one.path
         for one in steps.values()
         if one.is_final and one.index >= start.index
-        if one.path != source.mark and one.path not in chosen.skipped
+        if one.path not in (source.mark if source else "", *chosen.skipped)
     )
 
 
@@ -113,11 +121,22 @@ def accumulating_steps(case: Case) -> tuple[str, ...]:
     )
 
 
+def _passed_marks(case: Case) -> list[str]:
+    """Return the writes that may have taken rows out of the source before their delivery."""
+    profile = case.former_profile or case.profile
+    marks = (profile.steps[path] for path in (profile.source.early_marks if profile.source else ()))
+    return [x.path for x in marks if case.past.passed[x.path] and x.kind is not WriteKind.APPEND]
+
+
 def _has_taken_rows(case: Case) -> bool:
     """Return whether the process itself keeps the stored rows out of any new read."""
     profile = case.former_profile or case.profile
-    early_marks = profile.source.early_marks if profile.source else ()
-    is_marked = any(case.past.passed[path] for path in early_marks)
+    # Inside a loop, only some of the stored rows have been marked.
+    is_marked = any("/" in path for path in _passed_marks(case))
+    # A whole file is moved or deleted although some of its rows have failed.
+    read, consumers = _read_step(case), (x for x in profile.steps.values() if x.consumes_source)
+    if read and not read.reads_current and any(case.past.passed[x.path] for x in consumers):
+        return True
     return is_marked or profile.compares_baseline or shared_source.has_moved_bookmark(case)
 
 
@@ -132,7 +151,11 @@ def objection(case: Case, request: RepairRequest, chosen: Plan) -> Objection | N
         lost = _describe(Difference(left=difference.left))
         reason = f"{_CHANGED}: {lost}; a new read would not bring the stored values to"
         steps = tuple(dict.fromkeys(one.step for one in difference.left))
-        return Objection(Risk.SOURCE, reason, steps, _ADVICE)
+        return Objection(Risk.SOURCE, reason, steps, _ADVICE, records=_names(difference.left))
+    if _passed_marks(case) and not (difference.changed or difference.has_unchanged):
+        return None  # A step that marks rows takes all of them out of the source.
+    if difference.unknown == NEEDS_RESPONSE and not case.is_load:
+        return None  # The record's first effect has happened, and the others must match it.
     if difference.unknown:
         reason = f"the stored rows cannot be compared with the source, because {difference.unknown}"
     elif difference.changed or difference.left:
@@ -140,7 +163,13 @@ def objection(case: Case, request: RepairRequest, chosen: Plan) -> Objection | N
     else:
         return None
     reason += "; the stored values would reach"
-    return Objection(Risk.SOURCE, reason, final_steps(case, chosen), _ADVICE)
+    return Objection(
+        Risk.SOURCE,
+        reason,
+        final_steps(case, chosen),
+        _ADVICE,
+        records=_names((*difference.changed, *difference.left)),
+    )
 
 
 def without_outdated_rows(case: Case) -> tuple[str, ...] | None:
@@ -168,8 +197,13 @@ def _describe(difference: Difference) -> str:
     return ", and ".join(f"{_rows(rows)} {verb}" for verb, rows in groups.items() if rows)
 
 
+def _names(writes: Sequence[PlannedWrite]) -> tuple[str, ...]:
+    named = (f"row {_position(one.document)} is {one.name}" for one in writes if one.name)
+    return tuple(islice(named, _ROWS_NAMED_MAX))
+
+
 def _rows(writes: Sequence[PlannedWrite]) -> str:
-    """Name rows by position, because the caller of a plan need not be able to read their keys."""
+    """Name rows by position, because a plan may not hold business keys."""
     numbers = sorted(_position(one.document) for one in writes)
     names = ", ".join(map(str, numbers[:_ROWS_NAMED_MAX]))
     more = f" and {len(numbers) - _ROWS_NAMED_MAX} more" if numbers[_ROWS_NAMED_MAX:] else ""

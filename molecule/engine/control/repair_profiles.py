@@ -1,7 +1,7 @@
 """Derive a version's `RepairProfile` from what its components declare."""
 
 from collections.abc import Iterator, Mapping
-from itertools import pairwise
+from itertools import pairwise, takewhile
 from typing import Final
 
 from molecule.component.batches.contract import BatchOperation, JointOperation
@@ -73,6 +73,7 @@ class _Analysis:
             reads_current=self._current_source() is not None,
             is_ordered=self._is_ordered,
             has_one_record=not (definition.trigger.batches_messages or definition.rereads.reads),
+            lookup=self._lookup(),
             message_key=self._message_key(),
             batches_messages=definition.trigger.batches_messages,
             orders_writes=definition.batching.orders_writes,
@@ -146,6 +147,7 @@ class _Analysis:
             alternatives=tuple(x.path for x in self._writes.values() if self._excludes(node, x)),
             has_unclear_age=path in self._definition.write_order.unclear_ages,
             starts_process=_started_process(node),
+            reads_current=node.spec.reads_current,
             has_once_per=node.once_per is not None,
             is_final=step_roles.is_final(node),
             joins_rows=node.joins_rows
@@ -190,6 +192,13 @@ class _Analysis:
             is_in_order = self._is_ordered or bool(write.writes.ordering_key)
             return bool(self._removing[write.path]) or (kind is WriteKind.SEND and is_in_order)
         return not write.writes.is_private
+
+    def _lookup(self) -> str:
+        for step in takewhile(lambda one: one.path not in self._writes, self._every):
+            is_read = step in self._sources and step.output.mode is OutputMode.REPLACE
+            if is_read and (step.spec.reads_current or step.spec.over_http):
+                return step.path
+        return ""
 
     def _message_key(self) -> tuple[tuple[str, ...], ...]:
         order = self._definition.write_order

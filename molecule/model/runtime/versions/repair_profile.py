@@ -57,6 +57,8 @@ class StepProfile:
     """Whether it is a part of a full refresh, which a rerun repeats without harm."""
     removed_by: tuple[str, ...] = ()
     """The steps that may remove, in a rerun, the rows that this one then skips as written."""
+    reads_current: bool = False
+    """Whether it reads the present state of single records, unlike a whole file."""
     consumes_source: bool = False
     stores_bookmark: bool = False
     saves_progress: bool = False
@@ -114,6 +116,8 @@ class RepairProfile:
     reads_current: bool = False
     """Whether a rerun writes the source's present data, however old its input is."""
     source: SourceProfile | None = None
+    lookup: str = ""
+    """The first read of a present record that replaces the input, if no write precedes it."""
     passes_reserved_rows: bool = False
     """Whether a cursor or other progress can move past the rows that `dedup` has reserved."""
     has_bookmark: bool = False

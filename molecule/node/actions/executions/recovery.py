@@ -85,7 +85,8 @@ class RecoveryActions:
         if known and self._is_same_request(known, subject):
             return view | {"execution": known}
         if plan.way not in request.ways:
-            return _refuse(call, view, summary, Conflict(planner.explain(plan)))
+            records = "" if call.arguments.get("plan") else planner.named_records(plan)
+            return _refuse(call, view, summary, Conflict(planner.explain(plan) + records))
         view["warnings"] = list(map(str, plan.objections))
         if call.arguments.get("plan"):
             return view

@@ -100,6 +100,8 @@ class BulkItems:
         line = planner.summary(plan)
         if subject and plan.way is Way.NOTHING and not plan.execution and subject.case.has_letters:
             line = "to close when their dead letters are repaired"
+        elif plan.way is Way.NOTHING and plan.has_all_rows:
+            line = "to close, because a later run has read the source again"
         elif subject and shared_source.is_assumed(subject.case, plan.execution):
             line = (
                 "to close, because a later run has read the source again; rows that had left the "
@@ -109,7 +111,8 @@ class BulkItems:
             run: object = plan.execution
             if subject and shared_source.should_read_again(subject.case):
                 run = (subject.owner, subject.case.others.job)
-            if subject and plan.reads_again and shared_source.may_miss_rows(subject.case):
+            is_unchecked = plan.reads_again and not plan.has_all_rows
+            if subject and is_unchecked and shared_source.may_miss_rows(subject.case):
                 line += "; rows that have left the source since the failure stay undelivered"
             if run in self._rerun:
                 line = "to close, because their input runs again"

@@ -263,7 +263,7 @@ class CaseReader:
         state, environment = self._sources.state(), view["environment"]
         first = await self._sources.view(view["origin"])
         age_ms = state.time_ms - (first["accepted_at_ms"] if first else 0)
-        forgotten = {}
+        forgotten: dict[str, None] = {}
         for (where, process), deployment in list(state.deployments.items()):
             paths = [one.path for one in steps if one.starts_process in ("", process)]
             version = state.versions.get((process, deployment.version))

@@ -213,4 +213,6 @@ class Planning:
 def refusal(summary: str, plan: Plan, advice: str = "") -> Conflict:
     """Return the error for a plan that starts nothing."""
     steps = ", ".join(dict.fromkeys(step for one in plan.objections for step in one.steps))
-    return Conflict(f"{summary}: {planner.explain(plan)}{advice}", steps=steps)
+    return Conflict(
+        f"{summary}: {planner.explain(plan)}{planner.named_records(plan)}{advice}", steps=steps
+    )

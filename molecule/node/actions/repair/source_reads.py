@@ -51,6 +51,7 @@ class _Run(NamedTuple):
     position: bytes = b""
     skipped: Sequence[str] = ()
     rows_max: int = ROWS_MAX
+    sends_stored: bool = False
 
 
 class _Read(NamedTuple):
@@ -88,11 +89,11 @@ class SourceReads:
     async def compare(self, subject: Subject, plan: Plan, check: Check) -> Difference:
         """Return how the rows that a plan would send or give up differ from the source's."""
         case, source = subject.case, subject.case.profile.source
-        if source is None or (read := await self._read_of(subject, check)) is None:
+        if (read := await self._read_of(subject, check)) is None:
             return Difference(unknown="the execution that read them was purged")
         current = await self._current(subject, read, check)
         digests = (await self.sources.past(read.view)).read_digests
-        is_same = all(
+        is_same = case.is_load and all(
             digests.get(x, "?") == current.read_digests.get(x) for x in case.profile.reads
         )
         if is_same and not (current.has_lookups and check is Check.UNCHANGED):
@@ -101,8 +102,9 @@ class SourceReads:
             return Difference(unknown=current.problem)
         stored = await self._preview(subject, read, await self._stored(subject, plan, check))
         offered, since_ms = list(current.writes), read.view["accepted_at_ms"]
+        problem = next((one.problem for one in stored if one.problem), "")
         if check is Check.UNCHANGED:
-            if problem := next((one.problem for one in stored if one.problem), ""):
+            if problem:
                 return Difference(unknown=problem)
             steps, written = source_changes.final_steps(case, plan), set[bytes]()
         else:
@@ -110,13 +112,15 @@ class SourceReads:
             taken = self.recent.taken.get(subject.owner) or ()
             offered += (write for one in taken if one.at_ms >= since_ms for write in one.writes)
             written = await self._written_since(subject, since_ms)
-        return row_comparison.compare(
+            problem = problem or ("" if any(x.writes for x in stored) else "none is stored")
+        difference = row_comparison.compare(
             (write for one in stored for write in one.writes),
             offered,
             steps=steps,
-            mark=source.mark,
+            mark=source.mark if source else "",
             is_delivered=partial(self._is_delivered, subject, plan, steps, written),
         )
+        return replace(difference, unknown=problem)
 
     async def overtaken(self, subject: Subject, steps: Sequence[str]) -> tuple[str, ...]:
         """Return the steps whose records, after a new read, a newer input has written."""
@@ -212,7 +216,13 @@ class SourceReads:
         """Return the documents that a plan continues, or else all that it would close."""
         view = subject.view or {}
         if check is Check.UNCHANGED:
-            run = _Run(subject.content, plan.begins_at, plan.begins_at, skipped=plan.skipped)
+            run = _Run(
+                subject.content,
+                plan.begins_at,
+                plan.begins_at,
+                skipped=plan.skipped,
+                sends_stored=True,
+            )
             if plan.way is Way.RESUME:
                 position = await self._position(subject.point)
                 run = run._replace(begins_at=view["begins_at"], position=position)
@@ -233,7 +243,14 @@ class SourceReads:
             point, content = await sources.resume_point(view), await sources.input(name) or b""
             outlines = (one.outline for one in subject.case.profile.steps.values())
             is_usable = point is not None and not point.refusal and point.outline in outlines
-            if point and is_usable and sources.has_documents(view, point):
+            source = subject.case.profile.source
+            is_read = (
+                source
+                and point
+                and subject.case.past.passed[source.step]
+                and point.step != source.step
+            )
+            if point and is_usable and is_read and sources.has_documents(view, point):
                 position = await self._position(point)
                 runs.append(_Run(content, view["begins_at"], point.step, position))
             elif view["begins_at"] and content:
@@ -272,7 +289,7 @@ class SourceReads:
             order = {"id": read.view["id"], "origin": read.view["origin"]}
             order |= {"accepted_at_ms": read.at_ms, "rows_max": run.rows_max}
             order |= {"begins_at": run.begins_at, "step": run.step, "skipped": list(run.skipped)}
-            orders.append(order)
+            orders.append(order | {"sends_stored": run.sends_stored})
         task = w.DesignTask(
             name=Task.PREVIEW_WRITES,
             arguments=lossless_json.dumps({"runs": orders}),

@@ -10,6 +10,7 @@ from tests.adapters.node.actions.executions.test_repair_by_reading import (
     BOOK,
     BOOKMARK,
     CURSOR,
+    KEEP,
     MARK,
     PAY,
     PAY_ONCE,
@@ -95,6 +96,7 @@ async def test_the_question_names_the_rows(billing):
     await billing.run(refused=ALL)
     correct_and_cancel(billing)
     assert "row 2 changed, and row 3 left it" in (await billing.plan())["effects"][0]
+    assert "row 2 is payment 2, row 3 is payment 3" in (await billing.repair())[0]
 
 
 async def test_a_column_that_no_target_gets_may_change(billing):
@@ -170,9 +172,7 @@ async def test_a_long_list_is_compared_as_a_whole(tmp_path, monkeypatch, batch_r
 
 
 @pytest.mark.parametrize("has_changed", [False, True])
-async def test_a_write_that_needs_an_earlier_response_relies_on_the_whole_read(
-    billing, has_changed
-):
+async def test_a_write_after_a_response_gets_no_cancelled_row(billing, has_changed):
     book = "{id: book, type: sql.insert, connection: db, table: prices, values: {id: id, price: price - 10}}"  # noqa: E501
     await billing.deploy(READ, ANSWERED, book)
     await billing.run()
@@ -221,6 +221,61 @@ async def test_a_row_without_a_key_that_was_corrected_in_place_needs_no_question
     billing.sql("UPDATE invoices SET price = 7 WHERE id = 2")
     await billing.deploy(READ, with_(BOOK.replace("ledger", "prices"), "timeout: 9s"))
     assert (await billing.repair(), billing.rows("prices")) == ([], billing.rows("invoices"))
+
+
+@pytest.mark.parametrize("change", ["price = 25", "id = 9", "paid = 7"])
+async def test_the_single_record_of_a_lookup_is_compared(billing, change):
+    read = READ.replace("invoices'", "invoices WHERE id = :id', parameters: {id: id}, rows: one")
+    await billing.deploy(read, PAY)
+    await billing.run({"id": 2}, refused=ALL)
+    billing.sql(f"UPDATE invoices SET {change} WHERE id = 2")
+    assert len(await billing.repair()) == (change != "paid = 7")
+    if change == "price = 25":
+        assert await billing.repair(rows="current") == []
+    assert (
+        payments(billing) == {"price = 25": [(2, 25)], "id = 9": [], "paid = 7": [(2, 10)]}[change]
+    )
+
+
+@pytest.mark.parametrize("is_cancelled", [False, True])
+@pytest.mark.parametrize("shape", ["list", "set aside", "foreach", "bypassed"])
+async def test_rows_behind_a_response_are_compared_as_documents(billing, shape, is_cancelled):
+    book = with_(BOOK, "output: {into: booked}, values: {id: id, price: price}")
+    steps = {
+        "list": [book, PAY],
+        "set aside": [book, with_(PAY, SET_ASIDE)],
+        "foreach": [f"{{id: each, type: foreach, steps: [{book}, {PAY}]}}"],
+        "bypassed": [f"{{id: each, type: foreach, steps: [{with_(book, 'when: id < 3')}, {PAY}]}}"],
+    }
+    await billing.deploy(READ, *steps[shape])
+    await billing.run(refused=[2, 3])
+    billing.sql("INSERT INTO invoices (id) VALUES (5)")
+    billing.sql("DELETE FROM invoices WHERE id = 3 AND ?", [is_cancelled])
+    assert len(await billing.repair()) == is_cancelled
+    assert (3 in billing.paid) is not is_cancelled
+
+
+async def test_the_dead_letter_of_a_file_that_the_process_has_moved_needs_no_question(billing):
+    (billing.folder / "in.jsonl").write_text('{"id": 1}\n{"id": 2}\n')
+    await billing.deploy(
+        "{id: read, type: file.read, connection: files, path: in.jsonl, format: json_lines}",
+        with_(PAY, SET_ASIDE),
+        "{id: one, type: filter, if: id = 1}",
+        "{id: done, type: file.move, connection: files, path: in.jsonl, to: done.jsonl}",
+    )
+    await billing.run(refused=[2])
+    assert not (billing.folder / "in.jsonl").exists()
+    await billing.node.bulk("redrive", overwrite=True)
+    assert billing.paid == [1, 2]
+
+
+@pytest.mark.parametrize("first", [BOOK, KEEP])
+async def test_an_earlier_write_to_the_source_database_hides_no_cancellation(billing, first):
+    await billing.deploy(READ, first, PAY_ONCE)
+    await billing.run(refused=ALL)
+    billing.sql("DELETE FROM invoices WHERE id = 3")
+    assert "row 3 left it" in (await billing.repair())[0]
+    assert billing.paid == []
 
 
 async def test_an_unknown_answer_is_refused(billing):
