@@ -6,6 +6,7 @@ const steps = (name: string) => `steps:
     type: http.request
     connection: ${name}
     method: POST
+    on_error: dead_letter
     path: /payments
   - {id: book, type: http.request, connection: ${name}, method: PUT, path: "/ledger/\${id}"}
 `;

@@ -196,6 +196,8 @@ class CoreCapabilities(Capabilities):
     """The step returns copies, and its documents continue."""
     raises_error: bool = False
     """The step's purpose is to fail its documents."""
+    offers_choice: bool = False
+    """A person chooses between several answers, and the document continues after any of them."""
     awaits_signal: bool = False
     """The step waits for a signal that is addressed to its execution."""
     due_time: "Callable[[Document, Names], int] | None" = None

@@ -13,6 +13,7 @@ from molecule.definition.analysis import (
     block_members,
     inherited_keys,
     own_source,
+    record_risks,
     step_roles,
     turns,
 )
@@ -31,7 +32,9 @@ _Lines = Iterator[GuaranteeLine]
 _ADDING: Final = (WriteKind.APPEND, WriteKind.SEND)
 _QUOTED_LENGTH_MAX: Final = 40
 _UNITS_MS: Final = (("day", 86_400_000), ("hour", 3_600_000), ("minute", 60_000), ("second", 1_000))
-_VERSIONED_WRITERS: Final = "in any process whose step sets `source_version`."
+_VARIES: Final = "uses the clock, a random value or `$execution`"
+_ONCE_IN_RUN: Final = "Takes effect at most once within one run."
+_AS_READ: Final = " After an outage or the answer `not_done`, a row is sent as it was read."
 _QUEUE: Final = "Set `options: {overlap: queue}`."
 _WHY: Final = {
     Reason.SYNC: "because `{step}` keeps one link for each record",
@@ -58,7 +61,8 @@ def describe(definition: ProcessDefinition) -> tuple[GuaranteeLine, ...]:
     process = _Process(definition)
     lines = [*process.of_runs(), *process.of_variables(variables)]
     for step in writes:
-        lines += (replace(line, steps=(step.path,)) for line in process.of_repeats(step))
+        own = (*process.of_repeats(step), *process.of_request(step))
+        lines += (replace(line, steps=(step.path,)) for line in own)
     for step in filter(step_roles.delivers, block_members.in_place_of_blocks(writes)):
         lines += (replace(line, steps=(step.path,)) for line in process.of_order(step))
     return _grouped(lines)
@@ -77,23 +81,43 @@ class _Process:
             return
         if self._replicates(step):
             return  # The replication chooses for each change whether to replace, merge or delete.
-        if step.once_per is not None:
-            yield GuaranteeLine("once", _once_per(step.once_per))
+        as_read = _AS_READ * record_risks.sends_source_rows(definition, self._source, step)
+        if gap := _of_bad_key(step):
+            yield GuaranteeLine("once", _ONCE_IN_RUN + as_read)
+            yield gap
+        elif step.once_per is not None:
+            yield GuaranteeLine("once", _once_per(step.once_per) + as_read)
             if not own_source.is_guarded(definition, step):
                 text = "The key names a whole request, so a record can be sent again in another."
                 yield GuaranteeLine("unprotected", text, "Put a `dedup` step before it.")
         elif key := definition.progress.inherited.get(step.path):
             text = f"Takes effect once for each record that `{key.tracker}` passes on, in any run."
-            yield GuaranteeLine("once", text)
+            yield GuaranteeLine("once", text + as_read)
         elif step.effect is Effect.IDEMPOTENT and step.effect_key and _passes_effect_key(step):
             text = "Takes effect once for each `effect_key`, while the target remembers that key."
             yield GuaranteeLine("once", text)
         else:
             if step.effect is Effect.ONCE or step.relies_on_effect_key:
-                yield GuaranteeLine("once", "Takes effect at most once within one run.")
+                yield GuaranteeLine("once", _ONCE_IN_RUN + as_read)
             if _carries_records(step):
                 earlier = step_roles.before(definition.steps, step.path)
                 yield _repeats(step, is_tracked=any(map(inherited_keys.is_tracker, earlier)))
+
+    def of_request(self, step: StepNode) -> _Lines:
+        """Yield whether a request can hold up other records, or send one that is not wanted."""
+        definition, source = self._definition, self._source
+        if record_risks.stops_later_records(definition, source, step):
+            text = "A record that the target always refuses stops the later ones in every run."
+            yield GuaranteeLine("unprotected", text, "Set `on_error: dead_letter`.")
+        if wait := record_risks.wait_after_read(definition, source, step):
+            text = (
+                f"A row that changes in its source while `{wait.path}` waits is sent as first read."
+            )
+            fix = "Read it again after the wait, or mark it as taken before."
+            yield GuaranteeLine("unprotected", text, fix)
+        if approval := record_risks.ignored_approval(definition, step):
+            text = f"A document that is rejected at `{approval.path}` is sent too."
+            yield GuaranteeLine("unprotected", text, "Check the decision with a `filter`.")
 
     def of_order(self, step: StepNode) -> _Lines:
         """Yield whether older data can replace newer data through a write."""
@@ -101,10 +125,11 @@ class _Process:
         if step.capabilities.synchronizes:
             text = "Compares both sides with their last agreed values before each write."
             yield GuaranteeLine("order", text)
+        elif record_risks.has_unstable_version(step):
+            text = f"The source version {_VARIES}, so older data can replace newer data."
+            yield GuaranteeLine("unprotected", text, "Take the version from the record.")
         elif step.has_source_version:
-            text = "An older version of a record never replaces a newer one, "
-            writers = "whoever wrote it." if declared.version_column else _VERSIONED_WRITERS
-            yield GuaranteeLine("order", text + writers)
+            yield GuaranteeLine("order", _source_version(step))
         elif declared.is_private or step.capabilities.purpose is Purpose.HOUSEKEEPING:
             return
         elif self._replicates(step):
@@ -171,6 +196,7 @@ class _Process:
             may_doubt = any(one.effect is Effect.ONCE for one in self._definition.all_steps())
             if may_doubt and not decided.passes_parked_run:
                 text += " A run that is in doubt holds up the later ones."
+            text += self._blocking_wait()
             yield GuaranteeLine("turns", text, traits=(version_traits.TAKES_TURNS,))
             return
         if options.concurrency_by is not None or options.overlap not in ("", "allow"):
@@ -188,6 +214,22 @@ class _Process:
             is_stuck = decided.reason is Reason.WAITS_FOR_ITSELF
             fix = "Give each write a key." if is_stuck else self._serial_fix()
             yield GuaranteeLine("unprotected", text, fix)
+
+    def _blocking_wait(self) -> str:
+        """Return the sentences about a wait during which a run keeps its turn, if there is one."""
+        steps, decided = list(step_roles.nested(self._definition.steps)), self._turns
+        wait = next(filter(record_risks.is_long_wait, steps), None)
+        if wait is None or decided.passes_waiting_run:
+            return ""
+        text = f" A run that waits at `{wait.path}` holds up the later ones. To avoid that, "
+        has_position = bool(self._definition.progress.bookmarks) or any(
+            step_roles.saves_progress(one) and not one.capabilities.claims_keys for one in steps
+        )
+        if has_position or decided.reason is not Reason.SAME_SOURCE:
+            return text + "move the wait to a process that `dispatch` starts."
+        return (
+            text + "mark its rows as taken in an earlier top-level step, and give each write a key."
+        )
 
     def _configured_turns(self) -> str:
         options = self._options
@@ -266,7 +308,36 @@ def _once_per(setting: OncePer) -> str:
     )
     count = setting.keep_ms // unit_ms
     period = f"{count} {unit}{'s' * (count != 1)}"
-    return f"Sends one request for each {key} in {period}, whichever run or repair brings it."
+    return (
+        f"Sends one request for each {key} in {period}, whichever run or repair brings it. "
+        "A refused request may be sent again."
+    )
+
+
+def _of_bad_key(step: StepNode) -> GuaranteeLine | None:
+    if record_risks.has_unstable_key(step):
+        text = f"The key {_VARIES}, so another run can send the same record again."
+    elif record_risks.has_constant_key(step):
+        text = "All records have the same key, so only the first one is sent."
+    else:
+        return None
+    return GuaranteeLine("unprotected", text, "Build the key from the record's own fields.")
+
+
+def _source_version(step: StepNode) -> str:
+    text = "An older version of a record never replaces a newer "
+    if step.writes.version_column:
+        return text + "stored row, whoever wrote it."
+    if step.record_key is not None:
+        naming = "the same `record_key` name"
+    elif step.is_over_http:
+        naming = "the same path and query"
+    else:
+        naming = "the same table and key" if step.writes.key else "the same path"
+    return (
+        f"{text}one, among the steps that set `source_version` and use the same connection and "
+        f"{naming}. A restore loses the versions of its data-loss window."
+    )
 
 
 def _passes_effect_key(step: StepNode) -> bool:

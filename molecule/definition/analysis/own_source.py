@@ -115,9 +115,12 @@ def _mark(writes: list[StepNode], changing: list[StepNode]) -> str:
     """Return the write that may take delivered rows out of the source, as "mark as paid" does."""
     deliveries = (at for at, one in enumerate(writes) if adds(one) or one not in changing)
     later = reversed(writes[next(deliveries, len(writes)) + 1 :])
-    return next(
-        (one.path for one in later if one in changing and one.writes.kind not in _ADDING), ""
-    )
+    return next((one.path for one in later if one in changing and may_mark(one)), "")
+
+
+def may_mark(write: StepNode) -> bool:
+    """Return whether a write to a source may change its rows, instead of adding others."""
+    return write.writes.kind not in _ADDING
 
 
 def _ignores_input(leading: list[StepNode], read: StepNode) -> bool:

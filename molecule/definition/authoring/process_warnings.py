@@ -10,6 +10,7 @@ from molecule.definition.authoring import (
     order_mistakes,
     overwritten_files,
     progress_mistakes,
+    record_mistakes,
     step_mistakes,
     text_output,
     variable_mistakes,
@@ -30,6 +31,7 @@ def find(definition: ProcessDefinition, root: YamlNode, *, limit: int) -> list[F
     text_output.warn(definition, findings)
     progress_mistakes.warn(definition, findings)
     order_mistakes.warn(definition, findings)
+    record_mistakes.warn(definition, findings)
     return [
         *findings.warnings_in_order(),
         *variable_mistakes.warnings(definition),

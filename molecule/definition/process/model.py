@@ -117,6 +117,7 @@ class OncePer:
     """The number of fields that the key consists of."""
     if_differs: str = "alert"
     """The value of `if_request_differs`."""
+    has_default_keep: bool = field(default=False, compare=False)
 
 
 @dataclass(frozen=True, slots=True)

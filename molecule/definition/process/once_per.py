@@ -44,7 +44,8 @@ def read(fields: CommonFieldReader, effect: Effect, *, takes_list: bool) -> Once
     if key is None:
         return None
     keep_ms = keep_ms or DEFAULT_KEEP_MS
-    return OncePer(name, key, keep_ms, _length(key.source), if_differs or IF_DIFFERS[0])
+    if_differs = if_differs or IF_DIFFERS[0]
+    return OncePer(name, key, keep_ms, _length(key.source), if_differs, duration is None)
 
 
 def _length(source: str) -> int:

@@ -22,8 +22,11 @@ class WarningCode(StrEnum):
     REPEATED_APPEND = auto()
     REPEATED_REQUEST = auto()
     REVERSED_REQUEST = auto()
+    UNSTABLE_KEY = auto()
 
     # Lost or replaced data
+    BLOCKING_RECORD = auto()
+    CONSTANT_KEY = auto()
     DROPPED_DUPLICATE = auto()
     EARLY_BOOKMARK = auto()
     IGNORED_TRANSACTION = auto()
@@ -37,8 +40,10 @@ class WarningCode(StrEnum):
     SHARED_PREFIX = auto()
     SHARED_TABLE = auto()
     UNDECLARED_DELETE = auto()
+    UNSTABLE_VERSION = auto()
 
     # Wrong values
+    IGNORED_DECISION = auto()
     IGNORED_OUTPUT = auto()
     LITERAL_EXPRESSION = auto()
     LOST_SORT_ORDER = auto()
@@ -46,6 +51,7 @@ class WarningCode(StrEnum):
     MISREAD_NUMBER = auto()
     SCHEMA_MISMATCH = auto()
     SKIPPED_NOT_FOUND = auto()
+    STALE_RECORD = auto()
     UNSET_VARIABLE = auto()
     VARYING_RESULT = auto()
     WRONG_PARTNER = auto()

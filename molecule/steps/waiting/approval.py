@@ -99,6 +99,7 @@ class Approval(CoreCapabilities):
     def __init__(self, config: Config) -> None:
         self._show = config.expressions("show")
         self._choices = config.texts("choices") or _CHOICES
+        self.offers_choice = len(self._choices) > 1
         on_timeout = config.text("on_timeout")
         self._on_timeout = "" if on_timeout == _FAIL else on_timeout
         self._notify = config.optional_text("notify") or ""

@@ -1,4 +1,4 @@
-"""Find out what the expressions of a replication's steps depend on."""
+"""Find out what the expressions of a replication's steps, or of a key, depend on."""
 
 from collections.abc import Collection, Iterable, Iterator
 from typing import Final
@@ -8,15 +8,31 @@ from molecule.expression.custom_function import Function
 from molecule.expression.expression import Expression
 from molecule.expression.tokenizer import tokenize
 
-_VOLATILE: Final = frozenset({"$now", "$millis", "$random", "$shuffle", "$uuid", "$variables"})
+_TIME_AND_CHANCE: Final = frozenset({"$now", "$millis", "$random", "$shuffle", "$uuid"})
+_VOLATILE: Final = _TIME_AND_CHANCE | {"$variables"}
 _STABLE_FIELDS: Final = {"trigger": {"table", "name", "step"}, "execution": {"process"}}
 _EVENT_FIELDS: Final = frozenset({"op", "row", "old", "key", "unchanged"})
 
 
 def volatile_names(functions: Iterable[Function]) -> frozenset[str]:
     """Return the functions and variables whose values differ between two executions."""
+    return _with_callers(_VOLATILE, functions)
+
+
+def varies_by_run(expression: Expression) -> bool:
+    """Return whether an expression uses the clock, chance or the identity of its execution."""
+    program, engine = expression.program, expression.engine
+    names = _with_callers(_TIME_AND_CHANCE, engine.functions.values() if engine else ())
+    fields = program.fields.get("execution")
+    is_stable = fields is not None and fields <= _STABLE_FIELDS["execution"]
+    if "execution" in program.names and not is_stable:
+        return True
+    return not names.isdisjoint(_words(expression.source))
+
+
+def _with_callers(called: frozenset[str], functions: Iterable[Function]) -> frozenset[str]:
     used = {f"${one.name}": set(_words(one.source)) for one in functions}
-    names = set(_VOLATILE)
+    names = set(called)
     while more := {name for name, words in used.items() if words & names} - names:
         names |= more
     return frozenset(names)

@@ -14,6 +14,7 @@ from tests.unit.cluster.builders import Replica
 from tests.unit.definition.analysis.test_turns import MANUAL, MARK, READ, SCHEDULE, WRITES, parse
 
 POST = "{id: pay, type: http.request, connection: api, method: POST, path: /pay%s}"
+POST %= ", on_error: dead_letter%s"
 PAY, PAY_ONCE = POST % "", POST % ", once_per: {payment: id}, once_for: 36h"
 SAVE = "{id: save, type: sql.upsert, connection: out, table: t, match: [id]%s}"
 INSERT = "{id: add, type: sql.insert, connection: out, table: t, exactly_once: true%s}"

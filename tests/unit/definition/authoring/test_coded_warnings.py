@@ -39,9 +39,10 @@ BOOK = (
 )
 APPEND = "{id: add, type: sql.write, connection: db, table: copies, FIX}"
 REPLACE = "{id: fill, type: sql.replace, connection: db, table: copies, FIX}"
-PAY = post(more="FIX")
+PAY = post(more="on_error: dead_letter, FIX")
 REFUNDED = (
-    f"{{id: both, type: try, each: true, body: [{PAY}, {{id: check, type: assert, that: n > 0}}], "
+    f"{{id: both, type: try, each: true, body: [{post(more='FIX')}, "
+    "{id: check, type: assert, that: n > 0}], "
     "catch: [{steps: [{id: refund, type: http.request, connection: desk, method: PUT, path: /r}]}]}"
 )
 ONCE_PER, EFFECT_KEY = "once_per: {payment: id}", "effect_key: id"

@@ -1,0 +1,158 @@
+"""Find the ways in which a step can still handle a record wrongly, although it may have a key.
+
+The warnings and the lines under "NOT protected" both come from these decisions.
+"""
+
+from collections.abc import Iterator
+from typing import Final
+
+from molecule.definition.analysis import own_source, step_roles
+from molecule.definition.analysis.lineage import Lineage
+from molecule.definition.process.model import OnError, ProcessDefinition, StepNode
+from molecule.definition.process.replication import expression_facts
+from molecule.expression.expression import Expressions
+from molecule.model.effect import Effect
+from molecule.model.runtime.versions.source_profile import SourceProfile
+
+_PACING_MS_MAX: Final = 60_000
+"""A fixed delay up to this long only spaces out requests, and ages a row no more than they do."""
+
+
+def is_request(step: StepNode) -> bool:
+    """Return whether the step sends something outside that must not be sent twice."""
+    return step.effect is Effect.ONCE and step_roles.delivers(step) and not step.spec.inside
+
+
+def stops_later_records(
+    definition: ProcessDefinition, source: SourceProfile | None, step: StepNode
+) -> bool:
+    """Return whether a record that the target always refuses ends every run at this step."""
+    if source is None or not own_source.reads_again(definition, source):
+        return False
+    if not is_request(step) or step.on_error is not OnError.FAIL:
+        return False
+    if step.capabilities.writes_jointly or step.path in definition.rereads.refreshed:
+        return False
+    around = (one for one in definition.all_steps() if step_roles.is_inside(step.path, one))
+    if any(one.config.catches or one.on_error is not OnError.FAIL for one in around):
+        return False
+    earlier = _between(definition, source.step, step)
+    return earlier is not None and not _is_combined(earlier)
+
+
+def _is_combined(steps: list[StepNode]) -> bool:
+    """Return whether the steps leave documents that each stand for many records."""
+    for step in reversed(steps):
+        if step_roles.unpacks(step) or step.capabilities.compares_baseline:
+            return False
+        if step_roles.combines(step) and step.data_flow.sets is None:
+            return True
+    return False
+
+
+def sends_source_rows(
+    definition: ProcessDefinition, source: SourceProfile | None, step: StepNode
+) -> bool:
+    """Return whether a request carries a row that can change in its source after it was read."""
+    return any(_routes_from_source(definition, source, step))
+
+
+def wait_after_read(
+    definition: ProcessDefinition, source: SourceProfile | None, step: StepNode
+) -> StepNode | None:
+    """Return a wait during which a row can change in its source, unnoticed by this request."""
+    for connection, earlier in _routes_from_source(definition, source, step):
+        wait, is_taken = None, False
+        for one in earlier:
+            if is_long_wait(one) and not is_taken:
+                wait = one
+            elif one.connection != connection:
+                continue
+            elif step_roles.delivers(one):
+                is_taken = is_taken or own_source.may_mark(one)
+            elif step_roles.reads(one):
+                wait = None
+        if wait is not None:
+            return wait
+    return None
+
+
+def is_long_wait(step: StepNode) -> bool:
+    """Return whether the step waits for an approval, a signal or a timer."""
+    if not step.spec.waits or step.is_block:
+        return False
+    is_fixed = "for" in step.config and step.config.has("for")
+    return not is_fixed or step.config.duration_ms("for") > _PACING_MS_MAX
+
+
+def _routes_from_source(
+    definition: ProcessDefinition, source: SourceProfile | None, step: StepNode
+) -> Iterator[tuple[str | None, list[StepNode]]]:
+    """Yield the connection of each source of a request's rows, and the steps in between."""
+    is_mark = source is not None and step.path == source.mark
+    if not is_request(step) or step.capabilities.notifies_people or is_mark:
+        return
+    earlier = list(step_roles.before(definition.steps, step.path))
+    if definition.trigger.capabilities.delivers_rows_once:
+        yield definition.trigger.connection, earlier
+    for at, read in enumerate(earlier):
+        if source and read.path == source.step and not read.capabilities.handles_files:
+            yield read.connection, earlier[at + 1 :]
+
+
+def _between(definition: ProcessDefinition, first: str, last: StepNode) -> list[StepNode] | None:
+    """Return the steps after `first` and before `last`, or None if `first` is not before it."""
+    earlier = list(step_roles.before(definition.steps, last.path))
+    return next((earlier[at + 1 :] for at, one in enumerate(earlier) if one.path == first), None)
+
+
+def ignored_approval(definition: ProcessDefinition, step: StepNode) -> StepNode | None:
+    """Return an approval whose rejection does not keep a document from this request."""
+    if not is_request(step) or step.capabilities.notifies_people:
+        return None
+    earlier = list(step_roles.before(definition.steps, step.path))
+    approvals = [one for one in earlier if one.capabilities.offers_choice]
+    lineage = Lineage(definition) if approvals else None
+    for approval in approvals:
+        # A later write that only records the decision comes too late.
+        readers = (
+            one
+            for one in step_roles.after(definition.steps, approval.path)
+            if not one.capabilities.only_logs
+            if one is step or one in earlier or not step_roles.delivers(one)
+        )
+        if lineage and not any(_reads_result(lineage, one, approval) for one in readers):
+            return approval
+    return None
+
+
+def _reads_result(lineage: Lineage, step: StepNode, earlier: StepNode) -> bool:
+    origin = lineage.of_setting(step, (step.when, step.config)) | lineage.of_condition(step)
+    if not step.names_its_inputs and not step_roles.delivers(step):
+        origin |= lineage.of_result(step)  # A plug-in may check the decision in its code.
+    return earlier.path in origin.reads
+
+
+def has_unstable_key(step: StepNode) -> bool:
+    """Return whether `once_per` can give one record another key each time."""
+    return step.once_key is not None and expression_facts.varies_by_run(step.once_key)
+
+
+def has_constant_key(step: StepNode) -> bool:
+    """Return whether all records share one key, and no `once_for` shows that this is meant."""
+    setting = step.once_per
+    if setting is None or not setting.has_default_keep or has_unstable_key(step):
+        return False
+    return setting.key.is_constant and set(setting.key.program.names) <= {"environment"}
+
+
+def has_unstable_version(step: StepNode) -> bool:
+    """Return whether `source_version` comes from the run, so that a late record counts as new."""
+    if step.source_version is not None:
+        return expression_facts.varies_by_run(step.source_version)
+    column = step.writes.version_column.casefold()
+    values = step.config.anything("values") if column and "values" in step.config else None
+    return isinstance(values, Expressions) and any(
+        name.casefold() == column and expression_facts.varies_by_run(value)
+        for name, value in values.items.items()
+    )

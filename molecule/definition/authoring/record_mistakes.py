@@ -1,0 +1,73 @@
+"""Warn about requests that hold up other records, are outdated or rejected, or have a bad key."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from molecule.definition.analysis import block_members, own_source, record_risks, step_roles
+from molecule.definition.process.model import ProcessDefinition, StepNode
+from molecule.definition.syntax.findings import Findings, OptionalAdvisory
+from molecule.definition.syntax.warning_codes import WarningCode
+from molecule.model.runtime.versions.source_profile import SourceProfile
+
+_Mistakes = Iterator[tuple[WarningCode, str, str]]
+
+_VARIES: Final = "uses the clock, a random value or `$execution`"
+
+
+def warn(definition: ProcessDefinition, findings: Findings) -> None:
+    """Add the warnings for a process, including those in the files that it calls."""
+    steps = list(step_roles.nested(definition.steps))
+    requests = list(filter(record_risks.is_request, steps))
+    source = own_source.find(definition) if requests else None
+    for step in requests:
+        place = (step.place.file, step.place.line, step.place.column)
+        for code, what, hint in _of_request(definition, source, step):
+            findings.warnings.append(OptionalAdvisory(*place, step.path, what, hint, code))
+    for step in block_members.in_place_of_blocks(steps):
+        if step.place.file == definition.file:
+            for code, what, hint in _of_keys(step):
+                findings.risk(code, (step.place.line, step.place.column), step.path, what, hint)
+
+
+def _of_request(
+    definition: ProcessDefinition, source: SourceProfile | None, step: StepNode
+) -> _Mistakes:
+    if step.has_default_on_error and record_risks.stops_later_records(definition, source, step):
+        yield (
+            WarningCode.BLOCKING_RECORD,
+            "one record that the target always refuses stops all later records, in every run",
+            "set `on_error: dead_letter`, or `on_error: fail` to confirm this",
+        )
+    if wait := record_risks.wait_after_read(definition, source, step):
+        yield (
+            WarningCode.STALE_RECORD,
+            f"a row that is cancelled or corrected while {wait.path!r} waits is sent as first read",
+            "read the row again after the wait and compare it, or mark it as taken before the wait",
+        )
+    if approval := record_risks.ignored_approval(definition, step):
+        yield (
+            WarningCode.IGNORED_DECISION,
+            f"no step checks the decision of {approval.path!r}, so a rejected document is sent too",
+            'add a `filter` after the approval, as in `if: decision.choice = "approve"`',
+        )
+
+
+def _of_keys(step: StepNode) -> _Mistakes:
+    if record_risks.has_unstable_key(step):
+        yield (
+            WarningCode.UNSTABLE_KEY,
+            f"the `once_per` key {_VARIES}, so another run sends the same record again",
+            "use only the record's own fields, and set `once_for` to send it again after a time",
+        )
+    if record_risks.has_constant_key(step):
+        yield (
+            WarningCode.CONSTANT_KEY,
+            "the `once_per` key is the same for all records, so only the first one is sent",
+            "name a field, as in `once_per: {payment: invoice_no}`, or confirm it with `once_for`",
+        )
+    if record_risks.has_unstable_version(step):
+        yield (
+            WarningCode.UNSTABLE_VERSION,
+            f"the source version {_VARIES}, so older data that arrives later counts as newer",
+            "take the version from the record, as in `source_version: updated_at`",
+        )

@@ -1,0 +1,71 @@
+"""The fixes that the warnings `blocking_record` and `stale_record` name work at the target."""
+
+import re
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.fakes.billing import MARK, post
+
+UNPAID = (
+    "{id: read, type: sql.query, connection: db, "
+    "statement: SELECT * FROM invoices WHERE id NOT IN (SELECT id FROM marks)}"
+)
+KEY = "once_per: {payment: id}"
+
+
+async def open_dead_letters(shop):
+    await shop.node._bulks.covered.tick()
+    items = (await shop.node.read("deadletters", ""))["items"]
+    return sum(one["state"] == "open" for one in items)
+
+
+async def test_why_names_the_setting_when_a_refused_invoice_stops_the_others(shop):
+    await shop.apply(UNPAID, post(more=KEY), MARK, options="")
+    shop.refused = {("pay", 2)}
+    name = await shop.run(state="FAILED")
+    assert shop.sent() == [1]
+    advice = (await shop.node.read("why", name))["next_step"]["text"]
+    assert "`on_error: dead_letter` on step pay" in advice
+
+
+@pytest.mark.parametrize(
+    ("on_error", "state", "left_open"),
+    [("dead_letter", "COMPLETED", 2), ("fail_document", "FAILED", 4)],
+)
+async def test_the_other_invoices_are_paid_and_marked_once(shop, on_error, state, left_open):
+    await shop.apply(UNPAID, post(more=f"{KEY}, on_error: {on_error}"), MARK, options="")
+    shop.refused = {("pay", 2)}
+    for _ in range(4):
+        shop.node.node.at_ms += 60_000
+        await shop.run(state=state)
+    assert shop.sent() == [1, 3, 4, 5]
+    assert shop.rows("marks") == [(1, 1), (3, 2), (4, 3), (5, 4)]
+    assert await open_dead_letters(shop) == left_open
+
+    shop.refused = set()
+    shop.node.node.at_ms += 60_000
+    await shop.run()
+    await shop.repair()
+    assert (shop.sent(), await open_dead_letters(shop)) == ([1, 3, 4, 5, 2], 0)
+
+
+async def test_the_approval_guide_pays_only_approved_rows_that_are_unchanged(shop):
+    page = (Path(__file__).parents[4] / "docs/how-to/wait-for-an-approval.md").read_text()
+    text = re.search(r"# processes/pay-approved.yaml\n(.*?)```", page, re.DOTALL)[1]
+    steps = yaml.safe_load(text.replace("connection: erp", "connection: db"))["steps"]
+    shop.sql("ALTER TABLE invoices RENAME n TO cents")
+    shop.sql("ALTER TABLE invoices ADD state DEFAULT 'due'")
+    shop.sql("ALTER TABLE invoices ADD paid integer DEFAULT 0")
+    await shop.apply(yaml.safe_dump(steps, default_flow_style=True).strip()[1:-1], options="")
+    await shop.run(state="WAITING")
+
+    shop.sql("UPDATE invoices SET state = 'cancelled' WHERE id = 2")
+    shop.sql("UPDATE invoices SET cents = 30 WHERE id = 3")
+    for one in (await shop.node.read("approvals", ""))["items"]:
+        choice = "reject" if one["show"]["invoice"] == 4 else "approve"
+        await shop.node.act("decide", one["id"], choice=choice)
+        await shop.node.settle()
+    assert sorted(shop.sent("payments")) == [1, 5]
+    assert shop.sql("SELECT id FROM invoices WHERE paid ORDER BY id") == [(1,), (5,)]

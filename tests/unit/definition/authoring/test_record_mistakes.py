@@ -1,0 +1,129 @@
+"""A risk to single records gets a warning and a line under "NOT protected", or neither."""
+
+import pytest
+
+from molecule.definition.analysis import guarantees
+from tests.fakes.billing import READ, post
+from tests.unit.definition.analysis.test_turns import parse
+from tests.unit.definition.authoring.test_coded_warnings import HOURLY, MANUAL, check
+
+KEY = "once_per: {payment: id}"
+BARE, PAY = post(more=KEY), post(more=f"{KEY}, on_error: dead_letter")
+TABLE = "{type: sql.watch, connection: db, table: invoices, key: id, watermark: n}"
+ASK = "{id: ask, type: approval}"
+ALLOWED = "{id: allowed, type: filter, if: decision.choice = 'approve'}"
+AGAIN = (
+    "{id: again, type: sql.query, connection: db, parameters: {id: id, n: n}, "
+    "statement: 'SELECT * FROM invoices WHERE id = :id AND n = :n'}"
+)
+LOOK_UP = "{id: rate, type: http.request, connection: desk, path: /rate, output: {into: rate}}"
+TAKE = "{id: take, type: sql.upsert, connection: db, table: invoices, match: id, values: {id: id}}"
+RECORD = TAKE.replace("{id: id}", "{id: id, by: decision.by}")
+SIGNAL = "{id: go, type: await, signal: go, output: keep}"
+PUT = "{id: put, type: http.request, connection: desk, method: PUT, path: '/${id}', %s}"
+SAVE = (
+    "{id: save, type: sql.upsert, connection: db, table: t, match: id, source_version: at, "
+    "values: {id: id, at: %s}}"
+)
+PHRASES = {
+    "blocking_record": "always refuses",
+    "stale_record": "as first read",
+    "ignored_decision": "is rejected at",
+    "unstable_key": "The key uses the clock",
+    "constant_key": "have the same key",
+    "unstable_version": "The source version uses the clock",
+}
+
+
+def keyed(key, more=""):
+    return post(more=f"once_per: {{payment: '{key}'}}, {more}")
+
+
+def lines(trigger, *steps):
+    return guarantees.describe(parse(*steps, trigger=trigger))
+
+
+@pytest.mark.parametrize(
+    ("trigger", "steps", "code"),
+    [
+        (HOURLY, [READ, BARE], "blocking_record"),
+        (HOURLY, [READ, BARE, TAKE], "blocking_record"),
+        (HOURLY, [READ, "{id: order, type: sort, by: id}", BARE], "blocking_record"),
+        (HOURLY, [READ, "{id: new, type: diff, by: id}", post()], "blocking_record"),
+        (HOURLY, [READ, PAY], None),
+        (HOURLY, [READ, f"{{id: each, type: foreach, steps: [{BARE}]}}"], None),
+        (HOURLY, [READ, "{id: all, type: combine}", keyed("$trigger.date"), TAKE], None),
+        (HOURLY, [BARE, READ, TAKE], None),
+        (MANUAL, [BARE], None),
+        (HOURLY, [READ, ASK, ALLOWED, PAY, TAKE], "stale_record"),
+        (HOURLY, [READ, SIGNAL, PAY], "stale_record"),
+        (HOURLY, [READ, "{id: later, type: wait, for: 1h}", PAY], "stale_record"),
+        (HOURLY, [READ, "{id: later, type: wait, until: due}", PAY], "stale_record"),
+        (HOURLY, [READ, AGAIN, SIGNAL, PAY], "stale_record"),
+        (HOURLY, [READ, SIGNAL, LOOK_UP, PAY], "stale_record"),
+        (HOURLY, [READ, SIGNAL, TAKE, PAY], "stale_record"),
+        (TABLE, [ASK, ALLOWED, BARE], "stale_record"),
+        (TABLE, [ASK, ALLOWED, AGAIN, PAY], None),
+        (HOURLY, [READ, ASK, ALLOWED, AGAIN, PAY], None),
+        (HOURLY, [READ, TAKE, ASK, ALLOWED, PAY], None),
+        (HOURLY, [READ, "{id: pace, type: wait, for: 1s}", PAY], None),
+        (HOURLY, [SIGNAL, READ, PAY], None),
+        (HOURLY, [READ, PAY, SIGNAL], None),
+        (MANUAL, [ASK, BARE], "ignored_decision"),
+        (MANUAL, [ASK, "{id: big, type: filter, if: n > 1}", BARE], "ignored_decision"),
+        (MANUAL, [ASK, "{id: note, type: log, message: '${decision}'}", BARE], "ignored_decision"),
+        (MANUAL, [ASK, BARE, RECORD], "ignored_decision"),
+        (MANUAL, [ASK[:-1] + ", into: answer}", ALLOWED, BARE], "ignored_decision"),
+        (MANUAL, [ASK, ALLOWED, BARE], None),
+        (MANUAL, [ASK, keyed("id", "when: decision.choice = 'approve'")], None),
+        (MANUAL, [ASK, "{id: ok, type: assert, that: decision.choice = 'approve'}", BARE], None),
+        (MANUAL, [ASK[:-1] + ", choices: [seen]}", BARE], None),
+        (MANUAL, [BARE, ASK], None),
+        (MANUAL, [keyed("id & $now()")], "unstable_key"),
+        (MANUAL, [keyed("$string($random())")], "unstable_key"),
+        (MANUAL, [keyed("[id, $execution.id]")], "unstable_key"),
+        (MANUAL, [keyed("[id, $execution.process]")], None),
+        (MANUAL, [keyed('id & "$now()"')], None),
+        (HOURLY, [keyed("[id, $trigger.date]")], None),
+        (MANUAL, [keyed("1")], "constant_key"),
+        (MANUAL, [keyed('"id"')], "constant_key"),
+        (MANUAL, [keyed("1", "once_for: 400d")], None),
+        (MANUAL, [keyed("$parent.id")], None),
+        (MANUAL, [PUT % "source_version: $millis()"], "unstable_version"),
+        (MANUAL, [SAVE % "$now()"], "unstable_version"),
+        (MANUAL, [PUT % "source_version: at"], None),
+        (MANUAL, [SAVE % "at"], None),
+    ],
+)
+def test_a_risk_is_refused_and_stated(trigger, steps, code):
+    expected = {code} if code else set()
+    assert {one.code or one.what for one in check(trigger, steps).faults} == expected
+    gaps = " ".join(one.text for one in lines(trigger, *steps) if one.topic == "unprotected")
+    assert {name for name, phrase in PHRASES.items() if phrase in gaps} == expected
+
+
+def test_an_explicit_fail_silences_the_warning_but_not_the_line():
+    steps = [READ, keyed("id", "on_error: fail")]
+    assert not check(HOURLY, steps).faults
+    assert any("always refuses" in one.text for one in lines(HOURLY, *steps))
+
+
+@pytest.mark.parametrize("step", [keyed("$now()"), keyed("1"), PUT % "source_version: $now()"])
+def test_a_bad_key_or_version_gets_no_guarantee(step):
+    text = " ".join(one.text for one in lines(MANUAL, step))
+    assert "Sends one request" not in text
+    assert "never replaces" not in text
+
+
+@pytest.mark.parametrize(
+    ("steps", "fix"),
+    [
+        ([READ, ASK, ALLOWED, AGAIN, PAY], "mark its rows as taken"),
+        ([READ[:-1] + ", cursor: n}", ASK, ALLOWED, AGAIN, PAY], "`dispatch`"),
+        ([READ, TAKE, ASK, ALLOWED, PAY], ""),
+    ],
+)
+def test_the_runs_line_says_whether_a_wait_holds_up_later_runs(steps, fix):
+    (runs,) = (one.text for one in lines(HOURLY, *steps) if one.topic == "turns")
+    assert ("waits at `ask` holds up" in runs) is bool(fix)
+    assert fix in runs
