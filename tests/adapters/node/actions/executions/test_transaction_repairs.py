@@ -104,9 +104,9 @@ async def test_once_per_covers_the_whole_block(tmp_path):
 async def test_a_block_that_meets_a_claim_rolls_back_and_runs_again(tmp_path, monkeypatch):
     claim, entries = WriteLogClient.claim, []
 
-    async def refuse_the_third(log, entry, **options):
+    async def refuse_the_third(log, entry, versions, **options):
         entries.append(entry)
-        return None if len(entries) == 3 else await claim(log, entry, **options)
+        return None if len(entries) == 3 else await claim(log, entry, versions, **options)
 
     async with shop_of(tmp_path, [INSERT, DELETE, EACH, LINE], exactly_once=False) as shop:
         await shop.run(listed(("x", 9)), refusing=[9])  # An open failure makes the others claim.
