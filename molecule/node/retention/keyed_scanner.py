@@ -54,7 +54,10 @@ class KeyedScanner:
     is_leader: Callable[[], bool]
     now_ms: Callable[[], int]
     _request_serial: int = 0
-    _running: dict[asyncio.Task[None], KeyedScan] = field(default_factory=dict)
+    _latest: KeyedScan | None = None
+    """The newest scan, until it has ended."""
+    _opened: asyncio.Queue[tuple[KeyedScan, int]] = field(default_factory=asyncio.Queue)
+    """The views to scan, each with its log index. All but the latest are cancelled."""
     _report: ScanReport | None = None
     """The answer to the latest request, until it has been published and compared."""
 
@@ -71,17 +74,22 @@ class KeyedScanner:
 
     async def run(self) -> None:
         """Scan once, and then request, publish and compare scans until cancelled."""
-        if self.replica.state.keyed.total and not self._running:
+        if self.replica.state.keyed.total and self._latest is None:
             self._start(0)
         try:
-            while True:
-                await aligned_timers.sleep(_CHECK_S)
-                # Damage has stopped the node, and all other failures are retried.
-                with contextlib.suppress(MoleculeError):
-                    await self.tick()
+            async with asyncio.TaskGroup() as group:
+                group.create_task(self._scan_each())
+                while True:
+                    await aligned_timers.sleep(_CHECK_S)
+                    # Damage has stopped the node, and all other failures are retried.
+                    with contextlib.suppress(MoleculeError):
+                        await self.tick()
         finally:
             self._cancel()
-            await asyncio.gather(*self._running, return_exceptions=True)
+
+    async def _scan_each(self) -> None:
+        while True:
+            await self.scan_next()
 
     async def tick(self) -> None:
         """Publish and compare a finished scan, and on the leader request one that is due."""
@@ -101,7 +109,7 @@ class KeyedScanner:
         if state.rules_version < feature_gates.RELEASE_0_8 or not state.keyed.total:
             return False
         soon_ms = min(self.every_ms, _SOON_MS)
-        if self._running or now_ms < self._started_ms + soon_ms:
+        if self._latest is not None or now_ms < self._started_ms + soon_ms:
             return False
         if (request := self.records.record(REQUESTS, REQUEST)) is None:
             return True
@@ -140,11 +148,12 @@ class KeyedScanner:
         except MoleculeError as error:
             _log.warning("keyed_scan_failed", reason=error.message)
             return
-        task = asyncio.create_task(self._scan(scan, index))
-        self._running[task] = scan
-        task.add_done_callback(self._running.pop)
+        self._latest = scan
+        self._opened.put_nowait((scan, index))
 
-    async def _scan(self, scan: KeyedScan, index: int) -> None:
+    async def scan_next(self) -> None:
+        """Wait for a view of the store, and scan it."""
+        scan, index = await self._opened.get()
         started_s = time.monotonic()
         try:
             summary = await asyncio.to_thread(scan.run)
@@ -153,11 +162,13 @@ class KeyedScanner:
             return
         finally:
             scan.cancel()  # A cancelled task would leave its thread running.
+            if self._latest is scan:
+                self._latest = None
         seconds = round(time.monotonic() - started_s, 1)
         _log.info("keyed_scan_finished", keys=summary.keys, seconds=seconds, index=index)
         if index:
             self._report = ScanReport(index, *summary)
 
     def _cancel(self) -> None:
-        for scan in self._running.values():
-            scan.cancel()
+        if self._latest is not None:
+            self._latest.cancel()

@@ -1,6 +1,5 @@
 """Voters scan their keyed stores after the same log entry, and the one that differs stops."""
 
-import asyncio
 
 import pytest
 
@@ -40,7 +39,7 @@ async def scanner(tmp_path):
         node.at_ms += 600_000
         await scanner.tick()
         node.state.keyed.put("a", b"later", b"paid")
-        await asyncio.gather(*scanner._running)
+        await scanner.scan_next()
         await scanner.tick()
         yield scanner
 
@@ -73,4 +72,4 @@ async def test_the_next_scan_comes_sooner_if_no_majority_agrees(scanner, agrees,
     scanner.fixture.at_ms += 2_000
     await scanner.tick()
     assert scanner.records.version(REQUESTS, REQUEST) > first
-    await asyncio.gather(*scanner._running)
+    await scanner.scan_next()
