@@ -1,6 +1,5 @@
 """Voters scan their keyed stores after the same log entry, and the one that differs stops."""
 
-
 import pytest
 
 from molecule.access.policy import Actor, ActorKind
