@@ -72,7 +72,9 @@ def _may_be_overtaken(definition: ProcessDefinition, step: StepNode) -> bool:
     plan = order.writes.get(step.path)
     if plan is None and _replaces_by_moving(step):
         return not turns.decide(definition, own_source.find(definition)).takes_turns
-    if plan is None:
+    if step.writes.ordering_key:
+        is_unclear = True  # A consumer sees only the order of publication.
+    elif plan is None:
         is_unclear = step.writes.hides_keys or (
             step.writes.by_row and step.writes.kind in _CHANGING
         )

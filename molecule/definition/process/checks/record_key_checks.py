@@ -1,6 +1,7 @@
 """Ask for a key where a later run can bring a record that a write has already applied."""
 
 from collections.abc import Iterator
+from functools import partial
 from typing import Final, NamedTuple
 
 from molecule.component.data_flow import Extent, Records
@@ -18,6 +19,9 @@ _HINT: Final = (
 _CHANGE_HINT: Final = (
     "name the record, as in `once_per: {payment: invoice_no}`; to send each of its changes, add "
     "the cursor to the key, as in `once_per: {update: '[id, updated_at]'}`"
+)
+_DISPATCH_HINT: Final = (
+    "put a `dedup` step before it, or accept this warning if the other process has `once_per`"
 )
 _RECORD_KEY: Final = """`effect_key: '"invoice " & invoice_no'`"""
 _CHANGE_KEY: Final = """`effect_key: '"order " & id & " " & updated_at'`"""
@@ -47,6 +51,19 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
         place = (step.place.file, step.place.line, step.place.column)
         kind = Advisory if is_released else OptionalAdvisory
         findings.warnings.append(kind(*place, step.path, repeat.what, hint, code))
+    for step in filter(partial(_dispatches_file_again, definition), definition.all_steps()):
+        place = (step.place.file, step.place.line, step.place.column)
+        what = "if a corrected file repeats a record, this step starts its execution again"
+        code = WarningCode.MISSING_ONCE_PER
+        findings.warnings.append(OptionalAdvisory(*place, step.path, what, _DISPATCH_HINT, code))
+
+
+def _dispatches_file_again(definition: ProcessDefinition, step: StepNode) -> bool:
+    if not step.capabilities.starts_process or step.path in definition.progress.inherited:
+        return False
+    earlier = list(step_roles.before(definition.steps, step.path))
+    is_record = not any(map(step_roles.combines, earlier)) and not any(map(_unpacks_once, earlier))
+    return is_record and _gets_records_of_files(definition, earlier)
 
 
 def _lacks_key(definition: ProcessDefinition, step: StepNode) -> bool:

@@ -199,3 +199,9 @@ def test_fast_failover_is_not_suggested_where_turns_matter(trigger, steps, is_su
     result = check(trigger, steps)
     assert not result.faults
     assert any("fast_failover" in each.hint for each in result.suggestions) == is_suggested
+
+
+def test_the_records_of_a_file_are_dispatched_only_behind_dedup():
+    dispatch = "{id: start, type: dispatch, process: other}"
+    assert [one.code for one in check(WATCH, [dispatch]).faults] == ["missing_once_per"]
+    assert check(WATCH, [DEDUP, dispatch]).faults == check(MANUAL, [dispatch]).faults == ()

@@ -22,6 +22,7 @@ WATCH = {"type": "file.watch", "connection": "files", "pattern": "*.csv", "forma
 WATCH |= {"after": {"completed": {"move": "done/"}, "failed": {"move": "failed/"}}}
 WAIT = {"id": "later", "type": "wait", "for": "1m"}
 PUT = {"id": "put", "type": "http.request", "connection": "api", "method": "PUT"}
+PUBLISH = {"id": "put", "type": "queue.put", "queue": "orders", "key": "id"}
 MOVE = {"id": "move", "type": "file.move", "connection": "files", "path": "${a}", "to": "${b}"}
 
 
@@ -90,6 +91,8 @@ def test_a_transaction_shares_its_versions_only_with_one_of_the_same_name():
         (process(MOVE | {"if_exists": "replace"}), {"move": "overtaken_write"}),
         (process(MOVE | {"if_exists": "replace"}, options={"concurrency": {"by": "b"}}), {}),
         (process(MOVE), {}),
+        (process(WAIT, PUBLISH), {"put": "overtaken_write"}),
+        (process(PUBLISH), {}),
     ],
 )
 def test_one_process(job, found):
