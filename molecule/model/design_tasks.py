@@ -34,9 +34,12 @@ class Task(StrEnum):
     REPLAY = "replay"
     REPLAY_TEST_CASE = "replay_test_case"
     PREVIEW_WRITES = "preview_writes"
+    PREVIEW_INPUTS = "preview_inputs"
 
 
-REPLAY_TASKS: Final = frozenset({Task.REPLAY, Task.REPLAY_TEST_CASE, Task.PREVIEW_WRITES})
+REPLAY_TASKS: Final = frozenset(
+    {Task.REPLAY, Task.REPLAY_TEST_CASE, Task.PREVIEW_WRITES, Task.PREVIEW_INPUTS}
+)
 """The tasks that run in a worker for loads, so that they delay no caller."""
 LIVE_TASKS: Final = frozenset(
     {

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from molecule.model.runtime.versions.repair_profile import PredictedWrite, RepairProfile
 from molecule.repair.other_runs import OtherRuns
 from molecule.repair.past_effects import PastEffects
-from molecule.repair.row_comparison import Difference
+from molecule.repair.row_comparison import Difference, Outdated
 
 
 class Way(StrEnum):
@@ -193,6 +193,8 @@ class Case:
     others: OtherRuns = field(default_factory=OtherRuns)
     difference: Difference | None = None
     """The result of a new read, if a first plan has needed one."""
+    outdated: tuple[Outdated, ...] = ()
+    """The writes of a first plan whose records have since got a different input."""
     overtaken: tuple[str, ...] = ()
     """The writes of unclear age whose records, after a new read, a newer input has written."""
     whole: "Case | None" = None

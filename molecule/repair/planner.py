@@ -10,7 +10,14 @@ from typing import Final
 
 from molecule.model.effect import Effect
 from molecule.model.runtime.execution_states import ExecutionState
-from molecule.repair import continuations, lookups, reruns, shared_source, source_changes
+from molecule.repair import (
+    continuations,
+    lookups,
+    newer_inputs,
+    reruns,
+    shared_source,
+    source_changes,
+)
 from molecule.repair.facts import Case, Objection, Plan, RepairRequest, Risk, Rows, Way
 
 _CHANGED_SOURCE: Final = Objection(
@@ -45,6 +52,8 @@ def plan(case: Case, request: RepairRequest) -> Plan:
             stale = Objection(Risk.OVERWRITE, _OVERTAKEN, case.overtaken, _KEEP_LATER)
             return Plan(way=Way.ASK, execution=case.execution, objections=(stale,))
         chosen = replace(chosen, is_current=True)
+    if case.outdated and newer_inputs.exposed_steps(case, request, chosen):
+        return _without_outdated_input(case, request, chosen)
     if (objection := source_changes.objection(case, request, chosen)) is None:
         return replace(chosen, has_all_rows=bool(case.difference and not case.difference.unknown))
     if request.rows is Rows.CURRENT:
@@ -53,6 +62,16 @@ def plan(case: Case, request: RepairRequest) -> Plan:
         if outdated := source_changes.without_outdated_rows(case):
             return replace(chosen, skipped=(*chosen.skipped, *outdated), drops_rows=True)
         objection = objection._replace(advice=source_changes.NO_NEW_READ)
+    return Plan(way=Way.ASK, execution=case.execution, objections=(objection,))
+
+
+def _without_outdated_input(case: Case, request: RepairRequest, chosen: Plan) -> Plan:
+    """Leave out the records that have a newer input if the operator has chosen so, or else ask."""
+    objection, left_out = newer_inputs.objection(case.outdated), newer_inputs.without_outdated(case)
+    if not left_out:
+        objection = objection._replace(advice=newer_inputs.CHECK_BY_HAND)
+    elif request.rows is Rows.CURRENT:
+        return replace(chosen, skipped=(*chosen.skipped, *left_out))
     return Plan(way=Way.ASK, execution=case.execution, objections=(objection,))
 
 
@@ -138,7 +157,7 @@ def explain(refused: Plan) -> str:
 def named_records(refused: Plan) -> str:
     """Return a sentence to append to an error, with the keys of the rows in question."""
     records = ", ".join(record for one in refused.objections for record in one.records)
-    return f". In the failed read, {records}" if records else ""
+    return f". In the stored data, {records}" if records else ""
 
 
 def _consents(refused: Plan, objections: Collection[Objection]) -> Iterator[str]:

@@ -52,6 +52,19 @@ class Difference:
     """Why the rows could not be compared."""
 
 
+class Outdated(NamedTuple):
+    """A write of a stored input whose record has since got a different input."""
+
+    step: str
+    document: str | None
+    """Empty for every document, and None if its id is unknown."""
+    execution: str
+    """The execution with that input."""
+    name: str = ""
+    is_certain: bool = True
+    """False if the inputs could not be compared."""
+
+
 def compare(
     stored: Iterable[PlannedWrite],
     current: Sequence[PlannedWrite],

@@ -41,7 +41,7 @@ class Check(Enum):
 
 def required_check(case: Case, request: RepairRequest, chosen: Plan) -> Check | None:
     """Return the comparison on which a plan depends, if any."""
-    source, read = case.profile.source, _read_step(case)
+    source, read = case.profile.source, read_step(case)
     if read is None or read.effect is not Effect.PURE:
         return None
     if request.rows is Rows.STORED or request.has_new_keys:
@@ -62,7 +62,7 @@ def required_check(case: Case, request: RepairRequest, chosen: Plan) -> Check | 
     return Check.PRESENT if chosen.way is Way.RERUN and chosen.reads_again and is_owed else None
 
 
-def _read_step(case: Case) -> StepProfile | None:
+def read_step(case: Case) -> StepProfile | None:
     """Return the step that has read the list, or else the single record, of stored documents."""
     profile = case.profile
     return profile.steps.get(
@@ -90,7 +90,7 @@ def uses_stored_rows(chosen: Plan) -> bool:
 def final_steps(case: Case, chosen: Plan) -> tuple[str, ...]:
     """Return the steps that stored rows would reach, and whose effect no later run corrects."""
     steps, source = case.profile.steps, case.profile.source
-    first, read = steps.get(chosen.begins_at), _read_step(case)
+    first, read = steps.get(chosen.begins_at), read_step(case)
     if read is None or first is None or first.index <= read.index:
         return ()
     # Other documents of a resume may be at any step of the block that failed.
@@ -134,7 +134,7 @@ def _has_taken_rows(case: Case) -> bool:
     # Inside a loop, only some of the stored rows have been marked.
     is_marked = any("/" in path for path in _passed_marks(case))
     # A whole file is moved or deleted although some of its rows have failed.
-    read, consumers = _read_step(case), (x for x in profile.steps.values() if x.consumes_source)
+    read, consumers = read_step(case), (x for x in profile.steps.values() if x.consumes_source)
     if read and not read.reads_current and any(case.past.passed[x.path] for x in consumers):
         return True
     return is_marked or profile.compares_baseline or shared_source.has_moved_bookmark(case)

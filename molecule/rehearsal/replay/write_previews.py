@@ -41,7 +41,7 @@ from molecule.worker.runtime.connection_clients import ConnectionClients
 from molecule.worker.runtime.opened_process import OpenedProcess
 
 _SHARE_OF_REPLY_TIME: Final = 1 / 3
-_PROBLEMS: Final[Mapping[Skip, str]] = {
+PROBLEMS: Final[Mapping[Skip, str]] = {
     Skip.TOO_LARGE: "they are too many, or take too long to read",
     Skip.READ_FAILED: "a system that the process reads is unavailable or paused",
     Skip.EXPIRED: "some of their data is no longer stored",
@@ -54,21 +54,20 @@ async def run(task: w.DesignTask, services: Services, registry: Registry) -> dic
     """Return a `Preview` for each of the task's runs."""
     arguments = lossless_json.loads_stored(task.arguments)
     version = await pages.open_version(task, "baseline", services, registry)
-    credentials, limits = services.packages.credentials, services.limits
+    credentials = services.packages.credentials
     clients = ConnectionClients(credentials)
     readers = {version: OpenedProcess(version.process, credentials, clients=clients)}
     reads = SharedReads(
         services, task.deployed.environment, readers, Skip.READ_FAILED, interval_s=0
     )
-    time_s = limits.worker_reply_ms_max * _SHARE_OF_REPLY_TIME / 1_000
-    deadline, previews = asyncio.get_running_loop().time() + time_s, []
+    deadline, previews = deadline_of(services), []
     try:
         for number, order in enumerate(arguments["runs"]):
             content, position = (
                 task.files.get(f"{number}/{x}", b"") for x in ("input", "position")
             )
             inputs = await asyncio.to_thread(assignment_client.decode, content)
-            execution = _PreviewedExecution(version, order, inputs, reads)
+            execution = PreviewedExecution(version, order, inputs, reads)
             previews.append(asdict(await execution.preview(position, deadline)))
     except Fenced:
         raise Unavailable("the worker has lost its lease") from None
@@ -77,7 +76,13 @@ async def run(task: w.DesignTask, services: Services, registry: Registry) -> dic
     return {"previews": [one | {"writes": list(map(list, one["writes"]))} for one in previews]}
 
 
-class _PreviewedExecution(ReplayedExecution):
+def deadline_of(services: Services) -> float:
+    """Return the loop time at which the previews of a task that starts now must end."""
+    time_s = services.limits.worker_reply_ms_max * _SHARE_OF_REPLY_TIME / 1_000
+    return asyncio.get_running_loop().time() + time_s
+
+
+class PreviewedExecution(ReplayedExecution):
     """A replay in which every write succeeds. A document ends where it would need a response."""
 
     def __init__(
@@ -127,7 +132,7 @@ class _PreviewedExecution(ReplayedExecution):
                 replayed = await self.replay()
             problem = self._problem(replayed.skip, replayed.result.failure)
         except TimeoutError:
-            problem = _PROBLEMS[Skip.TOO_LARGE]
+            problem = PROBLEMS[Skip.TOO_LARGE]
         except NotReplayable as stop:
             problem = self._problem(stop.reason, None)
         definition = self._version.definition
@@ -184,7 +189,7 @@ class _PreviewedExecution(ReplayedExecution):
 
     def _problem(self, skip: Skip | None, failure: Failure | None) -> str:
         if skip is not None:
-            return _PROBLEMS.get(skip, NEEDS_RESPONSE)
+            return PROBLEMS.get(skip, NEEDS_RESPONSE)
         if self._start and self._has_unseen_batch:
             return NEEDS_RESPONSE
         if self._start in self._unseen and not self._can_compare_documents():

@@ -9,7 +9,7 @@ from typing import Any, Final
 from molecule.component.contract import Request
 from molecule.component.writes import WrittenRecord
 from molecule.definition.analysis import decided_writes, step_roles
-from molecule.definition.process.model import OrderedWrite, ProcessDefinition, StepNode
+from molecule.definition.process.model import OncePer, OrderedWrite, ProcessDefinition, StepNode
 from molecule.engine.operations import record_keys
 from molecule.engine.protocol.events import Outcome
 from molecule.engine.protocol.failures import Failure
@@ -52,7 +52,7 @@ class WriteRecorder:
             questions = await self._local.prepare(replace(instruction, step=lookup))
             for document, one in zip(documents, questions, strict=False):
                 if isinstance(one, Request):
-                    name = _digest((one.target, one.body))
+                    name = digest_of((one.target, one.body))
                     self.writes[PlannedWrite(lookup.path, document.id, name, name)] = None
         return requests
 
@@ -62,7 +62,7 @@ class WriteRecorder:
             value = document.value
             if isinstance(value, dict):
                 value = {name: one for name, one in value.items() if name not in without}
-            self.writes[PlannedWrite(step, document.id, _digest(value), "")] = None
+            self.writes[PlannedWrite(step, document.id, digest_of(value), "")] = None
 
     def _writes_of(
         self, step: StepNode, document: Document, names: Names, request: Request
@@ -70,13 +70,13 @@ class WriteRecorder:
         if items := _items_of(step, document):
             # A new read may group the same items differently.
             for at, item in enumerate(items):
-                yield PlannedWrite(step.path, f"{document.id}.{at}", _digest(item), "")
+                yield PlannedWrite(step.path, f"{document.id}.{at}", digest_of(item), "")
             return
         value = document.value if step.path in self._whole_documents else None
         yield PlannedWrite(
             step.path,
             document.id,
-            _digest((request.target, request.body, value)),
+            digest_of((request.target, request.body, value)),
             _key_of(step, document, names, request),
             _logged(self._logged.get(step.path), document, names, request),
             _name_of(step, document, names),
@@ -109,19 +109,23 @@ def _key_of(step: StepNode, document: Document, names: Names, request: Request) 
             value = step.once_per.key.value(document, names)
             return record_keys.declared_key(step.once_per, value).digest.hex()
         if (own := step.record_key or step.effect_key) is not None:
-            return _digest(own.text(document, names))
+            return digest_of(own.text(document, names))
         if step.writes.records is not None:
-            return _digest([one.key for one in step.writes.records(request)])
+            return digest_of([one.key for one in step.writes.records(request)])
     return ""
 
 
 def _name_of(step: StepNode, document: Document, names: Names) -> str:
     with contextlib.suppress(StepError):
         if (declared := step.once_per) is not None:
-            value = declared.key.value(document, names)
-            parts = map(declared.key.as_text, value if isinstance(value, list) else [value])
-            return " ".join((declared.name, *parts))[:_NAME_LENGTH_MAX]
+            return key_name(declared, declared.key.value(document, names))
     return ""
+
+
+def key_name(declared: OncePer, value: Any) -> str:
+    """Describe a `once_per` key for a person."""
+    parts = map(declared.key.as_text, value if isinstance(value, list) else [value])
+    return " ".join((declared.name, *parts))[:_NAME_LENGTH_MAX]
 
 
 def _logged(plan: OrderedWrite | None, document: Document, names: Names, request: Request) -> str:
@@ -134,7 +138,8 @@ def _logged(plan: OrderedWrite | None, document: Document, names: Names, request
     return ""
 
 
-def _digest(value: object) -> str:
+def digest_of(value: object) -> str:
+    """Return a digest that ignores the order of fields."""
     return hashlib.sha256(repr(_in_order(value)).encode()).hexdigest()[:32]
 
 

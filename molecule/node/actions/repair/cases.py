@@ -89,6 +89,10 @@ class CaseReader:
             self._families[origin] = await self._sources.reads.executions.retries.family(origin)
         return self._families[origin]
 
+    def index(self, kind: type[Index], owner: Owner) -> Index | None:
+        """Return a shared index, unless this round does not look for newer data."""
+        return self._neighbours(kind, owner) if self._neighbours else None
+
     async def of_execution(self, view: View, version: Version, content: bytes | None) -> Subject:
         """Return the case of a finished execution, given its possibly edited input."""
         sources, name = self._sources, view["id"]

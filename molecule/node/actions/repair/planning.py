@@ -10,7 +10,7 @@ from molecule.cluster.state.cluster_state import Version
 from molecule.model.errors import Conflict, InvalidInput, Purged, WrongState
 from molecule.model.naming import part_ids
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
-from molecule.node.actions.repair import inputs
+from molecule.node.actions.repair import input_index, inputs
 from molecule.node.actions.repair.cases import CaseReader, Index, Subject
 from molecule.node.actions.repair.commands import RepairCommands
 from molecule.node.actions.repair.neighbours import Neighbours
@@ -25,7 +25,7 @@ from molecule.node.actions.repair.sources import (
 )
 from molecule.node.operation_handlers import View
 from molecule.node.submission.submitter import Submitter
-from molecule.repair import planner, source_changes
+from molecule.repair import newer_inputs, planner, source_changes
 from molecule.repair.facts import Plan, RepairRequest, Rows, Way
 from molecule.storage.row_types import DeadLetterRow
 from molecule.wire.v1 import door_pb2 as d
@@ -193,7 +193,12 @@ class Planning:
             difference = await self.reads.compare(subject, plan, check)
             plan = planner.plan(replace(case, difference=difference), request)
         if whole and plan.way is Way.RERUN and plan.execution == whole.case.execution:
-            return whole, plan
+            subject = whole
+        if steps := newer_inputs.exposed_steps(case, request, plan):
+            outdated = await input_index.outdated_writes(
+                self.sources, self.cases, subject, plan, steps
+            )
+            plan = planner.plan(replace(case, outdated=outdated), request) if outdated else plan
         return subject, plan
 
     async def _whole(self, part: Subject) -> Subject | None:

@@ -7,20 +7,16 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final, NamedTuple
 
-import structlog
-
 from molecule.cluster.rules.data.once_per_record import Record
 from molecule.cluster.rules.executions import repairs
 from molecule.cluster.rules.write_order import pages
-from molecule.model.codec import lossless_json
 from molecule.model.design_tasks import Task
-from molecule.model.errors import Unavailable
 from molecule.model.naming.ids import Digest, ProcessName
 from molecule.model.records.write_claims import split_digests
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.node.actions.repair import previews
 from molecule.node.actions.repair.cases import CaseReader, Subject
 from molecule.node.actions.repair.sources import Owner, RepairSources, letter_of
-from molecule.node.documents.package_cache import StoredPackages
 from molecule.node.operation_handlers import View
 from molecule.repair import row_comparison, source_changes
 from molecule.repair.facts import Plan, Way
@@ -28,14 +24,10 @@ from molecule.repair.row_comparison import ROWS_MAX, Difference, PlannedWrite, P
 from molecule.repair.source_changes import Check
 from molecule.support.sized_cache import SizedCache
 from molecule.wire.v1 import commands_pb2 as c
-from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.write_log_pb2 import WriteEntry
-
-_log = structlog.get_logger()
 
 _RUNS_MAX: Final = 1_000
 _PAGES_MAX: Final = 256
-_INPUT_BYTES_MAX: Final = 16 * 1024 * 1024
 _WRITES_KEPT_MAX: Final = 10 * ROWS_MAX
 _REUSE_S: Final = 5.0
 """How long the items of one command share a read."""
@@ -274,36 +266,23 @@ class SourceReads:
     async def _preview(self, subject: Subject, read: _Read, runs: Sequence[_Run]) -> list[Preview]:
         if not runs:
             return []
-        if sum(len(one.content) + len(one.position) for one in runs) > _INPUT_BYTES_MAX:
+        if sum(len(one.content) + len(one.position) for one in runs) > previews.INPUT_BYTES_MAX:
             return [Preview(problem="they are too large")]
-        sources, (environment, process) = self.sources, subject.owner
-        stored = StoredPackages(state=sources.state, store=sources.store, payloads=sources.payloads)
-        version = f"version/{process}/{subject.version.id}"
-        files = {
-            "baseline/package": await stored.read(version, "package"),
-            "baseline/settings": await stored.read(f"environment/{environment}", "settings"),
-        }
-        orders = []
+        files, orders = dict[str, bytes](), []
         for number, run in enumerate(runs):
             files |= {f"{number}/input": run.content, f"{number}/position": run.position}
             order = {"id": read.view["id"], "origin": read.view["origin"]}
             order |= {"accepted_at_ms": read.at_ms, "rows_max": run.rows_max}
             order |= {"begins_at": run.begins_at, "step": run.step, "skipped": list(run.skipped)}
             orders.append(order | {"sends_stored": run.sends_stored})
-        task = w.DesignTask(
-            name=Task.PREVIEW_WRITES,
-            arguments=lossless_json.dumps({"runs": orders}),
-            files=files,
-            deployed=w.Deployed(environment=environment),
+        owner, version = subject.owner, subject.version.id
+        answer = await previews.ask(
+            self.sources, owner, version, Task.PREVIEW_WRITES, {"runs": orders}, files
         )
-        reply = await sources.ask_worker(w.WorkerRequest(design=task))
-        if reply.code == Unavailable.code:
-            raise Unavailable(reply.message)
-        if reply.code:
-            _log.warning("rows_not_compared", process=process, reason=reply.message)
-            return [Preview(problem=f"a worker could not run the process ({reply.code})")]
-        previews = (Preview(**one) for one in lossless_json.loads_stored(reply.design)["previews"])
-        return [replace(x, writes=tuple(map(PlannedWrite._make, x.writes))) for x in previews]
+        if isinstance(answer, str):
+            return [Preview(problem=answer)]
+        results = (Preview(**one) for one in answer["previews"])
+        return [replace(x, writes=tuple(map(PlannedWrite._make, x.writes))) for x in results]
 
 
 def _now_s() -> float:
