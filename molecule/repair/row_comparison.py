@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 ROWS_MAX: Final = 20_000
 """Longer lists are compared only by the digest of the whole read."""
 NEEDS_RESPONSE: Final = "the process needs a signal or the response to a write first"
+FILE_IS_GONE: Final = "the file that it has read no longer exists"
 
 
 class PlannedWrite(NamedTuple):

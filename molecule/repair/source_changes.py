@@ -16,7 +16,13 @@ from molecule.model.effect import Effect, WriteKind
 from molecule.model.runtime.versions.repair_profile import StepProfile
 from molecule.repair import shared_source
 from molecule.repair.facts import Case, Objection, Plan, RepairRequest, Risk, Rows, Way
-from molecule.repair.row_comparison import NEEDS_RESPONSE, ROWS_MAX, Difference, PlannedWrite
+from molecule.repair.row_comparison import (
+    FILE_IS_GONE,
+    NEEDS_RESPONSE,
+    ROWS_MAX,
+    Difference,
+    PlannedWrite,
+)
 
 _ROWS_NAMED_MAX: Final = 5
 _CHANGED: Final = "the source has changed since the failed read"
@@ -154,6 +160,8 @@ def objection(case: Case, request: RepairRequest, chosen: Plan) -> Objection | N
         return Objection(Risk.SOURCE, reason, steps, _ADVICE, records=_names(difference.left))
     if _passed_marks(case) and not (difference.changed or difference.has_unchanged):
         return None  # A step that marks rows takes all of them out of the source.
+    if difference.unknown == FILE_IS_GONE:
+        return None  # Removing a delivered file withdraws none of its rows.
     if difference.unknown == NEEDS_RESPONSE and not case.is_load:
         return None  # The record's first effect has happened, and the others must match it.
     if difference.unknown:

@@ -31,7 +31,7 @@ from molecule.rehearsal.replay.execution import ReplayCluster, ReplayedExecution
 from molecule.rehearsal.replay.reads import SharedReads
 from molecule.rehearsal.replay.versions import Version
 from molecule.rehearsal.replay.write_recorder import WriteRecorder
-from molecule.repair.row_comparison import NEEDS_RESPONSE, Preview
+from molecule.repair.row_comparison import FILE_IS_GONE, NEEDS_RESPONSE, Preview
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import Services
@@ -199,10 +199,16 @@ class PreviewedExecution(ReplayedExecution):
         if failure.step in self._ends:
             # Outside a block, all documents have passed the writes before this step.
             return NEEDS_RESPONSE if "/" in failure.step else ""
+        if failure.code == "not_found" and not self._start and self._reads_file(failure.step):
+            return FILE_IS_GONE
         # Stored documents would stop at the same step, before the writes that the list lacks.
         return (
             "" if self._start else f"a new run would fail at step {failure.step} ({failure.code})"
         )
+
+    def _reads_file(self, path: str) -> bool:
+        steps = self._version.definition.all_steps()
+        return any(one.path == path and one.capabilities.handles_files for one in steps)
 
     async def _row(self, table: str, by: str, key: str) -> Mapping[str, Any] | None:
         """Return today's row, but no bookmark, which may have moved past the stored rows."""
