@@ -9,12 +9,12 @@ from tests.upgrade.single_node import free_address, running_node, wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
-RELEASE = "0.6.0"
+RELEASE = "0.7.0"
 STEPS = {
     "stores": [{"id": "keep", "type": "queue.put", "queue": "parcels"}],
     "fails": [{"id": "refuse", "type": "raise", "code": "NO_BED", "message": "no bed"}],
 }
-NEWER = {"id": "changes", "type": "diff", "by": "id", "max_deletes": 5}
+NEWER = {"id": "first", "type": "log", "message": "a", "accept_warnings": ["unset_variable"]}
 
 
 def test_a_hub_deploys_to_an_old_site_and_keeps_working_on_its_own(tmp_path):
@@ -53,7 +53,7 @@ def lists_include_the_site(hub, site):
         (failed, "plant")
     ]
     activity = hub.get("activity")
-    assert (activity["failed"], activity["unfinished_omits"]) == (1, ["plant"])
+    assert (activity["failed"], activity["unfinished_omits"]) == (1, [])
     hub.call("POST", "bulk-actions", {"action": "retry", "filter": {"process": "fails"}})
     wait_for(lambda: len(site.get("executions")["items"]) == 2, "the retry at the site")
 
@@ -72,7 +72,7 @@ def plan_warns(hub, _site):
     }
     plan = hub.call("POST", "apply/plan?environment=test", {"files": files})
     (warning,) = (one for one in plan["warnings"] if "plant" in one)
-    assert "too old for process newer, which uses `max_deletes`" in warning
+    assert "too old for process newer, which uses `accept_warnings`" in warning
 
 
 def own_queue_is_purged(hub, site_error):
