@@ -168,6 +168,7 @@ def _are_all_keyed(definition: ProcessDefinition, source: SourceProfile) -> bool
 
 def _is_keyed(definition: ProcessDefinition, source: SourceProfile, write: StepNode) -> bool:
     is_named = write.path == source.mark or write.writes.records is not None
+    is_named = is_named or write.record_key is not None
     return is_named or own_source.is_guarded(definition, write)
 
 
