@@ -56,7 +56,8 @@ def plan(case: Case, request: RepairRequest) -> Plan:
         return _without_outdated_input(case, request, chosen)
     if (objection := source_changes.objection(case, request, chosen)) is None:
         return replace(chosen, has_all_rows=bool(case.difference and not case.difference.unknown))
-    if request.rows is Rows.CURRENT:
+    # A script that always trusts the source must not give up the rows that its process has marked.
+    if request.rows is Rows.CURRENT and not source_changes.possible_mark(case):
         if reread := _new_read(case, request):
             return reread
         if outdated := source_changes.without_outdated_rows(case):

@@ -30,6 +30,10 @@ _ADVICE: Final = (
     "if the source is right as it is now, use `molecule repair --rows current`; if the stored rows "
     "are still owed, as those of an earlier period are, use `molecule repair --rows stored`"
 )
+_MARK_ADVICE: Final = (
+    "if step {} has itself taken these rows out of the source, they are still owed, so use "
+    "`molecule repair --rows stored`; if they were withdrawn, use --dismiss"
+)
 NO_NEW_READ: Final = (
     "a new read could repeat what was already sent, so check the target, and use `molecule repair "
     "--rows stored` or --dismiss"
@@ -134,16 +138,27 @@ def _passed_marks(case: Case) -> list[str]:
     return [x.path for x in marks if case.past.passed[x.path] and x.kind is not WriteKind.APPEND]
 
 
+def possible_mark(case: Case) -> str:
+    """Return an earlier write that may be the reason why stored rows have left the source.
+
+    No declaration tells a mark from a copy to another table, so a person must.
+    """
+    difference = case.difference
+    if difference is None or not difference.left:
+        return ""
+    # A mark takes out all rows of its list, but inside a loop only those that have reached it.
+    has_all_left = not (difference.changed or difference.has_unchanged)
+    return next((path for path in _passed_marks(case) if has_all_left or "/" in path), "")
+
+
 def _has_taken_rows(case: Case) -> bool:
     """Return whether the process itself keeps the stored rows out of any new read."""
     profile = case.former_profile or case.profile
-    # Inside a loop, only some of the stored rows have been marked.
-    is_marked = any("/" in path for path in _passed_marks(case))
     # A whole file is moved or deleted although some of its rows have failed.
     read, consumers = read_step(case), (x for x in profile.steps.values() if x.consumes_source)
     if read and not read.reads_current and any(case.past.passed[x.path] for x in consumers):
         return True
-    return is_marked or profile.compares_baseline or shared_source.has_moved_bookmark(case)
+    return profile.compares_baseline or shared_source.has_moved_bookmark(case)
 
 
 def objection(case: Case, request: RepairRequest, chosen: Plan) -> Objection | None:
@@ -158,8 +173,6 @@ def objection(case: Case, request: RepairRequest, chosen: Plan) -> Objection | N
         reason = f"{_CHANGED}: {lost}; a new read would not bring the stored values to"
         steps = tuple(dict.fromkeys(one.step for one in difference.left))
         return Objection(Risk.SOURCE, reason, steps, _ADVICE, records=_names(difference.left))
-    if _passed_marks(case) and not (difference.changed or difference.has_unchanged):
-        return None  # A step that marks rows takes all of them out of the source.
     if difference.unknown == FILE_IS_GONE:
         return None  # Removing a delivered file withdraws none of its rows.
     if difference.unknown == NEEDS_RESPONSE and not case.is_load:
@@ -171,11 +184,12 @@ def objection(case: Case, request: RepairRequest, chosen: Plan) -> Objection | N
     else:
         return None
     reason += "; the stored values would reach"
+    advice = _MARK_ADVICE.format(mark) if (mark := possible_mark(case)) else _ADVICE
     return Objection(
         Risk.SOURCE,
         reason,
         final_steps(case, chosen),
-        _ADVICE,
+        advice,
         records=_names((*difference.changed, *difference.left)),
     )
 

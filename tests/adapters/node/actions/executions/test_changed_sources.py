@@ -278,6 +278,20 @@ async def test_an_earlier_write_to_the_source_database_hides_no_cancellation(bil
     assert billing.paid == []
 
 
+@pytest.mark.parametrize("shape", ["list", "set aside", "foreach"])
+async def test_a_copy_to_the_source_database_is_not_taken_for_a_mark(billing, shape):
+    steps = {
+        "list": [KEEP, PAY_ONCE],
+        "set aside": [KEEP, with_(PAY_ONCE, SET_ASIDE)],
+        "foreach": [f"{{id: each, type: foreach, steps: [{KEEP}, {PAY_ONCE}]}}"],
+    }
+    await billing.deploy(READ, *steps[shape])
+    await billing.run(refused=ALL)
+    billing.sql("DELETE FROM invoices")
+    assert await billing.repair()
+    assert billing.paid == []
+
+
 async def test_an_unknown_answer_is_refused(billing):
     await billing.deploy(READ, PAY_ONCE)
     await billing.run(refused=ALL)

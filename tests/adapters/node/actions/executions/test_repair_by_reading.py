@@ -126,12 +126,15 @@ async def test_stored_rows_of_two_runs_are_not_both_sent(billing):
     assert (billing.paid, await billing.open_failures()) == (ALL, 1)
 
 
-async def test_rows_that_left_the_source_before_their_payment_are_resumed(billing):
+async def test_rows_that_left_the_source_before_their_payment_are_resumed_on_request(billing):
     await billing.deploy(UNPAID, MARK, PAY)
     await billing.run(refused=ALL)
     await billing.run()
     assert await billing.open_failures() == 1
-    assert await billing.repair() == []
+    for options in ({}, {"rows": "current"}):
+        (question,) = await billing.repair(**options)
+        assert "step mark has itself taken these rows out of the source" in question
+    assert await billing.repair(rows="stored") == []
     assert billing.paid == ALL
 
 
