@@ -90,8 +90,9 @@ class Job:
             own = [self._equipped(name, step) for step in write.steps]
             if self.changes == "deletes" and write.delete:
                 own = [write.delete | {"when": "gone = 1"}, own[0] | {"when": "gone = 0"}]
-            steps += [*map(self._with_handling, own), *self._neutral_steps(number + 1)]
-        steps += [catalog.RECEIPT] * self.has_receipts
+            # A neutral `map` would remove the response, so the receipt precedes it.
+            receipt = [catalog.RECEIPT] * (self.has_receipts and name == "invoice")
+            steps += [*map(self._with_handling, own), *receipt, *self._neutral_steps(number + 1)]
         return steps + [catalog.MARK] * (self.poll == "unpaid")
 
     def _equipped(self, name, step):
