@@ -195,3 +195,18 @@ async def test_a_second_writer_without_a_source_version_is_found():
 
 def test_every_hazard_is_drawn():
     assert {generate(seed).hazard for seed in range(30)} == {"", *hazards.NAMES}
+
+
+@pytest.mark.slow
+async def test_after_a_restore_a_dispatch_behind_dedup_pays_nothing_twice():
+    events = (("back_up", 0), ("change", ((3, 2, 0), (1, 1, 0))), ("wait", 0), ("restore", 3))
+    job = Job("lists", ("pay",), has_dedup=True, block="dispatch and wait", events=events)
+    assert await player.check(replace(job, hazard="restores", has_verify=True)) is None
+
+
+@pytest.mark.slow
+async def test_a_statement_with_a_record_key_lets_later_runs_pass_a_doubt():
+    events = (("outage", 1), ("lose_responses", ((1, 3), False, False)))
+    events += (("change", ((3, 3, 2), (0, 3, 0))), ("wait", 0), ("change", ((3, 1, 1),)))
+    job = Job("submissions", ("custom", "invoice"), "all", seed=495, events=events, hazard="doubts")
+    assert await player.check(job) is None

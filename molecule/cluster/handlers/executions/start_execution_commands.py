@@ -108,6 +108,10 @@ def _start(
         if execution.progress is not None and execution.progress.assume:
             # The child may have been started before a restore, under an id that was lost.
             ensure_progress(child).assume = execution.progress.assume
+        elif command.HasField("record") and dispatched_records.may_have_lost_key(
+            state, execution, command.record
+        ):
+            ensure_progress(child).assume = "verify"
     if execution.id not in state.executions:
         # The new execution has replaced its caller (`overlap: replace`).
         return Applied(0, {"answer": STARTED, "value": started})

@@ -7,7 +7,7 @@ it ended, long after the cluster has forgotten it, so the keyed store lists thos
 from typing import Final
 
 from molecule.cluster.rules.data import once_per_record
-from molecule.cluster.rules.executions import awaited_restarts
+from molecule.cluster.rules.executions import awaited_restarts, data_loss_window
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
 from molecule.model.records.record_keys import DEFAULT_KEEP_MS, Refusal, Verdict
@@ -30,6 +30,13 @@ def judge(
     if refusal.verdict not in (Verdict.SENT, Verdict.DIFFERS):
         return None  # The change is new to the other process, which must decide what it means.
     return Refusal(Verdict.SENT, latest_repair(state, refusal.result))
+
+
+def may_have_lost_key(state: ClusterState, caller: Execution, key: wire.RecordKey) -> bool:
+    """Return whether a restore may have lost an execution that was started for this record."""
+    lost_at_ms, _ = data_loss_window.missing_keys(state, caller)
+    # A key from `diff` covers one change, which the first complete run has settled.
+    return bool(lost_at_ms) and not key.version and state.time_ms < lost_at_ms + key.keep_ms
 
 
 def latest_repair(state: ClusterState, started: str) -> str:
