@@ -246,7 +246,7 @@ class Player(Commands):
                     await self._take_over(item)
 
     async def _repair_everything(self):
-        for _ in range(100):  # The person answers one question in each round.
+        for _ in range(400):  # The person answers one question in each round.
             await self.wait()
             try:
                 items = await self.node.bulk("repair", _EVERYTHING | {"state": "FAILED,CANCELLED"})
