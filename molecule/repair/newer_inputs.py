@@ -19,8 +19,8 @@ from molecule.repair.row_comparison import Outdated
 
 _NAMED_MAX: Final = 5
 _ADVICE: Final = (
-    "if the newer input is right, leave the outdated records out with `molecule repair --rows "
-    "current`; if the stored input is still owed, use `molecule repair --rows stored`"
+    "if the newer input is right, use `molecule repair --rows current`, which leaves the outdated "
+    "records out; if the stored input is still owed, use `molecule repair --rows stored`"
 )
 CHECK_BY_HAND: Final = (
     "check the source; if the stored input is still owed, use `molecule repair --rows stored`, and "
