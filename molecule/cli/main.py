@@ -114,7 +114,7 @@ _COMMANDS: Final = {
         ("table", "molecule.cli.commands.table:app", "Read and edit the rows of key tables."),
         (
             "connector",
-            "molecule.cli.authoring.connector_import:app",
+            "molecule.cli.authoring.connectors.importing:app",
             "Add an application, import an API, or start a connector package.",
         ),
         (

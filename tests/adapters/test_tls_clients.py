@@ -15,7 +15,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from molecule.cli.authoring import description_source
+from molecule.cli.authoring.connectors import description_source
 from molecule.model.settings.oidc_settings import OidcSettings
 from molecule.model.settings.vault_settings import VaultSettings
 from molecule.node.access.oidc.provider_http import ProviderHttp

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from hatchling.builders.wheel import WheelBuilder
 
-from molecule.cli.authoring.connector_new import new
+from molecule.cli.authoring.connectors.new import new
 from molecule.cli.client.failures import Failure
 from tests.tidy.source import ROOT, tracked
 

@@ -11,7 +11,7 @@ import pytest
 from aiohttp import web
 
 from molecule.cli import main
-from molecule.cli.authoring.connector_check import reads
+from molecule.cli.authoring.connectors.check import reads
 from molecule.cli.client.options import CommonOptions
 from molecule.design import tasks
 from molecule.design.live.connections import LiveServices

@@ -34,7 +34,7 @@ def lookup(*steps, trigger="", options="{}"):
 
 
 @pytest.fixture
-def doors(started, monkeypatch):
+def worker_calls(started, monkeypatch):
     """Answer and list the node's separate requests. The test appends the worker's services."""
     services, asked, numbers = [], [], itertools.count()
     monkeypatch.setattr(submitter, "new_execution_id", lambda _: f"e{next(numbers)}")
@@ -73,8 +73,8 @@ def response(result):
 @pytest.mark.parametrize(
     ("steps", "status"), [((NEXT,), 200), ((READ, NEXT), 200), ((READ, NEXT, RESPOND), 201)]
 )
-async def test_one_trip_stores_and_answers_the_same_as_three(started, doors, steps, status):
-    services, asked = doors
+async def test_one_trip_stores_and_answers_the_same_as_three(started, worker_calls, steps, status):
+    services, asked = worker_calls
     seen = []
     for speculates in (True, False):
         text = lookup(*steps, options="{track: {customer: $trigger.path.id + 100}}")
@@ -90,15 +90,19 @@ async def test_one_trip_stores_and_answers_the_same_as_three(started, doors, ste
     assert seen[0] == seen[1]
 
 
-async def test_a_repeated_request_gets_the_first_response_without_a_second_read(started, doors):
+async def test_a_repeated_request_gets_the_first_response_without_a_second_read(
+    started, worker_calls
+):
     async with started(lookup(READ, NEXT)) as node:
-        doors[0].append(node.services)
+        worker_calls[0].append(node.services)
         first, second = await get(node, "7"), await get(node, "7")
         assert (second.repeated_key, second.answer, node.reads) == (True, first.answer, 1)
 
 
-async def test_a_refused_request_reads_nothing_and_does_not_slow_the_next_one(started, doors):
-    services, asked = doors
+async def test_a_refused_request_reads_nothing_and_does_not_slow_the_next_one(
+    started, worker_calls
+):
+    services, asked = worker_calls
     async with started(lookup(READ, NEXT)) as node:
         services.append(node.services)
         refused = await get(node, "seven")
@@ -108,16 +112,16 @@ async def test_a_refused_request_reads_nothing_and_does_not_slow_the_next_one(st
         assert (node.runs, asked) == (["completed"], [])
 
 
-async def test_a_derived_key_is_looked_up_before_anything_is_read(started, doors):
+async def test_a_derived_key_is_looked_up_before_anything_is_read(started, worker_calls):
     async with started(lookup(READ, NEXT, trigger=", dedup: $trigger.path.id")) as node:
-        doors[0].append(node.services)
+        worker_calls[0].append(node.services)
         first, second = await get(node, "7"), await get(node, "7", key="other")
         assert response(first) == response(second) == (200, {"next": 8})
         assert (second.execution, node.reads) == (first.execution, 1)
 
 
-async def test_a_slow_read_continues_with_the_converted_request(started, doors):
-    services, asked = doors
+async def test_a_slow_read_continues_with_the_converted_request(started, worker_calls):
+    services, asked = worker_calls
     async with started(lookup(READ, NEXT), [SLOW]) as node:
         services.append(node.services)
         result = await get(node, "7")

@@ -1,4 +1,4 @@
-"""The `molecule connector new` command: create a connector from `connector_template/`.
+"""The `molecule connector new` command: create a connector from `template/`.
 
 Invariant: existing files are never modified, apart from the generated files of a checkout.
 """
@@ -19,7 +19,7 @@ from molecule.cli.client import output
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.component.registry import built_in_components
 
-_TEMPLATE: Final = Path(__file__).with_name("connector_template")
+_TEMPLATE: Final = Path(__file__).with_name("template")
 _NAME: Final = re.compile(r"[a-z][a-z0-9]*(-[a-z0-9]+)*")
 _NAME_LENGTH_MAX: Final = 40
 _BUILT_IN_NAME_LENGTH_MAX: Final = 24

@@ -10,10 +10,10 @@ from typing import Annotated, Any, Final
 
 from cyclopts import Parameter
 
-from molecule.cli.authoring.connector_check import facts
-from molecule.cli.authoring.connector_check.facts import Fact
-from molecule.cli.authoring.connector_check.reads import Account
-from molecule.cli.authoring.connector_check.record_check import RecordCheck
+from molecule.cli.authoring.connectors.check import facts
+from molecule.cli.authoring.connectors.check.facts import Fact
+from molecule.cli.authoring.connectors.check.reads import Account
+from molecule.cli.authoring.connectors.check.record_check import RecordCheck
 from molecule.cli.client import output, repository_files
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import SHARED, CommonOptions

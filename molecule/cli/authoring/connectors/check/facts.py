@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final, Literal
 
-from molecule.cli.authoring.connector_check.reads import Read
+from molecule.cli.authoring.connectors.check.reads import Read
 
 Result = Literal["holds", "does not hold", "not checked"]
 _TEST_CALL: Final = re.compile(r"responded with 2\d\d to (GET|POST) /")

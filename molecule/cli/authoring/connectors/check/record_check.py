@@ -7,16 +7,16 @@ import datetime as dt
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
-from molecule.cli.authoring.connector_check import facts
-from molecule.cli.authoring.connector_check.facts import Fact, Result
-from molecule.cli.authoring.connector_check.field_types import (
+from molecule.cli.authoring.connectors.check import facts
+from molecule.cli.authoring.connectors.check.facts import Fact, Result
+from molecule.cli.authoring.connectors.check.field_types import (
     ABSENT,
     describe,
     has_type,
     is_nothing,
     value_at,
 )
-from molecule.cli.authoring.connector_check.reads import Account, Read
+from molecule.cli.authoring.connectors.check.reads import Account, Read
 from molecule.component.conversions.declared_values import DeclaredValues
 from molecule.definition.imported.connector_file import ConnectorFile
 from molecule.definition.imported.profile_sections import declared_fields

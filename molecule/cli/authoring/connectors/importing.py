@@ -12,9 +12,10 @@ from typing import Annotated, Any, Final
 
 from cyclopts import App, Parameter
 
-from molecule.cli.authoring import connector_new, description_source
-from molecule.cli.authoring.connector_add import add, write_file
-from molecule.cli.authoring.connector_check.command import check
+from molecule.cli.authoring.connectors import description_source
+from molecule.cli.authoring.connectors.add import add, write_file
+from molecule.cli.authoring.connectors.check.command import check
+from molecule.cli.authoring.connectors.new import new
 from molecule.cli.client import output, repository_files
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.component.imported_api import Api, Unsupported
@@ -35,7 +36,7 @@ from molecule.model.errors import InvalidConfig
 app = App(name="connector", help="Add an application, import an API, or start a connector package.")
 app.command(add)
 app.command(check)
-app.command(connector_new.new)
+app.command(new)
 
 _LOCATIONS_SHOWN_MAX: Final = 3
 _PROPOSALS_SHOWN_MAX: Final = 20

@@ -1,0 +1,1 @@
+"""The `molecule connector` commands, which add, import, create and check connectors."""
