@@ -445,7 +445,7 @@ class _Builder:
             for name, warning in database_mistakes.on_sql_server(definition)
             for _, settings in self._connection_settings(name, environment)
             if (url := settings.items.get("url"))
-            and url.text.startswith(database_mistakes.SQL_SERVER)
+            and url.text.startswith(changed_behavior.SQL_SERVER)
         }
         file = definition.file
         self.warnings += self._unaccepted(warnings, file, self.parsed[file].root)

@@ -1,7 +1,7 @@
 """Warn about SQL steps whose result depends on a session, a foreign key or a return status."""
 
 from collections.abc import Iterator
-from typing import Final, Protocol, runtime_checkable
+from typing import Protocol, runtime_checkable
 
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import ProcessDefinition, StepNode
@@ -9,9 +9,6 @@ from molecule.definition.resources import changed_behavior
 from molecule.definition.syntax.findings import Findings, OptionalAdvisory
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.errors import Finding
-
-SQL_SERVER: Final = "sqlserver:"
-"""The start of the URLs to which `on_sql_server` applies."""
 
 
 @runtime_checkable

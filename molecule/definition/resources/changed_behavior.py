@@ -16,6 +16,7 @@ from molecule.definition.analysis.record_safety import (
     turns,
 )
 from molecule.definition.process import accepted_warnings
+from molecule.definition.process.checks import paged_sources
 from molecule.definition.process.language_versions import declared_version
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.resources.build_results import ChangedStep, Connection
@@ -24,6 +25,8 @@ from molecule.definition.syntax.warning_codes import CHANGED_BEHAVIOR, WarningCo
 
 RULES: Final = {"0.7.0": 11, "0.8.0": 12}
 """The rules version of each release that has a change."""
+SQL_SERVER: Final = "sqlserver:"
+"""The start of the URLs of SQL Server."""
 _WITHOUT_OWN_COMMITS: Final = ("postgres", "sqlite")
 """The URL schemes on which 0.6.0 ran no procedure that ends its transaction."""
 
@@ -151,6 +154,18 @@ def _procedures_that_may_commit(process: _Process) -> Iterator[StepNode]:
                 yield step
 
 
+def _procedures_with_a_status(process: _Process) -> Iterator[StepNode]:
+    for step in process.steps:
+        known = process.connections.get(step.connection or "")
+        if step.type == "sql.call" and known and known.config.text("url").startswith(SQL_SERVER):
+            yield step
+
+
+def _lists_before_deletions(process: _Process) -> Iterator[StepNode]:
+    reads = paged_sources.with_deletions(process.definition, in_files=True)
+    return (read for read, _ in reads if "more" in read.config)
+
+
 def replacements(definition: ProcessDefinition) -> Iterator[StepNode]:
     """Yield the steps whose default `table_rules` depends on when the cluster first got them."""
     for step in definition.declared_steps():
@@ -251,6 +266,21 @@ CHANGES: Final = {
         what="GET requests that could set a value are sent one at a time, which is slower",
         choice="Set `effect` to `pure` if they only read, or to `idempotent`.",
         find=_ordered_gets,
+    ),
+    "lists_before_deletions": Change(
+        release="0.8.0",
+        what="a list that leads to deletions fails if its last page says that more items follow",
+        choice="Set `more` to the field that says so. If the API is wrong, set `more: false` and "
+        "`total: false`.",
+        find=_lists_before_deletions,
+        setting="more",
+    ),
+    "rolled_back_procedures": Change(
+        release="0.8.0",
+        what="a procedure that rolls back and returns a status other than 0 does not complete",
+        choice="Set `return_status` to `output` if it does so on purpose, or to `fail`.",
+        find=_procedures_with_a_status,
+        setting="return_status",
     ),
 }
 

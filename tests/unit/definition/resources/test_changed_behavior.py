@@ -22,6 +22,7 @@ ADD = {"id": "add", "type": "sql.insert", "connection": "db", "table": "u", "exa
 MARK = {"id": "mark", "type": "sql.execute", "connection": "db", "effect": "idempotent"}
 MARK |= {"statement": "UPDATE t SET taken = true WHERE id = :id", "parameters": {"id": "id"}}
 GET = {"id": "get", "type": "http.request", "connection": "api", "path": "/a/${id}"}
+PAGES = {"id": "list", "type": "http.paginate", "connection": "api", "path": "/a", "by": "page"}
 CALL = {"id": "call", "type": "sql.call", "connection": "erp", "routine": "book"}
 REPLACE = {"id": "load", "type": "sql.replace", "connection": "db", "table": "u"}
 ASK = {"id": "ask", "type": "approval", "timeout": "1h"}
@@ -51,7 +52,21 @@ CASES = {
     ),
     "reversed_requests": ({"steps": [DEDUP, REFUND]}, "try/pay", {}),
     "concurrent_gets": ({"steps": [READ, GET]}, "get", {"effect": ("idempotent", "pure")}),
-    "procedures": ({"steps": [CALL]}, "call", {"atomic": (True, False)}),
+    "procedures": (
+        {"steps": [CALL | {"return_status": "fail"}]},
+        "call",
+        {"atomic": (True, False)},
+    ),
+    "rolled_back_procedures": (
+        {"steps": [CALL | {"atomic": True}]},
+        "call",
+        {"return_status": ("output", "fail")},
+    ),
+    "lists_before_deletions": (
+        {"steps": [PAGES, REPLACE | {"table_rules": "check"}]},
+        "list",
+        {"more": ("false", "has_more")},
+    ),
     "cascades": ({"steps": [READ, REPLACE]}, "load", {"table_rules": ("cascade", "check")}),
     "partial_replacements": (
         {
@@ -119,6 +134,7 @@ def test_either_setting_ends_the_note(change):
     [
         {"steps": [READ, KEEP]},
         {"steps": [READ, GET, KEEP]},
+        {"steps": [PAGES, KEEP]},
         {"steps": [GET | {"query": {"n": "${n}"}}]},
         {"steps": [READ, MARK, ASK, PAY]},
         {"steps": [ASK, PAY]},
