@@ -18,7 +18,12 @@ import orjson
 from molecule.expression import tokenizer
 from molecule.expression.backend import Compiler, ExpressionError, Program
 from molecule.expression.compiled.program import CompiledProgram, PythonCompiler
-from molecule.expression.custom_function import NEWER_FUNCTIONS, Function, describe_arity
+from molecule.expression.custom_function import (
+    NEWER_FUNCTIONS,
+    STRICT_NUMBERS,
+    Function,
+    describe_arity,
+)
 from molecule.expression.dates import misreadings
 from molecule.expression.names import BOUND
 from molecule.expression.precision import numeric_order, precision_checks
@@ -115,6 +120,8 @@ class Engine:
             self._check(source_tokens, names)
         used = self._resolve_functions((*names, *_standard_functions_used(source_tokens)))
         self.called.update(used)
+        if _parses_numbers_strictly(source, used):
+            self.called.add(STRICT_NUMBERS)
         linked = _link(self.compiler, source, used) if used or forward else plain
         self.read.update(linked.names)
         is_checked = precision_checks.may_lose_digits(source_tokens) or any(
@@ -226,6 +233,16 @@ class Engine:
             limit=False,
             hint=f"did you mean ${near[0]}?" if near else available,
         )
+
+
+def _parses_numbers_strictly(source: str, used: Mapping[str, Function]) -> bool:
+    if "parse_decimal" not in used or used["parse_decimal"].file:
+        return False
+    return any(
+        call.name == "parse_decimal" and "strict" in call.options
+        for text in (source, *(function.source for function in used.values()))
+        for call in tokenizer.find_calls(list(tokenizer.tokenize(text)))
+    )
 
 
 def _standard_functions_used(source_tokens: Iterable[tokenizer.Token]) -> Iterable[str]:

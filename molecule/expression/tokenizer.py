@@ -47,6 +47,8 @@ class Call:
     """True if an argument is the placeholder `?`."""
     literals: tuple[str | None, ...]
     """The value of each argument that is one string without escape sequences, or else None."""
+    options: frozenset[str]
+    """The quoted keys of the objects that are written as arguments."""
 
 
 def tokenize(source: str) -> Iterator[Token]:
@@ -78,7 +80,9 @@ def find_calls(tokens: list[Token]) -> list[Call]:
             opened[-1].literals[opened[-1].commas] = token.text[1:-1]
         if token.kind != "mark":
             continue
-        if token.text in _OPENING:
+        if token.text == ":" and len(opened) > 1 and previous and previous.kind == "text":
+            opened[-2].options.add(previous.text[1:-1])
+        elif token.text in _OPENING:
             called = (
                 previous if token.text == "(" and previous and previous.kind == "name" else None
             )
@@ -188,6 +192,7 @@ class _OpenBracket:
     is_empty: bool = True
     is_partial: bool = False
     literals: dict[int, str] = field(default_factory=dict)
+    options: set[str] = field(default_factory=set)
 
     def call(self) -> Call:
         name = self.called.text[1:] if self.called else ""
@@ -196,7 +201,8 @@ class _OpenBracket:
         # `~>` applies a partial application afterwards, instead of adding an argument to it.
         chained = 0 if self.is_partial else self.chained_arguments
         literals = tuple(self.literals.get(at) for at in range(-chained, written))
-        return Call(name, position, written + chained, self.is_partial, literals)
+        options = frozenset(self.options)
+        return Call(name, position, written + chained, self.is_partial, literals, options)
 
 
 def _starts_regex(previous: Token | None) -> bool:

@@ -1,6 +1,8 @@
 """Features of a new version are rejected at admission, so they cannot stop an old node."""
 
 import asyncio
+import json
+from contextlib import nullcontext
 from dataclasses import replace
 
 import pytest
@@ -8,7 +10,9 @@ import pytest
 from molecule.cluster.commands import COMMANDS
 from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION
+from molecule.component.registry import discover
 from molecule.config import Limits
+from molecule.definition import package
 from molecule.model.errors import InvalidInput, LimitExceeded, NeedsFinalize
 from molecule.node.replication import upgrade_guard
 from molecule.wire.v1 import commands_pb2 as c
@@ -113,3 +117,30 @@ def test_new_listener_authentication_waits_for_the_end_of_the_upgrade(auth: str)
     with pytest.raises(NeedsFinalize, match=f"auth: {auth} in orders .* upgrade finalize"):
         upgrade_guard.check_components(Replica(rules=6).state, versions)
     upgrade_guard.check_components(Replica(rules=7).state, versions)
+
+
+@pytest.mark.parametrize(
+    ("expression", "is_refused"),
+    [
+        ('$parse_decimal(n, "0.00", {"strict": true})', True),
+        ("$amount(n)", True),
+        ('{"strict": true, "n": $parse_decimal(n, "0.00", {"decimal": ","})}', False),
+    ],
+)
+def test_strict_number_parsing_needs_rules_version_12(expression, is_refused):
+    process = {
+        "molecule": 2,
+        "process": "p",
+        "steps": [{"id": "m", "type": "map", "to": expression}],
+    }
+    files = {
+        "processes/p.yaml": json.dumps(process).encode(),
+        "environments/e.yaml": b"environment: e",
+        "functions/amount.jsonata": b'function($n) { $parse_decimal($n, "0", {"strict": true}) }',
+    }
+    built = package.build(files, "e", discover())
+    versions = [w.BuiltVersion(process="p", components=built.versions[0].components)]
+    upgrade_guard.check_components(Replica(rules=12).state, versions)
+    refusal = pytest.raises(NeedsFinalize, match="parse_decimal with strict in p")
+    with refusal if is_refused else nullcontext():
+        upgrade_guard.check_components(Replica(rules=11).state, versions)
