@@ -362,9 +362,15 @@ def bound_row(row: Mapping[str, Any], first_number: int = 0) -> Mapping[str, Any
 def check_storable(name: str, value: Any) -> Any:
     """Return `value` if it can be bound as a parameter; else raise a data error."""
     if isinstance(value, dict | list):
-        kind = "a list" if isinstance(value, list) else "an object"
-        raise data_error(f"{name}: {kind} cannot be stored in a column", field=name)
+        raise nested_value_error(name, value, "a column")
     return value
+
+
+def nested_value_error(name: str, value: Any, column: str) -> StepError:
+    """Return the data error for an object or a list that `column` cannot hold."""
+    kind, parts = ("a list", "items") if isinstance(value, list) else ("an object", "fields")
+    fix = f"map one of its {parts} to the column instead"
+    return data_error(f"{name}: {kind} cannot be stored in {column}; {fix}", field=name)
 
 
 def named_arguments(

@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from molecule.connector_base.sql.encoded_bytes import is_json_string, restore_bytes
 from molecule.connectors.sql import time_rules
+from molecule.connectors.sql.dialects.base import nested_value_error
 from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType
 from molecule.connectors.sql.dialects.value_conversion import (
     excerpt,
@@ -64,10 +65,7 @@ def as_text(name: str, value: Any, type_: PostgresqlType) -> str | None:
             return "{" + text[1:-1] + "}" if type_.name == "line" else text
         case dict() if type_.fields:
             return _composite_text(name, value, type_)
-    kind = "a list" if isinstance(value, list) else "an object"
-    raise data_error(
-        f"{name}: {kind} cannot be stored in a column of type {type_.label}", field=name
-    )
+    raise nested_value_error(name, value, f"a column of type {type_.label}")
 
 
 def quoted(text: str) -> str:
