@@ -5,6 +5,7 @@ import type { Files } from "./files";
 import { sampleDataOfCase } from "./sampleData";
 import type { SampleData } from "./sampleData";
 import { listCases, withoutCase } from "./testCases";
+import type { TestCase } from "./testCases";
 
 function stepsOf(files: Files, process: string): string {
   return JSON.stringify(fieldsAt(files[findFile(files, "processes", process) ?? ""]).steps);
@@ -24,16 +25,27 @@ export function templateExamples(files: Files, process: string): SampleData {
   };
 }
 
+/** Return whether a test case is still as the template made it, while the steps are not. */
+export function predatesSteps(
+  files: Files,
+  process: string,
+  data: SampleData,
+  { fields }: TestCase,
+) {
+  const { templateCases, templateSteps } = data;
+  const isOriginal = Array.isArray(templateCases) && templateCases.includes(JSON.stringify(fields));
+  return isOriginal && stepsOf(files, process) !== templateSteps;
+}
+
 /** Remove the template's unedited test cases, if both its data and its steps were changed. */
 export function withoutOutdatedCases(files: Files, process: string, data: SampleData): Files {
-  const { templateCases, templateSteps } = data;
-  if (!Array.isArray(templateCases)) return files;
+  if (!Array.isArray(data.templateCases)) return files;
   const cases = listCases(files);
-  const originals = cases.filter(({ fields }) => templateCases.includes(JSON.stringify(fields)));
+  const originals = cases.filter((each) => predatesSteps(files, process, data, each));
   const inputOf = ({ sample, answers }: SampleData) => JSON.stringify([sample?.documents, answers]);
   const usesExample = cases.some(
     ({ fields }) => inputOf(sampleDataOfCase(fields)) === inputOf(data),
   );
-  if (usesExample || stepsOf(files, process) === templateSteps) return files;
+  if (usesExample) return files;
   return originals.reduceRight(withoutCase, files);
 }

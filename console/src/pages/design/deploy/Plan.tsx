@@ -6,42 +6,17 @@ import { CredentialDialog } from "@/pages/credentials/CredentialDialog";
 import { PlannedVersion } from "@/pages/environments/changes";
 import { Review } from "@/pages/environments/review/Review";
 import { SettingsTable } from "@/pages/environments/SettingsTable";
-import { Badge, Card, DataTable, Facts, Notice } from "@/ui";
+import { Card, DataTable, Facts, Notice } from "@/ui";
 import { withControlNames } from "@/ui/controlNames";
 import { DialogButton } from "@/ui/DialogButton";
 import { capitalize } from "@/ui/format";
 import type { Workspace } from "../draft/workspace";
 import { environmentPath } from "../files";
-import { useTests } from "../run/useTests";
 import { AffectedProcesses } from "./AffectedProcesses";
 import { Destinations } from "./Destinations";
 import styles from "./deploy.module.css";
+import { TestSummary } from "./TestSummary";
 import { withStepName } from "./warnings";
-
-function TestSummary({ workspace, plan }: Omit<Props, "planned">) {
-  const { data, error, isLoading } = useTests(workspace, {
-    ...workspace.files,
-    ...plan.merged_files,
-  });
-  if (isLoading) return "Running…";
-  if (error || data?.findings.length) return <Badge tone="danger">Could not run</Badge>;
-  if (!data?.cases.length) return "None";
-  const passed = data.cases.filter((each) => each.passed).length;
-  const failed = data.cases.find((each) => !each.passed);
-  return (
-    <>
-      <Badge tone={failed ? "danger" : "success"}>
-        {passed} of {data.cases.length} passed
-      </Badge>
-      {failed && (
-        <p className="muted">
-          The test case “{failed.name}” failed: {failed.problems[0]} If you changed the result on
-          purpose, edit or delete the test case under Tests.
-        </p>
-      )}
-    </>
-  );
-}
 
 const MISSING_CREDENTIAL = /^the credential (\S+) is not set in /;
 
