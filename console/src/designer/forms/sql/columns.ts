@@ -23,13 +23,20 @@ export function isColumnName(name: string): boolean {
 }
 
 /** Map valid, distinct column names to the fields of a table that is yet to be created. */
-export function newColumns(fields: readonly string[]): Record<string, string> {
-  const taken = new Set(fields.filter(isColumnName));
+export function newColumns(
+  fields: readonly string[],
+  style: "as written" | "lower case" = "as written",
+): Record<string, string> {
+  const isKept = (field: string) =>
+    isColumnName(field) && (style === "as written" || field === field.toLowerCase());
+  const taken = new Set(fields.filter(isKept));
   const pairs = fields.map((field) => {
-    if (isColumnName(field)) return [field, quoteName(field)] as const;
+    if (isKept(field)) return [field, quoteName(field)] as const;
     const words = field
       .normalize("NFKD")
       .replace(/\p{M}/gu, "")
+      .replaceAll("ß", "ss")
+      .replace(/([a-z]{2})([A-Z])/g, "$1_$2")
       .toLowerCase()
       .match(/[a-z0-9]+/g);
     const stem = (words?.join("_") ?? "column").replace(/^(?=\d)/, "_").slice(0, 58);

@@ -93,13 +93,15 @@ export function exampleOf(format: string): string {
   return expand(format, 0);
 }
 
+export function fitsDateFormat(format: string, text: string): boolean {
+  if (format === COMPACT_DATE && text.length !== 8) return false;
+  const escaped = isNamed(format) ? format : format.replaceAll(".", "\\.");
+  return new RegExp(`^${expand(escaped, 1)}$`, "i").test(text);
+}
+
 /** Return the formats that fit the examples best. There are two for dates such as 01/02/2026. */
 export function detectDateFormats(examples: readonly string[]): string[] {
-  return bestFits(SOURCE_FORMATS, examples, (format, text) => {
-    if (format === COMPACT_DATE && text.length !== 8) return false;
-    const escaped = isNamed(format) ? format : format.replaceAll(".", "\\.");
-    return new RegExp(`^${expand(escaped, 1)}$`, "i").test(text);
-  });
+  return bestFits(SOURCE_FORMATS, examples, fitsDateFormat);
 }
 
 /** Return a conversion to an ISO date. Its source format stays open unless the examples show it. */

@@ -37,10 +37,13 @@ function parse(notation: string, text: string): number | undefined {
   return parts ? Number(`${parts[1]}${parts[2]!.replace(/\D/g, "")}.${parts[3] ?? 0}`) : undefined;
 }
 
+export function fitsNotation(notation: string, text: string): boolean {
+  return parse(notation, text) !== undefined;
+}
+
 /** Return the notations that fit the examples best, one for each way to read them. */
 export function detectNotations(examples: readonly string[]): string[] {
-  const fits = (notation: string, text: string) => parse(notation, text) !== undefined;
-  const best = bestFits(Object.keys(NOTATIONS), examples, fits);
+  const best = bestFits(Object.keys(NOTATIONS), examples, fitsNotation);
   const readings = best.map((notation) => examples.map((text) => parse(notation, text)).join());
   return best.filter((_, at) => readings.indexOf(readings[at]!) === at);
 }

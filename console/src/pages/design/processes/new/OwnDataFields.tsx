@@ -5,11 +5,13 @@ import { useDescriber } from "@/designer/forms/database";
 import type { Column } from "@/designer/forms/database";
 import { requestPreview } from "@/designer/samples/previewFile";
 import { secretsStored } from "@/pages/connections/form/secrets";
+import { valueAt } from "@/process/document";
 import { Button, ErrorNotice, Select, TextField } from "@/ui";
 import { capitalize, plural } from "@/ui/format";
 import { findConnection } from "../../draft/connections";
 import type { Files } from "../../files";
 import { Misfits } from "../../run/RefusedRows";
+import { proposeColumns, whyNotCreatable } from "./newTable";
 import { fieldsOf, stemOf, withoutExtension } from "./ownData";
 import type { OwnData, OwnField, Starter } from "./ownData";
 import type { Subject } from "./templateFiles";
@@ -30,6 +32,15 @@ export function proposed({ asks }: Starter, source: string, fields: OwnField[], 
   return { source, fields, key, target: (asks.includes("path") ? "/" : "") + stemOf(stem) };
 }
 
+/** Add the columns of a new table for a file, unless the user has already seen them. */
+export function withProposedColumns({ asks }: Starter, own: OwnData): OwnData | undefined {
+  const { records, key, read } = own;
+  if (!asks.includes("table") || !records || own.newTable) return undefined;
+  const fields = own.fields.map(({ name }) => name);
+  const delimiter = valueAt(read, ["layout", "delimiter"]);
+  return { ...own, newTable: proposeColumns({ fields, records, key, delimiter }) };
+}
+
 export function whyUnanswered({ asks }: Starter, own?: OwnData): string | undefined {
   if (!own) return undefined;
   if (asks.includes("key") && !own.key) return "Choose the key.";
@@ -38,6 +49,8 @@ export function whyUnanswered({ asks }: Starter, own?: OwnData): string | undefi
   if (own.existing && !own.existing.columnOf.has(own.key)) {
     return `Choose the column for the key ${own.key}.`;
   }
+  const problem = !own.existing && own.newTable && whyNotCreatable(own.newTable);
+  if (problem) return problem;
   const parameter = Object.entries(own.read ?? {}).find(([, value]) => value === "");
   return parameter && `${parameter[0]} is required.`;
 }
@@ -62,7 +75,7 @@ export function OwnFile({ starter, own, onChange }: Props) {
         ...(Object.keys(layout).length > 0 && { layout }),
       };
       const answers = proposed(starter, file.name, fields, withoutExtension(file.name));
-      onChange({ ...answers, ...(isFile && { read }) });
+      onChange({ ...answers, ...(isFile && { read, records: preview.records }) });
       const unread = preview.rejected.map(({ line, reason }) => `Line ${line}: ${reason}`);
       return [...preview.warnings.map(capitalize), ...unread];
     },

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { parseProcess } from "@/process/model";
 import { listConnections, withConnection } from "../../draft/connections";
 import { declaredFields, withSampledFields } from "./applicationFields";
+import { proposeColumns } from "./newTable";
 import { fieldsOf, matchTable, STARTERS, withOwnData } from "./ownData";
 import type { OwnData } from "./ownData";
 import { templateFiles } from "./templateFiles";
@@ -39,6 +40,13 @@ const COLUMNS = [
 ];
 const COUNTED = fieldsOf([], [{ "Ring No.": "007", species: "wren", "wing span": "14.5" }]);
 const INTO_EXISTING = { fields: COUNTED, existing: matchTable(COUNTED, COLUMNS) };
+const WEIGHED = [
+  { "Ring No.": "7", Weight: "1.012,5", Seen: "31.05.2026", At: "31.05.2026 06:30", Nest: "04" },
+];
+const INTO_NEW = {
+  fields: fieldsOf([], WEIGHED),
+  newTable: proposeColumns({ fields: Object.keys(WEIGHED[0]!), records: WEIGHED, key: "Ring No." }),
+};
 const PROFILE = `records:
   issues:
     read_as: {subject: subject.raw, project_id: project.id}
@@ -79,6 +87,16 @@ test("only the columns of an existing table are written", () => {
     ring_no: "`Ring No.`",
     wing_span: "`wing span`",
   });
+});
+
+test("a new table gets its types from the mapping, and no value of the file is kept", () => {
+  const files = build("csv-to-database", INTO_NEW);
+  const map = parseProcess(files["processes/birds.yaml"]!).steps.find(({ id }) => id === "map-row");
+  expect(map?.data).toMatchObject({
+    to: { nest: "Nest", seen: expect.stringContaining('"[D01].[M01].[Y0001]"') },
+    types: { ring_no: "integer", weight: "decimal", seen: "date", at: "timestamp" },
+  });
+  expect(JSON.stringify(files)).not.toMatch(/012,5|31\.05/);
 });
 
 test("an application's records fill only the columns of an existing table", () => {
@@ -136,6 +154,7 @@ test.each([
 test("the snapshot has the current files of every template", async () => {
   const built = Object.fromEntries(Object.keys(STARTERS).map((id) => [id, build(id)]));
   built["csv-to-existing-table"] = build("csv-to-database", INTO_EXISTING);
+  built["csv-to-new-table"] = build("csv-to-database", INTO_NEW);
   const existing = matchTable(TABLE, COLUMNS.concat({ name: "RING", type: "integer" }));
   built["copy-to-existing-table"] = build("database-copy", { existing, uniqueField: "ring" });
   built["api-to-existing-table"] = build("api-to-database", { existing: REPORT });

@@ -15,6 +15,8 @@ import { setValue } from "@/process/edit";
 import { parseProcess } from "@/process/model";
 import { fieldsAt, pathsIn, without } from "../../files";
 import type { Files } from "../../files";
+import { declaredTypes, expressionFor, inventFor, storedKey } from "./newTable";
+import type { NewColumn } from "./newTable";
 import { countRepeats, inventLike } from "./sampleValues";
 import { processPath } from "./templateFiles";
 
@@ -49,6 +51,10 @@ export interface OwnData {
   /** The field that the source declares as unique. */
   uniqueField?: string;
   existing?: ExistingTable;
+  /** The records of the user's file. They are never written to the draft. */
+  records?: readonly unknown[];
+  /** The columns with which the table is created, unless it is `existing`. */
+  newTable?: readonly NewColumn[];
   /** Whether the database has shown that the target table does not exist. */
   isNewTable?: boolean;
   /** The table, or the path in an API, that receives the records. */
@@ -130,8 +136,21 @@ function invented({ name, type, examples, hasName }: OwnField, number: number): 
   return `${stemOf(name)}-${number}`;
 }
 
-function record({ fields }: OwnData, number: number): Fields {
-  return Object.fromEntries(fields.map((field) => [field.name, invented(field, number)]));
+function createdColumns({ existing, newTable = [] }: OwnData): readonly NewColumn[] {
+  return existing ? [] : newTable;
+}
+
+function createdColumn(own: OwnData, field: string): NewColumn | undefined {
+  return createdColumns(own).find((column) => column.field === field);
+}
+
+function record(own: OwnData, number: number): Fields {
+  const values = own.fields.map((field) => {
+    const column = createdColumn(own, field.name);
+    const examples = (column && inventFor(column)) ?? field.examples;
+    return [field.name, invented({ ...field, examples }, number)];
+  });
+  return Object.fromEntries(values);
 }
 
 /** Return how a column can store a field: as it is, by the object's `name`, or not at all. */
@@ -165,20 +184,24 @@ export function matchTable(fields: OwnField[], columns: OwnField[]): ExistingTab
 }
 
 /** Return the column for each field that is saved. */
-function columnsFor({ fields, existing }: OwnData): ReadonlyMap<string, string> {
+function columnsFor({ fields, existing, newTable }: OwnData): ReadonlyMap<string, string> {
   if (existing) return existing.columnOf;
+  if (newTable) return new Map(newTable.map(({ field, name }) => [field, name]));
   const to = newColumns(fields.map(({ name }) => name));
   const columnOf = (name: string) => Object.keys(to).find((each) => to[each] === quoteName(name))!;
   return new Map(fields.map(({ name }) => [name, columnOf(name)]));
 }
 
 /** Return the steps that reject a record with an earlier one's key, which it would overwrite. */
-function rejectingRepeats({ key, existing }: OwnData): [count: Fields, check: Fields] {
+function rejectingRepeats(own: OwnData): [count: Fields, check: Fields] {
+  const { key, existing } = own;
+  const created = createdColumn(own, key);
   const column = existing?.columns.find(({ name }) => name === existing.columnOf.get(key));
   // A numeric column stores 007 and 7 as the same key.
-  const by = isNumeric(column?.type ?? "")
+  const written = isNumeric((column ?? created)?.type ?? "")
     ? `$replace($trim($string(${quoteName(key)})), /^[+0]+(?=\\d)/, "")`
     : quoteName(key);
+  const by = (created && storedKey(created)) ?? written;
   const rule = {
     name: `${key} must differ from that of every earlier row`,
     that: `${KEY_COUNT} = 1`,
@@ -201,13 +224,17 @@ function requiringUniqueKey(own: OwnData, settings?: Fields): Fields[] {
 function saving(own: OwnData, connection: string, columnOf = columnsFor(own)) {
   const pathOf = (name: string) => (savesName(own.existing, name) ? [name, "name"] : [name]);
   const to = Object.fromEntries(
-    [...columnOf].map(([name, column]) => [column, writePath(pathOf(name))]),
+    [...columnOf].map(([name, column]) => {
+      const created = createdColumn(own, name);
+      return [column, created ? expressionFor(created) : writePath(pathOf(name))];
+    }),
   );
+  const types = declaredTypes(createdColumns(own));
   const rule = { name: `${own.key} must not be empty`, that: hasValue(own.key) };
   const match = [columnOf.get(own.key)!];
   return {
     check: { id: "check-key", type: "validate", rules: [rule] },
-    map: { id: "map-row", type: "map", to },
+    map: { id: "map-row", type: "map", to, ...(Object.keys(types).length > 0 && { types }) },
     save: {
       id: "save-row",
       type: "sql.upsert",
@@ -267,7 +294,7 @@ export const STARTERS: Record<string, Starter | undefined> = {
     from: "file",
     asks: ["key", "table"],
     rewrite(own, connection) {
-      const { check, map, save, row } = saving(own, connection("sql"));
+      const { check, map, save } = saving(own, connection("sql"));
       const folder = { connection: connection("file") };
       const report = `errors/${stemOf(withoutExtension(own.source))}`;
       const path = literal(own.source);
@@ -296,12 +323,13 @@ export const STARTERS: Record<string, Starter | undefined> = {
           {
             name: `saves a row, and lists those whose ${own.key} is empty or repeated`,
             answers: { "read-file": [rows] },
-            expect: { documents: [row(1)], effects: [save.id, written] },
+            // The saved values are not compared, because the user is expected to edit the mapping.
+            expect: { effects: [save.id, written] },
           },
           {
             name: "fails if no row is saved",
             answers: { "read-file": [[withKey("")]] },
-            expect: { state: "FAILED", effects: [written] },
+            expect: { state: "FAILED" },
           },
         ],
       };
