@@ -51,6 +51,12 @@ test.each([
   [{ type: "sql.upsert", match: "no", values: { no: "id" } }, ["id"]],
   [{ type: "sql.upsert", match: "id", values: { id: "id & field" } }, undefined],
   [{ type: "http.request", method: "PUT", path: "/issues/${id}" }, ["id"]],
+  [{ type: "redmine.issues.update", record_id: "${id}", values: { a: "${field}" } }, ["id"]],
+  [{ type: "redmine.issues.update", record_id: "${field}", parent: "${id}" }, undefined],
+  [{ type: "erp.lines.update", record_id: { order: "${id}", line: 1 } }, ["id"]],
+  [{ type: "erp.lines.update", record_id: { order: "${id}", line: "${field}" } }, undefined],
+  [{ type: "redmine.issues.create", parent: "${id}" }, undefined],
+  [{ type: "odata.update", key: "${id}" }, ["id"]],
   [{ type: "sql.insert" }, undefined],
 ])("flattened items that go to %j share the key %j", (consumer, key) => {
   const to = { id: "id", field: "custom_fields.name" };

@@ -75,10 +75,21 @@ export function takeItem(sources: Shape, root: Target, target: Path, choice: Ite
   return updateField(root, target, (each) => ({ ...each, expression: rewrite(each.expression) }));
 }
 
+/** Return the expressions in a template, or in a map of templates. */
+function templateExpressions(template: unknown): string[] {
+  if (isRecord(template)) return Object.values(template).flatMap(templateExpressions);
+  return [...String(template).matchAll(/\$\{([^}]*)\}/g)].map(([, inner]) => inner!);
+}
+
 /** Return the expressions by which a step finds the record that it overwrites. */
-function keyExpressions({ type, match, values, method, path }: Fields): string[] {
+function keyExpressions(step: Fields): string[] {
+  const { type, match, values, method, path } = step;
   if (type === "http.request" && (method === "PUT" || method === "PATCH"))
-    return [...String(path).matchAll(/\$\{([^}]*)\}/g)].map(([, inner]) => inner!);
+    return templateExpressions(path);
+  if (type === "odata.update") return templateExpressions(step.key);
+  // A profile names the update of a record type `PROFILE.RECORD.update`.
+  if (/^[^.]+\.[^.]+\.update$/.test(String(type)))
+    return [step.parent, step.record_id].flatMap(templateExpressions);
   if (type !== "sql.upsert" || typeof values === "string") return [];
   const columns = [match].flat().filter((each) => typeof each === "string");
   return columns.map((name) => (isRecord(values) ? String(values[name]) : quoteName(name)));
