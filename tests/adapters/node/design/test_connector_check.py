@@ -61,13 +61,13 @@ records:
 class Desk(MockPeer):
     """Ignores the parameters that it does not know, and quotes a record in its errors."""
 
-    count, status = 250, 200
+    count, status, subject = 250, 200, "private {} ${{x}}"
 
     async def handle(self, request):
         if request.headers.get("Authorization") != "Bearer right":
             raise Refusal(401, {"error": "unknown key"})
         rows = [
-            {"id": 70_000 + n, "subject": f"private {n} ${{x}}", "revision": 1, "team": "private"}
+            {"id": 70_000 + n, "subject": self.subject.format(n), "revision": 1, "team": "private"}
             | {"changed": f"2026-03-01T10:{n // 60:02}:{n % 60:02}Z"}
             for n in range(self.count)
         ]
@@ -240,6 +240,18 @@ async def test_nothing_holds_without_evidence(desk, count, held):
     report = await desk.check(test="")
 
     assert (report.code, list(rows_with(report, "holds"))) == (0, held), report.text
+
+
+async def test_a_search_may_skip_words_of_one_character(desk):
+    desk.count, desk.subject = 3, "private subject {}"
+
+    exact = await desk.check()
+    desk.requests.clear()
+    loose = await desk.check("{find: {query: {subject: null, q: '${match.subject}'}}}")
+
+    assert "find" in rows_with(exact, "holds"), exact.text
+    assert loose.code == 0, loose.text
+    assert "too alike" in rows_with(loose, "not checked")["find"]
 
 
 async def test_a_refused_sign_in_ends_the_check(desk):

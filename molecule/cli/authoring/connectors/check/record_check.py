@@ -248,6 +248,9 @@ class RecordCheck:
         found, setting = set(map(self._id, read.records)), "types" if self._is_odata else "find"
         if not read.pages:
             yield facts.of_failure(self._name, "find", read, setting)
+        elif others <= found and not self._has_other_words(name, value):
+            detail = f"the values of {name} are too alike to show whether a search is ignored"
+            yield self._fact("find", "not checked", detail)
         elif others <= found:
             detail = f"a search by {name} also returns all other records, so it is ignored"
             yield self._fact("find", "does not hold", detail, setting)
@@ -259,6 +262,13 @@ class RecordCheck:
         else:
             detail = f"a search by {name} does not return the listed record"
             yield self._fact("find", "does not hold", detail, setting)
+
+    def _has_other_words(self, name: str, value: Any) -> bool:
+        """Return whether even a search by words, which skips single characters, omits a record."""
+        text = str(value).casefold()
+        words = [one for one in text.split() if len(one) > 1] or [text]
+        listed = [str(value_at(one, name)).casefold() for one in self._listed]
+        return any(word not in other for word in words for other in listed)
 
     def _search(self, *, takes_match: bool) -> tuple[str, Any, set[Any]] | None:
         """Return a field, a record to search for, and the IDs that the search must leave out."""
