@@ -215,6 +215,8 @@ class Declared:
     """False if the record type has `get: false`, although its settings may name an `item`."""
     empty: Any = None
     """The value that is written for null in a field that is not declared."""
+    inputs: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+    """The typed inputs of an operation and their nested values, in the form of `fields`."""
 
 
 class ProfileProtocol(Protocol):

@@ -1,4 +1,4 @@
-"""Convert the values of a record to the types that its profile declares. This does no I/O.
+"""Convert the values of a record or a request to the types that its profile declares.
 
 Invariant: a value is converted only if it has exactly one meaning in its type. Any other value is
 kept, so that the application or `connector check` can report it.
@@ -11,8 +11,13 @@ from typing import Any, Final
 
 from molecule.component.conversions.exact_numbers import decimal_of, document_value
 
+EACH_ITEM: Final = "[]"
+"""The part of a field's dotted name that stands for every item of a list."""
 _BOOLEANS: Final = {0: False, 1: True, "0": False, "1": True, "false": False, "true": True}
 _PADDED: Final = re.compile(r"-?0[0-9]")
+_MIDNIGHT: Final = re.compile(
+    r"([0-9]{4}-[0-9]{2}-[0-9]{2})[T ]00:00(?::00(?:\.0+)?)?(?:Z|[+-][0-9:]{2,5})?"
+)
 
 
 def _number_in(value: Any) -> Decimal | None:
@@ -45,25 +50,31 @@ def _string(value: Any) -> Any:
     return str(int(number)) if number == number.to_integral_value() else format(number, "f")
 
 
-_CONVERSIONS: Final[Mapping[str, Callable[[Any], Any]]] = {
+def _date(value: Any) -> Any:
+    midnight = _MIDNIGHT.fullmatch(value) if isinstance(value, str) else None
+    return midnight[1] if midnight else value
+
+
+_READ: Final[Mapping[str, Callable[[Any], Any]]] = {
     "boolean": _boolean,
     "integer": _integer,
     "number": _number,
     "string": _string,
 }
+_SENT: Final = {**_READ, "date": _date}
 
 
 class DeclaredValues:
-    """Converts the declared fields of one record type. It is false if there are none."""
+    """Converts the declared fields of a record type or an operation. It is false without any."""
 
     def __init__(self, fields: Mapping[str, Mapping[str, Any]]) -> None:
         self._read, self._written = (
             [
-                (name.split("."), _CONVERSIONS[kind], field.get("empty"))
+                (name.split("."), conversions[kind], field.get("empty"))
                 for name, field in fields.items()
-                if (kind := field.get(entry, field.get("type"))) in _CONVERSIONS
+                if (kind := field.get(entry, field.get("type"))) in conversions
             ]
-            for entry in ("type", "sent_as")
+            for entry, conversions in (("type", _READ), ("sent_as", _SENT))
         )
 
     def __bool__(self) -> bool:
@@ -76,13 +87,15 @@ class DeclaredValues:
         return record
 
     def written(self, values: Any) -> Any:
-        """Return the values of a write in the forms that the application takes."""
+        """Return the values of a write, a search or an operation in the application's forms."""
         for path, convert, empty in self._written:
             values = _converted(values, path, convert, empty)
         return values
 
 
 def _converted(holder: Any, path: Sequence[str], convert: Callable[[Any], Any], empty: Any) -> Any:
+    if path[0] == EACH_ITEM and isinstance(holder, list):
+        return [_converted(x, path[1:], convert, empty) if path[1:] else convert(x) for x in holder]
     if not isinstance(holder, Mapping):
         return holder
     whole = ".".join(path)

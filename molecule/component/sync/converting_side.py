@@ -43,8 +43,9 @@ class ConvertingSide:
         return list(map(self._read, await self._side.get(ids)))
 
     async def find(self, matches: Sequence[Values]) -> Sequence[SyncRecord]:
-        """Return the converted records of a search."""
-        return list(map(self._read, await self._side.find(matches)))
+        """Search for the values that a write would send, and return the converted records."""
+        records = await self._side.find(list(map(self._own.written, matches)))
+        return list(map(self._read, records))
 
     async def write(self, writes: Sequence[SyncWrite]) -> Sequence[WriteResult]:
         """Send the values in the forms that the application takes."""

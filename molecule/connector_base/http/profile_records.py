@@ -11,6 +11,7 @@ from molecule.component.contract import Reply, Request
 from molecule.component.conversions.declared_values import DeclaredValues
 from molecule.component.imported_api import ApiOperation, Declared
 from molecule.component.spec import Field
+from molecule.connector_base.http import incremental
 from molecule.expression.expression import data_error, format_value
 from molecule.expression.names import Names
 from molecule.model.document import Document
@@ -23,6 +24,15 @@ PAGES_MAX: Final = Field.integer(
     minimum=1,
     maximum=10_000_000,
 )
+CHANGES: Final = {
+    "since": Field.template(
+        "Time from which to list changed records. With `cursor`, where the first load starts.",
+        required=False,
+    ),
+    "cursor": replace(incremental.FIELDS["cursor"], since=""),
+    "lookback": replace(incremental.FIELDS["lookback"], since=""),
+}
+"""The settings with which a `list` step outputs only the changed records."""
 OPTIONAL: Final = Field.boolean("Output null instead of failing if there is no such record.")
 _UNDECLARED: Final = object()
 _FAMILIES: Final = {
@@ -42,11 +52,24 @@ _UNTYPED: Final = "untyped_fields"
 """The entry of a page's request that names the fields whose values did not fit on earlier pages."""
 
 
+def cursor_settings(config: Config) -> dict[str, Any]:
+    """Return a step's `CHANGES` as an incremental load reads them. Raises `InvalidConfig`."""
+    since, cursor, lookback = (config.anything(x) if x in config else None for x in CHANGES)
+    if since and cursor and not since.fixed:
+        raise InvalidConfig("since: must be a literal if the step has a `cursor`")
+    return {
+        "cursor": cursor,
+        "since": since.shape if since and cursor else None,
+        "lookback": lookback,
+    }
+
+
 class StepInputs:
     """Evaluates a step's inputs, which are all that the templates of a profile can read."""
 
     def __init__(self, operation: ApiOperation, config: Config, declared: Declared) -> None:
         self._inputs, self._defaults = operation.inputs, declared.defaults
+        self._types = DeclaredValues(declared.inputs)
         self._key_words = frozenset(re.findall(r"\w+", str(operation.binding.get("key", ""))))
         self.templates = {
             name: template
@@ -66,7 +89,7 @@ class StepInputs:
             if value in (None, "") and (one.required or (template and name == "version")):
                 raise data_error(f"{name}: must not be null or empty", field=name)
             (params if one.binding.get("in") == "params" else inputs)[name] = value
-        return inputs
+        return dict(self._types.written(inputs))
 
     def key_sources(self) -> tuple[object, ...]:
         """Return the templates of the inputs that the binding's `key` reads."""
@@ -99,6 +122,15 @@ class RecordFields:
         for name in template.shape if template and isinstance(template.shape, dict) else ():
             if self._fields.get(name, {}).get("read_only"):
                 raise InvalidConfig(f"values.{name}: the field is read-only; remove it")
+
+    def searched(self, match: Any) -> Any:
+        """Return the values of a search in the forms in which a write would have stored them."""
+        return self._types.written(match)
+
+    def searched_value(self, value: Any, names: Sequence[str]) -> Any:
+        """Convert the value of a search, if all the fields that it may be in take the same form."""
+        forms = [self.searched({name: value})[name] for name in names]
+        return forms[0] if len(set(map(repr, forms))) == 1 else value
 
     def searched_strings(self, match: Mapping[str, Any]) -> dict[str, str]:
         """Return the values of a search whose fields are strings, and so have one spelling."""

@@ -15,13 +15,17 @@ from molecule.component.spec import Field, Spec
 from molecule.component.writes import Writes
 from molecule.connector_base.http import profile_templates
 from molecule.connector_base.http.profile_records import (
+    CHANGES,
     OPTIONAL,
     PAGES_MAX,
     RecordFields,
     StepInputs,
+    cursor_settings,
 )
 from molecule.connector_base.http.stored_values import StoredValues
+from molecule.connector_base.support import saved_cursors
 from molecule.connectors.odata import urls
+from molecule.connectors.odata.incremental import IncrementalQuery
 from molecule.connectors.odata.protocol import generic_operations
 from molecule.connectors.odata.resource import COMMON_FIELDS
 from molecule.connectors.odata.responses import read_result
@@ -35,7 +39,6 @@ from molecule.model.naming.ids import EffectKey
 
 _QUERY_OPTIONS: Final = ("filter", "select", "expand", "order_by", "top", "options")
 _OPTIONS: Final = {"list": _QUERY_OPTIONS, "find": _QUERY_OPTIONS, "get": ("select", "expand")}
-_SINCE: Final = Field.template("Time from which to list changed records.", required=False)
 _INPUTS: Final = {"key": "record_id", "body": "values", "etag": "version"}
 """The input of a record's step that sets each field of the generic operation."""
 
@@ -75,14 +78,15 @@ class ODataProfiles:
         fields = {name: generic.fields[name] for name in _OPTIONS.get(action, ())}
         fields |= {"optional": OPTIONAL} if action == "get" else {}
         fields |= {"pages_max": PAGES_MAX} if action in ("list", "find") else {}
-        fields |= {"since": _SINCE} if action == "list" else {}
+        fields |= CHANGES if action == "list" else {}
         return replace(generic, fields=fields, example=None)
 
     def build(self, operation: ApiOperation, declared: Declared, config: Config) -> Operation:
         """Create the generic operation with the profile's settings."""
-        generic = _generic(operation)
+        has_cursor = operation.binding.get("action") == "list" and config.has("cursor")
+        generic = IncrementalQuery if has_cursor else _generic(operation).build
         own = _RecordStep if RECORD in operation.binding else _OperationStep
-        step = _combined(own, generic.build)(operation, declared, config)
+        step = _combined(own, generic)(operation, declared, config)
         step.effect = operation.effect
         return cast("Operation", step)
 
@@ -118,6 +122,10 @@ class _RecordStep:
             known.setdefault(self._changed, "DateTimeOffset")
         if len(self._key_names) == 1 and self._key_names[0] in known:
             known.setdefault("key", known[self._key_names[0]])
+        load = cursor_settings(config)
+        has_cursor = saved_cursors.is_incremental(Config(load))
+        if has_cursor:
+            values |= {**load, "changed": self._changed}
         cast("Any", super()).__init__(Config(values, in_verify=config.in_verify))
         self._record_fields, self._is_counted = RecordFields(declared), config.in_verify
         self._record_fields.check_writable(config)
@@ -129,13 +137,16 @@ class _RecordStep:
             assigned=(*self._key_names, self._changed),
         )
         self._has_records = operation.binding["action"] != "delete"
-        self._match, self._since = (
+        self._match, since = (
             config.optional_template(name) if name in config else None
             for name in ("match", "since")
         )
+        self._since = None if has_cursor else since
         if self._since is not None:
             if not self._changed:
-                raise InvalidConfig("since: the record type has no `changed`; use `filter`")
+                raise InvalidConfig(
+                    "since: the record type has no `changed`; use `cursor` or `filter`"
+                )
             self.data_flow = replace(self.data_flow, extent=Extent.CHANGES)
 
     def prepare(self: Any, document: Document, context: StepContext) -> Request:
@@ -146,7 +157,7 @@ class _RecordStep:
         if self._since is not None:
             conditions.append((self._changed, "ge", self._since.value(document, context.names)))
         if self._match is not None:
-            match = self._match.value(document, context.names)
+            match = self._record_fields.searched(self._match.value(document, context.names))
             if not (isinstance(match, dict) and match):
                 raise data_error("match: must be a map of properties to values", field="match")
             for name, value in match.items():

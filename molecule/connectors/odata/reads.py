@@ -1,5 +1,6 @@
 """The `odata.query` and `odata.get` operations."""
 
+from collections.abc import Mapping
 from dataclasses import asdict, replace
 from http import HTTPStatus
 from typing import Any, Final
@@ -156,10 +157,17 @@ class ODataQuery(Capabilities, standard=True):
 
     async def perform(self, client: OData, request: Request, call: CallContext) -> Reply:
         """Return the entities of one page, and the request for the next page if there is one."""
+        reply, _ = await self._read_page(client, request, call)
+        return reply
+
+    async def _read_page(
+        self, client: OData, request: Request, call: CallContext
+    ) -> tuple[Reply, Mapping[str, str]]:
+        """Return the reply for one page, and the headers of its response."""
         state = request.body
         path = state.get("next") or self._first_path(state, client.version)
         headers, types = {**self._prefer, **state["headers"]}, self.resource.types
-        body, _ = await client.read(path, call, headers)
+        body, received = await client.read(path, call, headers)
         page = read_page(body, client.version)
         entities = from_wire(page.entities, client.version, types)
         await LinkFollower(client, call, headers, types, self._pages_max).complete(entities, path)
@@ -186,10 +194,10 @@ class ODataQuery(Capabilities, standard=True):
         if size > BYTES_MAX and not call.takes_long_lists:
             raise _limit_error(f"{BYTES_MAX} bytes; narrow the query", "response_bytes_max")
         if self._in_verify and (entities or not verdict.continues):
-            return _counted(count, entities, self.resource.types, detail)
+            return _counted(count, entities, self.resource.types, detail), received
         types = decimal_types(entities, self.resource.types)
         if not verdict.continues:
-            return Reply(tuple(entities), detail, types=types)
+            return Reply(tuple(entities), detail, types=types), received
         if pages >= self._pages_max:
             raise _limit_error(f"{pages} pages; narrow the query or raise pages_max", "pages_max")
         following = {
@@ -202,7 +210,7 @@ class ODataQuery(Capabilities, standard=True):
             "bytes": size,
         }
         next_request = Request(request.target, following)
-        return Reply(tuple(entities), detail, types=types, next_request=next_request)
+        return Reply(tuple(entities), detail, types=types, next_request=next_request), received
 
     def _first_path(self, state: dict[str, Any], version: int) -> str:
         path = self.resource.path(state, version)

@@ -127,7 +127,7 @@ def components_of(name: str, file: ConnectorFile, installed: Registry) -> dict[s
         hint = did_you_mean(file.protocol, [*installed.protocols, connector_file.HAND_WRITTEN])
         raise InvalidConfig(f"unknown protocol {file.protocol}; {hint}")
     connector, api = protocol.connector if protocol else file.protocol, file.api
-    profile = file.profile and ProfileSteps(name, file.profile, connector, installed)
+    profile = file.profile and ProfileSteps(name, file.profile, connector, installed, api.schemas)
     if not file.source:
         profile_connection.check_placeholders(file.connection)
     components = {}

@@ -43,6 +43,14 @@ _FIELD: Final = {
 }
 _PARAMETER: Final = {**_CREDENTIAL, "required": bool, "default": object, "example": object}
 _KEY: Final = dict.fromkeys(("header", "query", "format"), str)
+_EDM_TYPES: Final = {
+    "decimal": "Decimal",
+    "date": "Date",
+    "time": "TimeOfDay",
+    "timestamp": "DateTime",
+    **dict.fromkeys(("timestamptz", "datetime"), "DateTimeOffset"),
+    "uuid": "Guid",
+}
 _PAGING: Final = ("next", "more", "parameter", "parameter_after", "first")
 """The settings that belong to one paging style."""
 
@@ -63,20 +71,24 @@ def read(protocol: str, sections: Mapping[str, Any], overrides: Mapping[str, Any
                     "digits, - and _ that starts with a letter"
                 )
     check_key(defaults, "defaults")
+    _check_decimals(defaults, "defaults")
     resolved = {name: with_defaults(defaults, one) for name, one in records.items()}
     for name, record in resolved.items():
         _check_record(record, f"records.{name}")
         if _is_addressed_by_override(name, sections, overrides):
             record.pop("check_id", None)
         if protocol == "odata":
-            _add_decimal_types(record)
+            _add_edm_types(record)
     return Profile(protocol, resolved, webhooks, defaults)
 
 
-def _add_decimal_types(record: dict[str, Any]) -> None:
-    """Declare each `decimal` field in `types`, so that it is sent as the OData version requires."""
-    decimals = (name for name, one in fields_of(record).items() if one.get("type") == "decimal")
-    types = {name.replace(".", "/"): "Decimal" for name in decimals}
+def _add_edm_types(record: dict[str, Any]) -> None:
+    """Declare in `types` the fields that would otherwise be sent and compared as strings."""
+    types = {
+        name.replace(".", "/"): _EDM_TYPES[one["type"]]
+        for name, one in fields_of(record).items()
+        if one.get("type") in _EDM_TYPES
+    }
     if types and isinstance(own := record.get("types", {}), dict):
         record["types"] = types | own
 
@@ -194,11 +206,15 @@ def check_connection(value: Any) -> None:
             raise InvalidConfig(f"{where}.pattern: {error}") from None
 
 
+def _check_decimals(settings: Mapping[str, Any], where: str) -> None:
+    if settings.get("decimals") not in (None, "string", "number"):
+        raise InvalidConfig(f"{where}.decimals: must be string or number")
+
+
 def _check_record(record: Mapping[str, Any], where: str) -> None:
     checked({name: record.get(name) for name in RECORD_ONLY}, RECORD_ONLY, f"{where}: ")
     check_key(record, where)
-    if record.get("decimals") not in (None, "string", "number"):
-        raise InvalidConfig(f"{where}.decimals: must be string or number")
+    _check_decimals(record, where)
     for name, path in (record.get("read_as") or {}).items():
         if not (isinstance(path, str) or path is False):
             raise InvalidConfig(f"{where}.read_as.{name}: must be a field's name, or false")

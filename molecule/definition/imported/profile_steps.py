@@ -9,18 +9,25 @@ from molecule.component.contract import Operation
 from molecule.component.imported_api import RECORD, ApiOperation, Declared, Profile
 from molecule.component.registry import Registry
 from molecule.component.spec import Spec
-from molecule.definition.imported import profile_sections, profile_settings
+from molecule.definition.imported import input_fields, profile_sections, profile_settings
 from molecule.model.errors import InvalidConfig
 
 
 class ProfileSteps:
     """The steps of one profile. Each record type is compiled once."""
 
-    def __init__(self, name: str, profile: Profile, connector: str, installed: Registry) -> None:
+    def __init__(
+        self,
+        name: str,
+        profile: Profile,
+        connector: str,
+        installed: Registry,
+        schemas: Mapping[str, Any],
+    ) -> None:
         if connector not in installed.profile_protocols:
             raise InvalidConfig(f"protocol: a file with {profile.protocol} cannot be a profile")
         self._name, self._profile, self._engine = name, profile, installed.expressions
-        self._protocol = installed.profile_protocols[connector]
+        self._protocol, self._schemas = installed.profile_protocols[connector], schemas
         self._records: dict[str, Declared] = {}
 
     def step(self, key: str, operation: ApiOperation) -> tuple[Spec, Callable[[Config], Operation]]:
@@ -72,6 +79,10 @@ class ProfileSteps:
         profile_sections.check_key(operation.binding, f"{where}.binding")
         settings = profile_settings.of_operation(self._profile, operation.binding)
         settings = {k: v for k, v in settings.items() if k in fields or k in operation.binding}
+        inputs = {
+            "fields": input_fields.of(operation, self._schemas),
+            "decimals": self._profile.defaults.get("decimals"),
+        }
         return Declared(
             profile_settings.compiled(settings, fields, self._engine, f"{where}.binding"),
             defaults={
@@ -80,4 +91,5 @@ class ProfileSteps:
                 if "default" in one.schema
             },
             idempotency_key=operation.binding.get("idempotency_key") or {},
+            inputs=profile_sections.declared_fields(inputs),
         )

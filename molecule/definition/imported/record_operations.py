@@ -107,7 +107,7 @@ def _inputs(record: Mapping[str, Any], action: str, *, is_odata: bool) -> dict[s
         )
     elif action == "find":
         doc = f"Value to search for in {searched}." if searched else "Value to search for."
-        inputs["value"] = Input(required=True, description=doc)
+        inputs["value"] = Input(required=True, description=doc, binding={"fields": fields})
     if _mentions(source, "parent"):
         inputs["parent"] = Input(
             required=True, description="ID of the record that these belong to."

@@ -1,5 +1,8 @@
 """Steps and sync sides convert values to and from the types that a profile declares."""
 
+import json
+from urllib.parse import unquote
+
 import pytest
 
 from molecule.component.conversions.declared_values import DeclaredValues
@@ -16,6 +19,43 @@ PLAIN = DESK.replace("urgent: boolean", FIELDS).replace(
 STRINGS, NUMBERS = (
     PLAIN.replace("defaults: {", f"defaults: {{decimals: {form}, ") for form in ("string", "number")
 )
+SEARCH = {
+    "subject": 7.0,
+    "price": "19.90",
+    "cost.net": 0.1,
+    "urgent": 1,
+    "due": "2026-03-01T00:00:00",
+}
+SEARCHES = [
+    (STRINGS, {"price": "19.90", "cost": {"net": "0.1"}}),
+    (NUMBERS, {"price": 19.9, "cost": {"net": 0.1}}),
+]
+OPERATION = """\
+  book:
+    effect: pure
+    inputs:
+      code: {schema: {type: string}}
+      day: {schema: {type: [string, "null"], format: date}}
+      total: {schema: {type: [number, string]}}
+      lines: {schema: {type: array, items: {$ref: "#/schemas/line"}}}
+      other: {}
+    binding:
+      path: /book
+      body:
+        {code: "${code}", day: "${day}", total: "${total}", lines: "${lines}", other: "${other}"}
+      %s
+schemas:
+  line:
+    properties:
+      hours: {type: number}
+      ids: {items: {type: integer}}
+      next: {$ref: "#/schemas/line"}
+"""
+
+
+def searching(profile, find='{body: "${match}"}'):
+    profile = profile.replace("hours: number", "hours: number\n      due: date")
+    return profile.replace("find: /tickets?code=${value}", f"find: {find}")
 
 
 @pytest.mark.parametrize(
@@ -92,6 +132,90 @@ async def test_a_side_converts_records_and_their_lines():
     assert bodies == [{"ticket": {"cost": {"net": "19.99"}}}, {"fee": "0.1"}]
     assert records[0].values["urgent"] is True
     assert records[0].values["notes"][0]["done"] is False
+
+
+@pytest.mark.parametrize(
+    ("value", "sent"),
+    [
+        *((f"2026-03-01{x}", "2026-03-01") for x in ("", " 00:00:00", "T00:00:00.000+01:00")),
+        *((one, one) for one in ("2026-03-01T00:00:01", "2026-03-01T00:00:00.5Z", 20260301)),
+    ],
+)
+def test_a_date_is_sent_without_the_time_only_at_midnight(value, sent):
+    declared = DeclaredValues({"a": {"type": "date"}})
+    assert (declared.written({"a": value}), declared.read({"a": value})) == (
+        {"a": sent},
+        {"a": value},
+    )
+
+
+@pytest.mark.parametrize(("profile", "decimals"), SEARCHES, ids=["string", "number"])
+async def test_a_step_and_a_side_search_for_the_declared_forms(profile, decimals):
+    page, profile = {"tickets": [{"id": 1, "subject": "7"}, {"id": 2}]}, searching(profile)
+    step = "type: app.tickets.find, match: '${x}'"
+    outcome, by_step = await run(step, page, document={"x": SEARCH}, profile=profile)
+    built = build("{record: app.tickets}", profile=profile)
+    by_side = await requests_of(built, lambda side: side.find([SEARCH]), {"tickets": []})
+    expected = {"subject": "7", "urgent": True, "due": "2026-03-01", **decimals}
+    for sent in (by_step, by_side):
+        assert json.dumps(sent[0][2], sort_keys=True) == json.dumps(expected, sort_keys=True)
+    assert [one["id"] for one in outcome.values] == [1]
+
+
+@pytest.mark.parametrize(
+    ("fields", "sent"), [("price", 19.9), ("price, hours", 19.9), ("price, subject", "19.90")]
+)
+async def test_a_single_value_is_converted_if_its_fields_agree(fields, sent):
+    profile = searching(NUMBERS, f'{{fields: [{fields}], body: {{q: "${{value}}"}}}}')
+    _, requests = await run(
+        "type: app.tickets.find, value: '19.90'", {"tickets": []}, profile=profile
+    )
+    assert requests[0][2] == {"q": sent}
+
+
+async def test_an_odata_search_has_the_literals_of_the_declared_types():
+    profile = ERP.replace("Name: string", "Name: string, Stock: integer, At: timestamptz, By: uuid")
+    by = "00000000-0000-0000-0000-00000000000a"
+    at, until = "2026-03-01T11:00:00+01:00", "2026-03-01T00:00:00"
+    match = {"At": at, "By": by, "Name": 5, "Stock": "3", "Until": until}
+    step = "type: app.items.find, match: '${x}'"
+    _, sent = await run(step, {"value": []}, document={"x": match}, profile=profile)
+    assert unquote(sent[0][1]) == (
+        f"/Items?$filter=At eq 2026-03-01T10:00:00Z and By eq {by} and Name eq '5' and "
+        "Stock eq 3 and Until eq 2026-03-01"
+    )
+
+
+@pytest.mark.parametrize("paging", ["", "by: none"])
+@pytest.mark.parametrize(
+    ("profile", "total"), [(STRINGS, "19.90"), (NUMBERS, 19.9)], ids=["string", "number"]
+)
+async def test_an_operation_sends_the_forms_of_its_input_schemas(profile, total, paging):
+    lines = [{"hours": "2.50", "ids": ["1", None]}, {"hours": None}]
+    given = {
+        "code": 7,
+        "day": "2026-03-01T00:00:00Z",
+        "total": "19.90",
+        "lines": lines,
+        "other": "1",
+    }
+    step = "type: app.book, " + ", ".join(f"{name}: '${{{name}}}'" for name in given)
+    _, sent = await run(step, [], document=given, profile=profile + OPERATION % paging)
+    lines = [{"hours": 2.5, "ids": [1, None]}, {"hours": None}]
+    assert sent[0][2] == {
+        "code": "7",
+        "day": "2026-03-01",
+        "total": total,
+        "lines": lines,
+        "other": "1",
+    }
+
+
+async def test_an_odata_operation_converts_its_inputs():
+    profile = ERP.replace("{name: {required: true}}", "{name: {schema: {type: string}}}")
+    step = "type: app.named, name: '${x}'"
+    _, sent = await run(step, {"value": []}, document={"x": 5}, profile=profile)
+    assert unquote(sent[0][1]) == "/Items?$filter=Name eq '5'"
 
 
 @pytest.mark.parametrize(

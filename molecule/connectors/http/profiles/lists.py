@@ -17,7 +17,13 @@ from molecule.connector_base.http.lists.record_progress import RecordProgress
 from molecule.connector_base.http.messages import HttpSender, RequestHead, with_query
 from molecule.connector_base.http.paginate import PAGING_FIELDS
 from molecule.connector_base.http.parameters import query_pairs
-from molecule.connector_base.http.profile_records import RecordFields, StepInputs, counted
+from molecule.connector_base.http.profile_records import (
+    CHANGES,
+    RecordFields,
+    StepInputs,
+    counted,
+    cursor_settings,
+)
 from molecule.connector_base.http.responses import body_errors
 from molecule.connector_base.http.responses.response_bodies import parse_body
 from molecule.connector_base.support.cursor_values import TIME
@@ -48,8 +54,6 @@ class ProfileList(HttpPaginate, standard=True):
         cursor = config.optional_text("cursor") if action == "list" else None
         since = config.optional_template("since") if action == "list" else None
         changes = _timed_changes(side) if action == "list" else None
-        if since and cursor and not since.fixed:
-            raise InvalidConfig("since: must be a literal if the step has a `cursor`")
         self._since = None if cursor else since
         if not action:
             request = operation_request(operation, declared, config)
@@ -57,12 +61,9 @@ class ProfileList(HttpPaginate, standard=True):
             request = request_config(side, action)
         elif (request := changes) is None:  # type: ignore[assignment]
             raise InvalidConfig("since: the application cannot list changes by time; set `cursor`")
-        options = {
-            "pages_max": config.integer("pages_max"),
-            "cursor": cursor,
-            "since": since.shape if since and cursor else None,
-            "lookback": config.anything("lookback") if action == "list" else None,
-        }
+        # An operation may have inputs with the names of these settings.
+        options = cursor_settings(config) if action == "list" else dict.fromkeys(CHANGES)
+        options["pages_max"] = config.integer("pages_max")
         super().__init__(step_config(HttpPaginate, request, in_verify=False, **options))
         self._id_field = side.optional_text("id")
         self._fails_on_repeats = side.boolean("fail_on_repeats")
@@ -77,6 +78,8 @@ class ProfileList(HttpPaginate, standard=True):
         self._in_verify = config.in_verify
         search = operation.inputs.get("match")
         self._search_fields = search.binding.get("fields") if search else None
+        value = operation.inputs.get("value") if action == "find" else None
+        self._value_fields = value.binding.get("fields") if value else None
         match = config.optional_template("match") if search else None
         names = match.shape if match and isinstance(match.shape, dict) else ()
         if problem := _unsearchable(names, self._search_fields):
@@ -92,9 +95,11 @@ class ProfileList(HttpPaginate, standard=True):
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request for the first page."""
         names, inputs = context.names, self._inputs.of(document, context.names)
-        match = inputs.get("match")
+        match = self._fields.searched(inputs.get("match"))
         if "match" in inputs:
-            inputs |= _searched(inputs["match"], self._search_fields)
+            inputs |= _searched(match, self._search_fields)
+        elif self._value_fields:
+            inputs["value"] = self._fields.searched_value(inputs["value"], self._value_fields)
         if self._since is not None:
             value = self._since.value(document, names)
             if (instant := _instant(value, assumes_utc=True)) is None:

@@ -9,8 +9,8 @@ from molecule.component.contract import Operation
 from molecule.component.imported_api import RECORD, ApiOperation, Declared
 from molecule.component.registry import profile_protocol, spec_of
 from molecule.component.spec import Field, Spec
-from molecule.connector_base.http import incremental, profile_templates
-from molecule.connector_base.http.profile_records import OPTIONAL, PAGES_MAX
+from molecule.connector_base.http import profile_templates
+from molecule.connector_base.http.profile_records import CHANGES, OPTIONAL, PAGES_MAX
 from molecule.connectors.http.paginate import HttpPaginate
 from molecule.connectors.http.profiles import checks, requests
 from molecule.connectors.http.profiles.lists import ProfileList
@@ -41,15 +41,7 @@ _PAGED: Final = {
     "pages_max": PAGES_MAX,
 }
 _OPTIONS: Final = {
-    "list": {
-        **_PAGED,
-        "since": Field.template(
-            "Time from which to list changed records. With `cursor`, where the first load starts.",
-            required=False,
-        ),
-        "cursor": replace(incremental.FIELDS["cursor"], since=""),
-        "lookback": replace(incremental.FIELDS["lookback"], since=""),
-    },
+    "list": {**_PAGED, **CHANGES},
     "find": _PAGED,
     "get": {"optional": OPTIONAL},
 }
