@@ -12,7 +12,7 @@ application:
     - Leads and opportunities exist only in environments with a Dynamics 365 application.
     - Lists include inactive rows. The column `statecode` holds a row's state.
     - "A lookup is read as `_primarycontactid_value`, and written as `primarycontactid@odata.bind` with a value such as `/contacts(ID)`."
-    - A sync follows the table's change tracking. A list step has no `since`, so give it the `cursor` `modifiedon`, or filter by that property.
+    - A sync follows the table's change tracking. A list step has no `since`, so set its `cursor` to `modifiedon`, or filter by that property.
     - "To use another table, add it to `overrides.records` with its `entity_set`, its `key`, and the type `Guid` for that key in `types`."
     - "Dataverse applies its duplicate detection rules only if the connection sends the header `MSCRM.SuppressDuplicateDetection: false`."
     - Register the webhook with the Plug-in Registration tool. Choose the authentication HttpHeader, with the key `x-webhook-key` and the listener's key as its value.
