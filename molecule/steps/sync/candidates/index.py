@@ -7,7 +7,7 @@ from molecule.component.sync.rules import RecordRules
 from molecule.component.sync.sides import SyncRecord
 from molecule.model.errors import StepError
 from molecule.model.sync.links import RecordId
-from molecule.steps.sync.candidates.spelling import Key, loose_key
+from molecule.steps.sync.candidates.spelling import Key, differs_only_in_type, loose_key, unpadded
 
 INDEX_RECORDS_MAX: Final = 500_000
 
@@ -28,6 +28,8 @@ class Index:
         self._readers = [rules.by_name[name].read[side] for name in names or rules.match]
         self._key = key
         self._groups: dict[Key, Candidates] = {}
+        self._padded: dict[Key, Candidates] = {}
+        """The records that have a value such as `19.90`, by their key without that padding."""
 
     def __len__(self) -> int:
         return len(self._groups)
@@ -46,11 +48,21 @@ class Index:
             known = self._groups.setdefault(key, [])
             if all(one[0] != record.id for one in known):
                 known.append((record.id, values, record if keeps_record else None))
+                if (plain := unpadded(values)) != values:
+                    self._padded.setdefault(self._key(plain), []).append(known[-1])
 
     def get(self, values: list[Any]) -> Candidates:
-        """Return the records with these values."""
-        return self._groups.get(self._key(values), []) if self._groups else []
+        """Return the records with these values, also as a number or a date instead of a string."""
+        if not self._groups:
+            return []
+        found, plain = self._groups.get(self._key(values), []), unpadded(values)
+        if not self._padded and plain == values:
+            return found
+        key = self._key(plain)
+        similar = (*self._groups.get(key, ()), *self._padded.get(key, ()))
+        retyped = (one for one in similar if differs_only_in_type(values, one[1]))
+        return list({one[0]: one for one in (*found, *retyped)}.values())
 
     def clear(self) -> None:
         """Remove all records."""
-        self._groups = {}
+        self._groups, self._padded = {}, {}

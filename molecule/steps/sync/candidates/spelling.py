@@ -6,23 +6,50 @@ as lower case, which a search can ask for. Only the side's list reveals the othe
 
 import base64
 import hashlib
+import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple, Self
 
-from molecule.component.sync.values import is_certain_match, match_key
+from molecule.component.sync.values import instant_of, is_certain_match, match_key
 
 Key = tuple[str, ...]
 UNUSUAL_MAX: Final = 5_000
 _DIGEST_BYTES: Final = 3
 """A digest is too short to identify a value. A collision only costs a read of the list."""
+_PADDED: Final = re.compile(
+    r"(-?\d+)\.0+|(-?\d+\.\d*[1-9])0+|(\d{4}-\d\d-\d\d)[T ]00:00(?::00(?:\.0+)?)?(?:Z|[+-][\d:]+)?"
+)
+"""An amount with trailing zeros or a day's midnight. The group that matches lacks that padding."""
 
 
 def loose_key(values: list[Any]) -> Key:
     """Return a key that ignores case, spaces and leading zeros."""
     return tuple(
         (text := "".join(part.split())).lstrip("0") or text[:1] for part in match_key(values)
+    )
+
+
+def unpadded(values: list[Any]) -> list[Any]:
+    """Return match values without the trailing zeros of amounts and without a time of midnight."""
+    matches = (_PADDED.fullmatch(one) if type(one) is str else None for one in values)
+    return [
+        match[match.lastindex or 0] if match else value
+        for match, value in zip(matches, values, strict=True)
+    ]
+
+
+def differs_only_in_type(values: list[Any], others: list[Any]) -> bool:
+    """Return whether padding alone tells apart values that are equal once `unpadded`.
+
+    Two strings of digits may be different codes, such as the versions `1.1` and `1.10`.
+    """
+    return all(
+        loose_key([one]) == loose_key([other])
+        or not (type(one) is str and type(other) is str)
+        or instant_of(one) is not None
+        for one, other in zip(values, others, strict=True)
     )
 
 

@@ -47,6 +47,32 @@ async def test_another_spelling_stays_a_question(own, other, is_listed_earlier, 
     assert (await sync.link(1)).state is State.AMBIGUOUS
 
 
+RETYPED = [("19.90", 19.9), ("20.00", 20), ("2026-01-05", "2026-01-05T00:00:00+01:00")]
+
+
+@pytest.mark.parametrize("can_find", [True, False])
+@pytest.mark.parametrize(("own", "other"), RETYPED + [one[::-1] for one in RETYPED])
+async def test_an_amount_or_a_day_in_another_type_is_not_created_again(own, other, can_find):
+    async def find_by_value(_):
+        return [target.record(key) for key in target.rows]
+
+    sync, source, target = people()
+    target.can_find, target.find = can_find, find_by_value
+    source.add(code=own)
+    target.add(code=other)
+    await sync.poll(2)
+    assert target.column("code") == [other]
+    assert (await sync.link(1)).state is State.AMBIGUOUS
+
+
+async def test_codes_that_differ_in_trailing_zeros_are_different_records():
+    sync, source, target = people()
+    source.add(code="1.10")
+    target.add(code="1.1")
+    await sync.poll()
+    assert target.column("code") == ["1.1", "1.10"]
+
+
 @pytest.mark.parametrize("codes", [("007", "7"), ("7", "007")])
 async def test_codes_that_differ_in_zeros_keep_their_own_copies(codes):
     sync, source, target = people()
