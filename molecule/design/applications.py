@@ -1,4 +1,4 @@
-"""Describe application profiles, and return the files that add a shipped one to a draft."""
+"""Describe application profiles, and return the files that add one to a draft."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -25,10 +25,10 @@ def list_shipped(_task: TaskInput) -> dict[str, Any]:
 
 
 def add(task: TaskInput) -> dict[str, Any]:
-    """Return a shipped profile and, if there are answers, a connection to its application."""
+    """Return a shipped or given profile and, with answers, a connection to its application."""
     name, answers = task.arguments["application"], task.arguments["answers"]
     try:
-        content = catalog.content(name)
+        content = task.files.get("profile") or catalog.content(name)
         if answers is None:
             return {"connector": content.decode()}
         file = connector_file.read(content)

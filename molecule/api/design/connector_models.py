@@ -31,13 +31,14 @@ class ImportedOperations(Shape):
 
 
 class AddApplicationBody(Body):
-    """A shipped profile to copy, and the answers to its questions."""
+    """A shipped profile to copy or the caller's own, and the answers to its questions."""
 
     application: str = Field(max_length=128, description="The name of the profile.")
     connection: str = Field("", description="The connection's name. Default: the profile's.")
     answers: dict[str, str] | None = Field(
         None, max_length=100, description="Without answers, only the profile is returned."
     )
+    profile: str = Field("", description="The text of the caller's own profile of that name.")
 
 
 class AddedApplication(Shape):

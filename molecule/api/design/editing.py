@@ -139,10 +139,11 @@ def router(api: ApiContext) -> APIRouter:
         openapi_extra=request_body_docs(AddApplicationBody),
     )
     async def add_application(request: Request) -> Response:
-        """Return a shipped profile, and a connection to its application. Nothing is stored."""
+        """Return a profile, and a connection to its application. Nothing is stored."""
         body = await read_body(api, request, AddApplicationBody)
-        arguments = TaskArguments(environment="", options=body.model_dump())
-        return await api.act(request, design.ADD_APPLICATION, "", arguments, files={})
+        arguments = TaskArguments(environment="", options=body.model_dump(exclude={"profile"}))
+        files = {"profile": body.profile.encode()} if body.profile else {}
+        return await api.act(request, design.ADD_APPLICATION, "", arguments, files=files)
 
     @serves(
         routes,

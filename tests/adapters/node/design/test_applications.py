@@ -45,3 +45,22 @@ async def test_a_missing_answer_or_an_unknown_application_is_refused(api):
 
     assert "address is missing" in missing["detail"]
     assert "redmine" in unknown["detail"]
+
+
+async def test_the_callers_own_profile_gives_a_connection(api):
+    profile = """
+        protocol: http
+        title: Help desk
+        connection:
+          ask: {address: {title: Address}}
+          credentials: {key: {title: API key}}
+          environment: {base_url: "{address}/api", credential: "{key}"}
+        records: {tickets: {list: /tickets, by: link}}
+    """
+    body = {"application": "desk", "answers": {"address": "https://desk.example"}}
+
+    added = await api("POST connectors/add", body | {"profile": profile}, model=AddedApplication)
+
+    assert added["addresses"] == {"base_url": "https://desk.example/api", "credential": "desk-key"}
+    assert added["connector"] == profile
+    await api("POST connectors/add", body | {"profile": "protocol: ["}, status=400)

@@ -2,6 +2,7 @@ import { useMutation, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { request } from "@/api/client";
 import { useCan } from "@/app/session";
+import { idOf } from "@/designer/forms/components";
 import { Prose } from "@/designer/forms/Hint";
 import { useSettled } from "@/designer/forms/useSettled";
 import { SiteChoice } from "@/designer/site/SiteChoice";
@@ -20,6 +21,8 @@ import type { Application } from "./profiles";
 
 interface Props {
   application: Application;
+  /** The profile's text in the draft or the environment. Without it, the shipped one is used. */
+  ownProfile?: string;
   environment: string;
   name: string;
   nameError: string;
@@ -69,7 +72,7 @@ function About({ application }: { application: Application }) {
 
 /** Ask for only what an application's profile needs, and test the sign-in before saving. */
 export function ApplicationForm(props: Props) {
-  const { application, environment, name } = props;
+  const { application, ownProfile, environment, name } = props;
   const { questions, credentials } = application;
   const mayTest = useCan()({ permission: "connection.test", environment });
   const [answers, setAnswers] = useState<Record<string, string>>({});
@@ -80,9 +83,11 @@ export function ApplicationForm(props: Props) {
   });
   const isSettled = useSettled(answers) === answers;
   const added = useQuery({
-    queryKey: ["application", application.name, answers],
+    queryKey: ["application", application.name, ownProfile && idOf(ownProfile), answers],
     queryFn: () =>
-      request("post", "/connectors/add", { body: { application: application.name, answers } }),
+      request("post", "/connectors/add", {
+        body: { application: application.name, answers, profile: ownProfile },
+      }),
     enabled: !unanswered && isSettled,
     staleTime: "static",
     refetchInterval: false,

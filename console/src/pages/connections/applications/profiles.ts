@@ -3,6 +3,8 @@
 import { request } from "@/api/client";
 import type { Schema } from "@/api/client";
 import { useRead } from "@/api/queries";
+import { useImported } from "@/designer/forms/components";
+import { useDeployedFiles } from "@/designer/forms/useDeployedFiles";
 import { newConnection, readSettings } from "@/pages/design/draft/connections";
 import type { Connection } from "@/pages/design/draft/connections";
 import type { Files } from "@/pages/design/files";
@@ -15,6 +17,17 @@ const NONE: Application[] = [];
 export function useApplications(): Application[] {
   const options = { staleTime: "static", refetchInterval: false } as const;
   return useRead("/applications", {}, options).data?.items ?? NONE;
+}
+
+/** Return the profiles of the draft and the environment that describe a connection, by name. */
+export function useOwnProfiles(environment: string, files: Files = {}) {
+  const texts = { ...useDeployedFiles(environment).files, ...files };
+  const own = (useImported(environment, files)?.applications ?? []).flatMap((application) => {
+    const text = texts[profilePath(application.name)];
+    const asks = application.questions.length + application.credentials.length > 0;
+    return text && asks ? [[application.name, { application, text }] as const] : [];
+  });
+  return new Map(own);
 }
 
 export function profilePath(name: string): string {

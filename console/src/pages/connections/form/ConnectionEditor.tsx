@@ -11,7 +11,7 @@ import { OverrideNotice } from "@/pages/sites/table/SiteAddresses";
 import { Button, ErrorNotice, Select, TextField } from "@/ui";
 import { ApplicationForm } from "../applications/ApplicationForm";
 import { ApplicationSearch } from "../applications/ApplicationSearch";
-import { useApplications } from "../applications/profiles";
+import { useApplications, useOwnProfiles } from "../applications/profiles";
 import { connectorTitle } from "../status";
 import { ConnectionForm } from "./ConnectionForm";
 import styles from "./form.module.css";
@@ -25,7 +25,9 @@ interface Props {
   existing?: Connection & { text: string };
   /** The only connector that a new connection may have. */
   connector?: string;
-  /** The shipped profile whose questions a new connection starts with. */
+  /** The draft's files, whose profiles are offered before the shipped ones. */
+  draftFiles?: Files;
+  /** The profile whose questions a new connection starts with. */
   application?: string;
   takenNames: readonly string[];
   /** The process of a draft. The suggested name starts with it, because other drafts are unknown. */
@@ -67,9 +69,11 @@ export function ConnectionEditor(props: Props) {
   const [edited, setEdited] = useState(existing ?? newConnection("", props.connector ?? "http"));
   const [typedName, setTypedName] = useState(existing?.name);
   const connector = String(edited.settings.connector);
-  const applications = useApplications().filter(
-    (each) => each.connector === (props.connector ?? each.connector),
-  );
+  const own = useOwnProfiles(environment, props.draftFiles);
+  const applications = [
+    ...[...own.values()].map((each) => each.application),
+    ...useApplications().filter(({ name }) => !own.has(name)),
+  ].filter((each) => each.connector === (props.connector ?? each.connector));
   const [chosen, setChosen] = useState(props.application);
   const application = applications.find(({ name }) => name === chosen);
   /** Set once the user has left the application's form for the one with all settings. */
@@ -182,6 +186,7 @@ export function ConnectionEditor(props: Props) {
         <ApplicationForm
           key={`${environment} ${application.name}`}
           {...{ application, environment, name, nameError }}
+          ownProfile={own.get(application.name)?.text}
           saveLabel={props.saveLabel}
           onSave={save}
           onCustomize={(answered, connectorFiles) => {

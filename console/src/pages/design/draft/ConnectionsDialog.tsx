@@ -90,6 +90,7 @@ export function ConnectionsDialog({ request, ...props }: Props) {
               <ConnectionEditor
                 {...{ catalog, environment, process }}
                 existing={existing && { ...existing, text: all[existing.path]! }}
+                draftFiles={files}
                 connector={request?.connector}
                 application={request?.application}
                 onImport={props.onImport}

@@ -1,4 +1,5 @@
 import { ApplicationForm } from "@/pages/connections/applications/ApplicationForm";
+import { useOwnProfiles } from "@/pages/connections/applications/profiles";
 import type { Application } from "@/pages/connections/applications/profiles";
 import { valueAt } from "@/process/document";
 import { Select, TextField } from "@/ui";
@@ -40,6 +41,7 @@ interface Props {
 /** Choose the application of a template's connection, and sign in to it if that is needed. */
 export function OwnApplication(props: Props) {
   const { label, environment, name, connector, applications, application, onChoose } = props;
+  const own = useOwnProfiles(environment);
   const options = applications.map((each) => ({
     value: APPLICATION + each.name,
     label: each.title,
@@ -59,6 +61,7 @@ export function OwnApplication(props: Props) {
         <ApplicationForm
           key={application.name}
           {...{ application, environment, name }}
+          ownProfile={own.get(application.name)?.text}
           nameError=""
           onSave={async (connection, profile) => props.onSignedIn({ connection, profile })}
           onCancel={() => onChoose(connector)}
