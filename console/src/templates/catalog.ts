@@ -34,6 +34,10 @@ export interface Template {
   isSync?: boolean;
   /** Whether the template becomes a one-way sync if its API is an application. */
   syncsToApplication?: boolean;
+  /** Whether the template creates records if its API is an application. */
+  createsRecords?: boolean;
+  /** Whether an application's webhook can replace the settings of the template's listener. */
+  takesSender?: boolean;
 }
 
 export const TEMPLATES: readonly Template[] = [
@@ -41,7 +45,9 @@ export const TEMPLATES: readonly Template[] = [
     id: "order-webhook",
     title: "Webhook to REST API",
     icon: Webhook,
-    summary: "Receive an order, map it with a lookup table, and post it.",
+    summary: "Pass each request on to an API or an application.",
+    createsRecords: true,
+    takesSender: true,
     isFeatured: true,
   },
   {
@@ -72,6 +78,7 @@ export const TEMPLATES: readonly Template[] = [
     title: "Webhook to database",
     icon: Database,
     summary: "Check each request, and store it as a row.",
+    takesSender: true,
   },
   {
     id: "lookup-api",
@@ -109,6 +116,7 @@ export const TEMPLATES: readonly Template[] = [
     title: "Watched folder to REST API",
     icon: FolderInput,
     summary: "Send each row of a new CSV file, and archive the file.",
+    createsRecords: true,
   },
   {
     id: "database-to-sftp",

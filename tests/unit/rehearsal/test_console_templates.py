@@ -63,11 +63,13 @@ def test_a_template_has_a_business_key_and_replaces_no_shared_file(name: str) ->
 def test_a_template_for_the_users_data_passes_lint_and_its_test_cases(name: str) -> None:
     texts = REWRITTEN[name].items()
     files = {path: text.encode().replace(PLACEHOLDER, b"localhost") for path, text in texts}
-    if uses_application := b"redmine" in files["processes/birds.yaml"]:
-        files["connectors/redmine.yaml"] = catalog.content("redmine")
+    process = files["processes/birds.yaml"]
+    for application in ("redmine", "stripe"):
+        if f"{application}.".encode() in process:
+            files[f"connectors/{application}.yaml"] = catalog.content(application)
     result = lint(files, REGISTRY, Limits())
     assert [each.what for each in (*result.faults, *result.warnings)] == []
-    if not uses_application:
+    if b"redmine.issues.list" not in process:
         report = asyncio.run(suite.run(files, REGISTRY, Limits(), crash_everywhere=False))
         assert report.findings == ()
         assert report.results

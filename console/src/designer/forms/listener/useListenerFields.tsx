@@ -6,9 +6,7 @@ import type { FieldChanges } from "../refinements";
 import { mapOf } from "../schemas";
 import { Parameters } from "./Parameters";
 import { bindPlaceholders, expressionsOf, parametersForPath } from "./requestParameters";
-import { useProfileWebhooks } from "./useProfileWebhook";
-
-const KEYED = ["hmac", "shared_token", "basic"];
+import { KEYED, useProfileWebhooks } from "./useProfileWebhook";
 
 /** Bind placeholders as the user types a statement, and return those that the request offers. */
 function usePlaceholders(step: Fields, onChange: OnChange): string[] {

@@ -26,6 +26,8 @@ import type { Files } from "../../files";
 import { withoutTests } from "../../testCases";
 import styles from "../processes.module.css";
 import { sampleRecords, withSampledFields } from "./applicationFields";
+import { creatingRecords, whyUnmapped } from "./applicationTarget";
+import type { Target } from "./applicationTarget";
 import { ExistingColumns } from "./ExistingColumns";
 import { askedInputs, withOperation } from "./listOperations";
 import type { Choice } from "./listOperations";
@@ -35,6 +37,9 @@ import type { SignedIn } from "./OwnApplication";
 import { matchTable, STARTERS, TABLE_TO_APPLICATION, withOwnData } from "./ownData";
 import type { OwnData } from "./ownData";
 import { OwnFile, OwnQuestions, OwnTable, whyUnanswered } from "./OwnDataFields";
+import { senderConnection, sendersOf, withSender } from "./sender";
+import type { Sender } from "./sender";
+import { canCreate, TargetRecords } from "./TargetRecords";
 import { processPath, templateFiles } from "./templateFiles";
 import type { Subject } from "./templateFiles";
 
@@ -50,6 +55,20 @@ interface Props {
 /** Return whether a connection can be for an application. One may not declare its application. */
 function fits({ settings }: Connection, { name, connector }: Application): boolean {
   return settings.connector === connector && (settings.application ?? name) === name;
+}
+
+/** Read an application's profile. The environment's copy wins over the shipped one. */
+function useProfile(application: Application | undefined, deployedFiles: Files) {
+  const deployed = application && deployedFiles[profilePath(application.name)];
+  const shipped = useQuery({
+    queryKey: ["profile", application?.name],
+    queryFn: () => fetchProfile(application!.name),
+    enabled: !!application && !deployed,
+    staleTime: "static",
+    refetchInterval: false,
+  });
+  const profile = application && (deployed ?? shipped.data?.[profilePath(application.name)]);
+  return { shipped, profile };
 }
 
 function reveal(element: HTMLElement | null) {
@@ -72,7 +91,13 @@ export function ConnectionsStep({ template, subject, error, isBusy, onBack, onCr
   const [signedIn, setSignedIn] = useState<Record<string, SignedIn | undefined>>({});
   const hasApplication = stubs.some(({ name }) => applications[name]);
   const becomesSync = template.syncsToApplication && hasApplication;
-  const starter = becomesSync ? TABLE_TO_APPLICATION : STARTERS[template.id];
+  const [created, setCreated] = useState<Target>();
+  const [sender, setSender] = useState<Sender>();
+  const receiver = template.createsRecords
+    ? stubs.map(({ name }) => applications[name]).find(Boolean)
+    : undefined;
+  const plain = becomesSync ? TABLE_TO_APPLICATION : STARTERS[template.id];
+  const starter = plain && receiver ? creatingRecords(plain, process, created) : plain;
   const takesFile = starter?.from === "file" || starter?.from === "message";
   const { steps } = parseProcess(files[processPath(process)]!);
   const firstConnection = steps[0]?.data.connection;
@@ -94,21 +119,18 @@ export function ConnectionsStep({ template, subject, error, isBusy, onBack, onCr
     if (template.isSync || (template.syncsToApplication && stub !== source)) {
       return known.filter(({ sides }) => sides.length > 0);
     }
+    if (template.createsRecords && steps.at(-1)?.data.connection === stub.name) {
+      return known.filter(canCreate);
+    }
     return starter?.from === "application" && stub === source ? known.filter(hasLists) : [];
   }
   const declaredBy = (stub: Connection, connection?: Connection) =>
     applicationsFor(stub).find(({ name }) => name === connection?.settings.application);
 
   const listed = starter?.from === "application" ? source && applications[source.name] : undefined;
-  const deployedProfile = listed && deployedFiles[profilePath(listed.name)];
-  const shipped = useQuery({
-    queryKey: ["profile", listed?.name],
-    queryFn: () => fetchProfile(listed!.name),
-    enabled: !!listed && !deployedProfile,
-    staleTime: "static",
-    refetchInterval: false,
-  });
-  const profile = listed && (deployedProfile ?? shipped.data?.[profilePath(listed.name)]);
+  const { shipped, profile } = useProfile(listed ?? receiver, deployedFiles);
+  const senderProfile = useProfile(sender?.application, deployedFiles);
+  const senders = template.takesSender ? sendersOf(known) : [];
 
   function whyNotReady(stub: Connection) {
     if (reused[stub.name] || isApplication(stub)) return "";
@@ -122,7 +144,26 @@ export function ConnectionsStep({ template, subject, error, isBusy, onBack, onCr
     (unconnected && `Sign in to ${applications[unconnected.name]!.title}.`) ??
     (listed && !own ? "Choose the records." : undefined) ??
     (becomesSync && !own ? "Choose your table." : undefined) ??
-    (starter && whyUnanswered(starter, own));
+    ((receiver || sender) && !own
+      ? `Choose ${starter?.from === "file" ? "your file" : "a sample message"}.`
+      : undefined) ??
+    (sender && !senderProfile.profile ? "Loading…" : undefined) ??
+    (starter && whyUnanswered(starter, own)) ??
+    (receiver && own && whyUnmapped(created, own));
+
+  function changeSender(webhook: string) {
+    const chosen = senders.find((each) => each.webhook === webhook);
+    const secret = senderConnection(process);
+    const wasAsked = stubs.some(({ name }) => name === secret.name);
+    setSender(chosen);
+    if (chosen?.needsSecret && !wasAsked) {
+      setStubs([secret, ...stubs]);
+      setFiles((old) => withConnection(old, environment, secret));
+    } else if (!chosen?.needsSecret && wasAsked) {
+      setStubs(stubs.filter(({ name }) => name !== secret.name));
+      setFiles((old) => withoutConnection(old, environment, secret));
+    }
+  }
 
   function takeImport(stub: Connection, imported: Schema<"ImportedConnector">) {
     const settings = readSettings(imported.connection);
@@ -140,6 +181,7 @@ export function ConnectionsStep({ template, subject, error, isBusy, onBack, onCr
     if (application?.name === applications[name]?.name) return;
     setApplications({ ...applications, [name]: application });
     setSignedIn({ ...signedIn, [name]: undefined });
+    setCreated(undefined);
     if (starter?.from === "application") setOwn(undefined);
   }
 
@@ -205,7 +247,11 @@ export function ConnectionsStep({ template, subject, error, isBusy, onBack, onCr
   /** Add the new connections to applications, and the profiles that the environment lacks. */
   function withApplications(to: Files): Files {
     const added = stubs.flatMap(({ name }) => (!reused[name] && signedIn[name]) || []);
-    const profiles = [shipped.data ?? {}, ...added.map((each) => each.profile)]
+    const profiles = [
+      shipped.data ?? {},
+      senderProfile.shipped.data ?? {},
+      ...added.map((each) => each.profile),
+    ]
       .flatMap(Object.entries<string>)
       // The environment's copy of a profile may have the user's overrides.
       .filter(([path]) => !deployedFiles[path]);
@@ -218,7 +264,10 @@ export function ConnectionsStep({ template, subject, error, isBusy, onBack, onCr
   function create(own?: OwnData) {
     let result = api && choice ? withOperation(files, process, api.name, choice) : files;
     result = withApplications(result);
-    if (starter && own) result = withOwnData(result, process, starter, own);
+    if (starter && own) {
+      const rewriting = sender ? withSender(starter, process, sender) : starter;
+      result = withOwnData(result, process, rewriting, own);
+    }
     for (const stub of stubs) {
       const [path, existing] = [processPath(process), reused[stub.name]];
       if (existing) {
@@ -251,6 +300,18 @@ export function ConnectionsStep({ template, subject, error, isBusy, onBack, onCr
         {starter && takesFile && (
           <section role="group" aria-label="Your data" className={styles.connection}>
             <h3>Your data</h3>
+            {senders.length > 0 && (
+              <Select
+                label="Sender"
+                hint={sender?.summary}
+                value={sender?.webhook ?? ""}
+                onChange={changeSender}
+                options={[
+                  { value: "", label: "Any caller with an API token" },
+                  ...senders.map(({ webhook, title }) => ({ value: webhook, label: title })),
+                ]}
+              />
+            )}
             <OwnFile {...{ starter, own }} onChange={setOwn} />
             <OwnQuestions {...{ starter, own }} onChange={setOwn} />
           </section>
@@ -277,7 +338,7 @@ export function ConnectionsStep({ template, subject, error, isBusy, onBack, onCr
                   <h3>
                     {application?.title ?? title} <code className="muted">{name}</code>
                   </h3>
-                  {!own && !isApplication(stub) && (
+                  {(!own || connector === "data") && !isApplication(stub) && (
                     <p className="muted">{String(settings.description)}</p>
                   )}
                 </div>
@@ -310,7 +371,14 @@ export function ConnectionsStep({ template, subject, error, isBusy, onBack, onCr
                   “Set up records and fields”.
                 </p>
               )}
-              {starter && application && profile && isConnected(stub) && (
+              {receiver && application && profile && isConnected(stub) && (
+                <TargetRecords
+                  {...{ environment, application, profile, own }}
+                  target={created}
+                  onChange={setCreated}
+                />
+              )}
+              {starter && listed && application && profile && isConnected(stub) && (
                 <OwnRecords {...{ starter, name, application, profile, own }} onChange={setOwn} />
               )}
               {stub === api && (
@@ -356,7 +424,9 @@ export function ConnectionsStep({ template, subject, error, isBusy, onBack, onCr
           </section>
         )}
       </div>
-      <ErrorNotice error={error ?? readTarget.error ?? shipped.error} />
+      <ErrorNotice
+        error={error ?? readTarget.error ?? shipped.error ?? senderProfile.shipped.error}
+      />
       <div className="row spread">
         <Button onClick={onBack}>Back</Button>
         <div className="row">

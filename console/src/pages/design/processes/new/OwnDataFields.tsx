@@ -12,7 +12,7 @@ import { findConnection } from "../../draft/connections";
 import type { Files } from "../../files";
 import { Misfits } from "../../run/RefusedRows";
 import { proposeColumns, whyNotCreatable } from "./newTable";
-import { fieldsOf, stemOf, withoutExtension } from "./ownData";
+import { fieldsOf, membersOf, stemOf, withoutExtension } from "./ownData";
 import type { OwnData, OwnField, Starter } from "./ownData";
 import type { Subject } from "./templateFiles";
 
@@ -63,7 +63,9 @@ export function OwnFile({ starter, own, onChange }: Props) {
     async mutationFn(file: File) {
       const preview = await requestPreview(file, RECORDS_MAX);
       const { format, charset, compression, layout } = preview;
-      const fields = fieldsOf(preview.columns, preview.records);
+      const fields = starter.readsMembers
+        ? membersOf(preview.records)
+        : fieldsOf(preview.columns, preview.records);
       if (!fields.length) throw new Error(`${file.name} has no records with named fields.`);
       if (isFile && format === "json") {
         throw new Error(`${file.name} is one document. Choose a CSV, Excel or JSON Lines file.`);

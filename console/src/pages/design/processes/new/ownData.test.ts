@@ -5,8 +5,11 @@ import { parseProcess } from "@/process/model";
 import { listConnections, withConnection } from "../../draft/connections";
 import { declaredFields, withSampledFields } from "./applicationFields";
 import { proposeColumns } from "./newTable";
-import { fieldsOf, matchTable, STARTERS, withOwnData } from "./ownData";
+import { creatingRecords, whyUnmapped, writableFields } from "./applicationTarget";
+import type { Target } from "./applicationTarget";
+import { fieldsOf, matchTable, membersOf, STARTERS, withOwnData } from "./ownData";
 import type { OwnData } from "./ownData";
+import { senderConnection, withSender } from "./sender";
 import { templateFiles } from "./templateFiles";
 
 const subject = { environment: "dev", process: "birds", owner: "kim@example.com" };
@@ -65,12 +68,51 @@ const REPORT = matchTable(
 const EXAMPLES =
   /customer|order|product|price|stock|article|\bsku|shipment|sign.up|sales|countr|\btotal|quantity|level|inventory|e-?mail|\bada\b|lovelace|active|status column|city|updated_at|shop|teapot/i;
 
-function build(id: string, changes?: Partial<OwnData>) {
-  const starter = STARTERS[id]!;
+const ISSUES: Target = {
+  ...{ type: "redmine.issues.create", title: "issues in Redmine", parameters: {} },
+  fields: writableFields({
+    properties: {
+      description: { type: ["string", "null"] },
+      subject: { type: ["string", "null"] },
+      estimated_hours: { type: ["number", "null"] },
+      tracker_id: { type: ["integer", "null"] },
+      project_id: {},
+    },
+    required: ["subject"],
+  }),
+  chosen: {
+    subject: { field: "species" },
+    estimated_hours: { field: "wing span" },
+    tracker_id: { fixed: "2" },
+    project_id: { fixed: "main" },
+  },
+};
+const NESTED = {
+  key: "bird.Ring No.",
+  fields: membersOf([
+    { bird: { "Ring No.": "R1" }, species: "wren", Description: "Small", "wing span": 14 },
+  ]),
+};
+
+function buildIssues(id: string, changes?: Partial<OwnData>) {
+  return build(id, changes, creatingRecords(STARTERS[id]!, subject.process, ISSUES));
+}
+
+function buildFromStripe(id: string) {
+  const sender = { webhook: "stripe.events", needsSecret: true };
+  const own = { key: "id", fields: fieldsOf([], [{ id: "e1", species: "wren" }]) };
+  const files = build(id, own, withSender(STARTERS[id]!, subject.process, sender));
+  return withConnection(files, "dev", senderConnection(subject.process));
+}
+
+function build(id: string, changes?: Partial<OwnData>, starter = STARTERS[id]!) {
   let files = templateFiles(id, subject);
-  if (starter.from === "application") {
-    const [api] = listConnections(files, "dev");
-    const settings = { connector: "http", application: "redmine" };
+  if (
+    starter.from === "application" ||
+    (starter.asks.join() === "key" && starter.from !== "table")
+  ) {
+    const api = listConnections(files, "dev").find(({ name }) => name === "birds-api");
+    const settings = { ...api!.settings, application: "redmine" };
     files = withConnection(files, "dev", { ...api!, settings });
   }
   return withOwnData(files, subject.process, starter, { ...OWN[starter.from]!, ...changes });
@@ -79,6 +121,34 @@ function build(id: string, changes?: Partial<OwnData>) {
 test.each(Object.keys(STARTERS))("%s leaves nothing of its example behind", (id) => {
   expect(JSON.stringify(templateFiles(id, subject))).toMatch(EXAMPLES);
   expect(JSON.stringify(build(id))).not.toMatch(EXAMPLES);
+});
+
+test("a request's nested fields and fixed values become one record for each key", () => {
+  const files = buildIssues("order-webhook", NESTED);
+  const [, map, create] = parseProcess(files["processes/birds.yaml"]!).steps;
+  expect(map?.data.to).toEqual({
+    key: "bird.`Ring No.`",
+    values: {
+    subject: "species",
+    description: '$exists(Description) and $not(Description in [null, ""]) ? Description',
+    estimated_hours:
+      '$exists(`wing span`) and $not(`wing span` in [null, ""]) ? `wing span`',
+    tracker_id: "2",
+    project_id: '"main"',
+  }} });
+  expect(create?.data).toMatchObject({ once_per: { birds: "key" }, if_request_differs: "fail" });
+  expect(JSON.stringify([files, buildIssues("folder-to-api")])).not.toMatch(EXAMPLES);
+});
+
+test.each([
+  [{}, undefined],
+  [{ subject: null }, "Choose a value for subject."],
+  [{ subject: { field: "of an earlier file" } }, "Choose a value for subject."],
+  [{ tracker_id: { fixed: "Bug" } }, "Enter a whole number for tracker_id."],
+  [{ project_id: { fixed: " " } }, "Enter a value for project_id."],
+])("the choices %j give the reason %j", (chosen, reason) => {
+  const target = { ...ISSUES, chosen: { ...ISSUES.chosen, ...chosen } };
+  expect(whyUnmapped(target, OWN.file!)).toBe(reason);
 });
 
 test("only the columns of an existing table are written", () => {
@@ -158,5 +228,10 @@ test("the snapshot has the current files of every template", async () => {
   const existing = matchTable(TABLE, COLUMNS.concat({ name: "RING", type: "integer" }));
   built["copy-to-existing-table"] = build("database-copy", { existing, uniqueField: "ring" });
   built["api-to-existing-table"] = build("api-to-database", { existing: REPORT });
+  built["folder-to-application"] = buildIssues("folder-to-api");
+  built["webhook-to-application"] = buildIssues("order-webhook", NESTED);
+  built["nested-webhook-to-api"] = build("order-webhook", NESTED);
+  built["application-to-api"] = buildFromStripe("order-webhook");
+  built["application-to-database"] = buildFromStripe("webhook-to-database");
   await expect(`${JSON.stringify(built, null, 2)}\n`).toMatchFileSnapshot("ownData.snap");
 });

@@ -81,6 +81,8 @@ interface Rewrite {
 export interface Starter {
   from: "file" | "message" | "table" | "application";
   asks: Question[];
+  /** Whether the members of an object are fields of their own, such as `order.number`. */
+  readsMembers?: boolean;
   /** `connection` returns the connection of the template's first step of a connector. */
   rewrite: (own: OwnData, connection: (connector: string) => string) => Rewrite;
 }
@@ -144,13 +146,21 @@ function createdColumn(own: OwnData, field: string): NewColumn | undefined {
   return createdColumns(own).find((column) => column.field === field);
 }
 
-function record(own: OwnData, number: number): Fields {
-  const values = own.fields.map((field) => {
+export function withValue(record: unknown, [key, ...rest]: string[], value: unknown): Fields {
+  const old = isFields(record) ? record : {};
+  return { ...old, [key!]: rest.length ? withValue(old[key!], rest, value) : value };
+}
+
+export function record(own: OwnData, number: number): Fields {
+  return own.fields.reduce<Fields>((result, field) => {
     const column = createdColumn(own, field.name);
     const examples = (column && inventFor(column)) ?? field.examples;
-    return [field.name, invented({ ...field, examples }, number)];
-  });
-  return Object.fromEntries(values);
+    return withValue(result, field.path ?? [field.name], invented({ ...field, examples }, number));
+  }, {});
+}
+
+export function pathOf({ fields }: OwnData, name: string): string[] {
+  return fields.find((field) => field.name === name)?.path ?? [name];
 }
 
 /** Return how a column can store a field: as it is, by the object's `name`, or not at all. */
@@ -222,15 +232,15 @@ function requiringUniqueKey(own: OwnData, settings?: Fields): Fields[] {
 
 /** Return the steps that check, map and save a record, and the row for an invented one. */
 function saving(own: OwnData, connection: string, columnOf = columnsFor(own)) {
-  const pathOf = (name: string) => (savesName(own.existing, name) ? [name, "name"] : [name]);
+  const savedPath = (name: string) => (savesName(own.existing, name) ? [name, "name"] : [name]);
   const to = Object.fromEntries(
     [...columnOf].map(([name, column]) => {
       const created = createdColumn(own, name);
-      return [column, created ? expressionFor(created) : writePath(pathOf(name))];
+      return [column, created ? expressionFor(created) : writePath(savedPath(name))];
     }),
   );
   const types = declaredTypes(createdColumns(own));
-  const rule = { name: `${own.key} must not be empty`, that: hasValue(own.key) };
+  const rule = { name: `${own.key} must not be empty`, that: hasValue(own, own.key) };
   const match = [columnOf.get(own.key)!];
   return {
     check: { id: "check-key", type: "validate", rules: [rule] },
@@ -246,7 +256,10 @@ function saving(own: OwnData, connection: string, columnOf = columnsFor(own)) {
     track: { [match[0]!]: quoteName(own.key) },
     row: (number: number) =>
       Object.fromEntries(
-        [...columnOf].map(([name, column]) => [column, valueAt(record(own, number), pathOf(name))]),
+        [...columnOf].map(([name, column]) => [
+          column,
+          valueAt(record(own, number), savedPath(name)),
+        ]),
       ),
   };
 }
@@ -266,16 +279,17 @@ function mappingTo(existing: ExistingTable): Fields {
   return { id: "map-row", type: "map", to: Object.fromEntries(to) };
 }
 
-function hasValue(field: string): string {
-  return `$exists(${quoteName(field)}) and $not(${quoteName(field)} in [null, ""])`;
+export function hasValue(own: OwnData, name: string): string {
+  const value = writePath(pathOf(own, name));
+  return `$exists(${value}) and $not(${value} in [null, ""])`;
 }
 
 /** Return the request that sends a record, and its effect for an invented one. */
 function sending(own: OwnData, connection: string) {
   const base = `/${own.target}`.replace(/^\/+/, "/").replace(/\/$/, "");
-  const path = `${literal(base)}/\${${quoteName(own.key)}}`;
+  const path = `${literal(base)}/\${${writePath(pathOf(own, own.key))}}`;
   const sent = record(own, 1);
-  const key = encodeURIComponent(String(sent[own.key]));
+  const key = encodeURIComponent(String(valueAt(sent, pathOf(own, own.key))));
   return {
     base,
     send: { id: "send-row", type: "http.request", connection, method: "PUT", path },
@@ -347,6 +361,20 @@ export const STARTERS: Record<string, Starter | undefined> = {
         track: saving(own, "").track,
         steps: [saving(own, "").check, ...requiringUniqueKey(own), send],
         cases: [{ name: "sends a row", input: [record(own, 1)], answers, expect: { effects } }],
+      };
+    },
+  },
+  "order-webhook": {
+    from: "message",
+    asks: ["key", "path"],
+    readsMembers: true,
+    rewrite(own, connection) {
+      const { base, send, answers, effects } = sending(own, connection("http"));
+      return {
+        description: `Send each request to ${base}, and reject one without ${own.key}.`,
+        track: { [stemOf(own.key)]: writePath(pathOf(own, own.key)) },
+        steps: [saving(own, "").check, send],
+        cases: [{ name: "sends a request", input: [record(own, 1)], answers, expect: { effects } }],
       };
     },
   },
@@ -583,6 +611,16 @@ export function fieldsOf(columns: readonly string[], records: readonly unknown[]
   });
 }
 
+/** Like `fieldsOf`, but return the members of an object in its place. */
+export function membersOf(records: readonly unknown[], parent: string[] = []): OwnField[] {
+  return fieldsOf([], records).flatMap((field) => {
+    const path = [...parent, field.name];
+    const values = records.map((each) => valueAt(each, [field.name]));
+    const members = membersOf(values, path);
+    return members.length ? members : [{ ...field, name: path.join("."), path }];
+  });
+}
+
 /** Replace the example in a template's files. The trigger's type and the connections stay. */
 export function withOwnData(files: Files, process: string, starter: Starter, own: OwnData): Files {
   const [path, tests] = [processPath(process), `tests/${process}.yaml`];
@@ -598,7 +636,7 @@ export function withOwnData(files: Files, process: string, starter: Starter, own
     setValue(files[each]!, ["description"], undefined),
   ]);
   return {
-    ...without(files, tests),
+    ...[tests, ...pathsIn(files, "tables")].reduce((rest, each) => without(rest, each), files),
     ...Object.fromEntries(described),
     [path]: print({ ...data, options, steps }),
     ...(cases.length > 0 && { [tests]: print({ process, cases }) }),

@@ -28,6 +28,11 @@ export function processPath(process: string): string {
   return `processes/${process}.yaml`;
 }
 
+/** Return the start of the names of a process's connections and tables. */
+export function prefixOf(process: string): string {
+  return process.slice(0, PREFIX_LENGTH_MAX).replace(/-+$/, "");
+}
+
 function folderOf(id: string): Files {
   const prefix = `/src/templates/${id}/`;
   const own = Object.entries(SOURCES).filter(([path]) => path.startsWith(prefix));
@@ -41,7 +46,7 @@ function folderOf(id: string): Files {
  */
 export function templateFiles(id: string | undefined, subject: Subject): Files {
   const { environment, process, owner } = subject;
-  const prefix = process.slice(0, PREFIX_LENGTH_MAX).replace(/-+$/, "");
+  const prefix = prefixOf(process);
   const name = new RegExp(`${id}(-?)`, "g");
   const rename = (text: string) => text.replace(name, (_, dash) => (dash ? `${prefix}-` : process));
   const sources = id ? folderOf(id) : { [processPath(process)]: BLANK };
