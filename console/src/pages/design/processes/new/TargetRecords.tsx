@@ -39,6 +39,7 @@ export function TargetRecords({ environment, application, profile, own, target, 
     onChange({
       type,
       title: `${step.title.replace(/^Create /, "")} in ${application.title}`,
+      isIdempotent: step.effect !== "once",
       fields: writableFields(valueAt(step.inputs, ["values"])),
       parameters: Object.fromEntries(required.map((name) => [name, ""])),
       chosen: {},

@@ -20,6 +20,7 @@ export interface Target {
   type: string;
   /** Such as `issues in Redmine`. */
   title: string;
+  isIdempotent?: boolean;
   fields: TargetField[];
   /** The step's other required settings, such as a project. */
   parameters: Record<string, string>;
@@ -27,6 +28,7 @@ export interface Target {
   chosen: Record<string, Origin | null>;
 }
 
+const NAME_LENGTH_MAX = 63;
 const FIXED_FORMS: Record<string, [RegExp, string] | undefined> = {
   integer: [/^-?(0|[1-9]\d*)$/, "a whole number"],
   number: [/^-?(0|[1-9]\d*)(\.\d+)?$/, "a number"],
@@ -126,8 +128,10 @@ export function creatingRecords(starter: Starter, process: string, target?: Targ
         ...{ id: "create-record", type: target.type, connection: connection("http") },
         ...target.parameters,
         values: "${values}",
-        // An environment's steps share the keys of one name.
-        once_per: { [process]: "key" },
+        // An application's own idempotency key expires, so it does not cover a later resend.
+        ...(target.isIdempotent && { effect: "once" }),
+        // An environment's steps share the keys of one name, which must start with a letter.
+        once_per: { [process.replace(/^(?=\d)/, "p").slice(0, NAME_LENGTH_MAX)]: "key" },
         // Otherwise a second record with the same key would look as if it had been created.
         if_request_differs: "fail",
       };

@@ -129,13 +129,13 @@ test("a request's nested fields and fixed values become one record for each key"
   expect(map?.data.to).toEqual({
     key: "bird.`Ring No.`",
     values: {
-    subject: "species",
-    description: '$exists(Description) and $not(Description in [null, ""]) ? Description',
-    estimated_hours:
-      '$exists(`wing span`) and $not(`wing span` in [null, ""]) ? `wing span`',
-    tracker_id: "2",
-    project_id: '"main"',
-  }} });
+      subject: "species",
+      description: '$exists(Description) and $not(Description in [null, ""]) ? Description',
+      estimated_hours: '$exists(`wing span`) and $not(`wing span` in [null, ""]) ? `wing span`',
+      tracker_id: "2",
+      project_id: '"main"',
+    },
+  });
   expect(create?.data).toMatchObject({ once_per: { birds: "key" }, if_request_differs: "fail" });
   expect(JSON.stringify([files, buildIssues("folder-to-api")])).not.toMatch(EXAMPLES);
 });
@@ -230,6 +230,14 @@ test("the snapshot has the current files of every template", async () => {
   built["api-to-existing-table"] = build("api-to-database", { existing: REPORT });
   built["folder-to-application"] = buildIssues("folder-to-api");
   built["webhook-to-application"] = buildIssues("order-webhook", NESTED);
+  const customers = { ...ISSUES, type: "stripe.customers.create", isIdempotent: true };
+  const toStripe = creatingRecords(STARTERS["order-webhook"]!, subject.process, customers);
+  built["webhook-to-idempotent-create"] = Object.fromEntries(
+    Object.entries(build("order-webhook", NESTED, toStripe)).map(([path, text]) => [
+      path,
+      text.replace("application: redmine", "application: stripe"),
+    ]),
+  );
   built["nested-webhook-to-api"] = build("order-webhook", NESTED);
   built["application-to-api"] = buildFromStripe("order-webhook");
   built["application-to-database"] = buildFromStripe("webhook-to-database");
