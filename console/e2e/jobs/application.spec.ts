@@ -201,6 +201,36 @@ test("an untested application says so, offers its webhooks, and signs in with OA
   await expect(page.getByRole("button", { name: /\d+ errors?/ })).toHaveCount(0);
 });
 
+test("a draft's own profile asks its questions", async ({ page, user, cluster, request }) => {
+  const url = await startRedmine();
+  const dialog = page.getByRole("dialog");
+  const files = {
+    "processes/desk.yaml": "molecule: 2\nprocess: desk\nsteps: []\n",
+    "connectors/desk.yaml": `protocol: http
+title: Help desk
+connection:
+  ask: {address: {title: Desk address}}
+  credentials: {key: {title: Desk key}}
+  options: {auth: {type: api_key, header: X-Redmine-API-Key}, test: /users/current.json}
+  environment: {base_url: "{address}", credential: "{key}"}
+records: {tickets: {list: /issues.json, items: issues, by: offset}}
+`,
+  };
+  const draft = await request.post(`${cluster.url}/api/v1/drafts`, {
+    headers: { authorization: `Bearer ${cluster.adminToken}` },
+    data: { environment: "dev", process: "desk", files },
+  });
+  await page.goto(`/drafts/${(await draft.json()).id}`);
+  await user.press("Connections");
+  await user.press("Add connection");
+  await user.type(field(dialog, "Find your application or system"), "help desk");
+  await user.press("Help desk");
+  await user.type(field(dialog, "Desk address"), url);
+  await user.type(field(dialog, "Desk key"), KEY);
+  await user.press("Test and save");
+  await expect(dialog.getByRole("cell", { name: url })).toBeVisible();
+});
+
 test("a template starts from an application's records", async ({ page, user, cluster }) => {
   const url = await startRedmine();
   await page.goto("/processes");
