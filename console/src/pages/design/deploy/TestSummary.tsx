@@ -22,6 +22,9 @@ export function TestSummary({ workspace, plan }: Props) {
   const testCase = listCases(files).find(
     ({ file, name }) => file === failed?.file && name === failed.name,
   );
+  const outdated = listCases(files).filter((each) =>
+    predatesSteps(files, process, sample_data, each),
+  );
   const isOutdated = !!testCase && predatesSteps(files, process, sample_data, testCase);
   const need = { permission: "draft.save", environment, process };
   return (
@@ -31,7 +34,8 @@ export function TestSummary({ workspace, plan }: Props) {
       </Badge>
       {failed && (
         <p className="muted">
-          The test case “{failed.name}” failed: {failed.problems[0]}{" "}
+          The test case “{failed.name}” failed: {failed.problems[0]}
+          <br />
           {isOutdated
             ? "The template made this test case from invented values, before you changed the steps."
             : "If you changed the result on purpose, update the test case. Tests in the draft shows every difference."}
@@ -55,9 +59,9 @@ export function TestSummary({ workspace, plan }: Props) {
             <Button
               small
               need={need}
-              onClick={() => edit(() => ({ files: withoutCase(files, testCase) }))}
+              onClick={() => edit(() => ({ files: outdated.reduceRight(withoutCase, files) }))}
             >
-              Delete the test case
+              Delete the template’s tests
             </Button>
           )}
         </div>
