@@ -19,6 +19,8 @@ test("templates start from the user's file and table", async ({ page, user, clus
   await expect(field(page, "Target table")).toHaveValue("bird_count");
   await enterDatabase(user, page.getByRole("group", { name: "csv-to-database-db" }), cluster);
   await user.type(field(page, "Folder"), cluster.folder);
+  await user.press("Create draft");
+  await expect(field(page, "Type of Ring No")).toHaveValue("text");
   await expectAccessible(page);
   await user.press("Create draft");
   await expect(page.getByRole("button", { name: "No problems" })).toBeVisible();
@@ -29,7 +31,7 @@ test("templates start from the user's file and table", async ({ page, user, clus
   await expect(page.locator(".page-heading")).toContainText("Completed with caught errors", {
     timeout: 60_000,
   });
-  const body = JSON.stringify([`SELECT ring_no, "Species" FROM bird_count ORDER BY 1`]);
+  const body = JSON.stringify([`SELECT ring_no, species FROM bird_count ORDER BY 1`]);
   const rows = await fetch(`${cluster.systems}/control/sql`, { method: "POST", body });
   expect((await rows.json())[0]).toEqual([
     ["007", "wren"],
@@ -49,6 +51,102 @@ test("templates start from the user's file and table", async ({ page, user, clus
   await expect(page.getByRole("button", { name: "No problems" })).toBeVisible();
   await expect(page.locator("main")).toContainText("bird_count");
   await expect(page.locator("main")).not.toContainText("customer");
+});
+
+test("a new table gets the types that the user has reviewed", async ({ page, user, cluster }) => {
+  const rows = [
+    "SKU;Unit Price;Stock;Valid From;Shipped;Note",
+    "0042;;;;;",
+    "0107;1.234,50;12;31.01.2026;03/04/2026;Kew",
+    "0300;0,99;7;01.02.2026;05/04/2026;Ely",
+  ].join("\r\n");
+  const later = "\r\n0400;5;1.000;;;\r\n0500;1.5;1;;;\r\n0600;12345678901234567,89;1;;;\r\n";
+  const dialog = page.getByRole("dialog");
+  async function sql(statement: string) {
+    const body = JSON.stringify([statement]);
+    const response = await fetch(`${cluster.systems}/control/sql`, { method: "POST", body });
+    return (await response.json())[0];
+  }
+  writeFileSync(join(cluster.folder, "articles.csv"), rows + later);
+  await user.click(page.getByRole("link", { name: /CSV file to database/ }));
+  await user.press("Next");
+  await user.upload(field(page, "Your file"), "articles.csv", rows);
+  await user.choose(field(page, "Key"), "SKU");
+  await enterDatabase(user, page.getByRole("group", { name: "csv-to-database-db" }), cluster);
+  await user.type(field(page, "Folder"), cluster.folder);
+  await user.press("Create draft");
+  await expect(dialog).toContainText("“03/04/2026” can be read in more than one way");
+  await expect(page.getByRole("button", { name: "Create draft" })).toBeDisabled();
+  await user.choose(field(page, "Format of Shipped"), "31/12/2026");
+  await user.type(field(page, "Column for Note"), "place");
+  await expectAccessible(page);
+  await user.press("Create draft");
+
+  // An edited mapping leaves the template's test cases passing.
+  await user.click(page.locator('[data-step$="map-row"]'));
+  await user.press("Open data mapper");
+  await user.click(field(page, "Target fields").getByRole("treeitem", { name: /^unit_price/ }));
+  await expect(field(dialog, "Source format")).toHaveValue("1.234,56");
+  await user.click(field(page, "Target fields").getByRole("treeitem", { name: /^place/ }));
+  await user.press("Default");
+  await user.press("Apply mapping");
+  await user.press("Deploy");
+  await expect(dialog).toContainText("2 of 2 passed");
+  await expect(dialog).toContainText("fails in step map-row");
+  await user.press("Deploy");
+  await user.press("Run now");
+  await expect(page.locator(".page-heading")).toContainText("Completed with caught errors", {
+    timeout: 60_000,
+  });
+  expect(
+    await sql(`SELECT string_agg(column_name || ' ' || data_type, ', ' ORDER BY ordinal_position)
+      FROM information_schema.columns WHERE table_name = 'articles'`),
+  ).toEqual([
+    ["sku text, unit_price numeric, stock bigint, valid_from date, shipped date, place text"],
+  ]);
+  expect(
+    await sql(`SELECT sku, trim_scale(unit_price)::text, stock, valid_from::text, shipped::text,
+      place FROM articles ORDER BY sku`),
+  ).toEqual([
+    ["0042", null, null, null, null, null],
+    ["0107", "1234.5", 12, "2026-01-31", "2026-04-03", "Kew"],
+    ["0300", "0.99", 7, "2026-02-01", "2026-04-05", "Ely"],
+    ["0400", "5", 1000, null, null, null],
+  ]);
+  expect(errorLines(cluster.folder).slice(1)).toEqual([
+    expect.stringContaining(",0500,1.5,"),
+    expect.stringContaining("would lose digits"),
+  ]);
+});
+
+test("a test case that a filter has outdated is updated in Deploy", async ({
+  page,
+  user,
+  cluster,
+}) => {
+  const dialog = page.getByRole("dialog");
+  writeFileSync(join(cluster.folder, "birds.csv"), BIRDS);
+  await user.click(page.getByRole("link", { name: /CSV file to database/ }));
+  await user.press("Next");
+  await user.upload(field(page, "Your file"), "birds.csv", BIRDS);
+  await user.choose(field(page, "Key"), "Ring No");
+  await enterDatabase(user, page.getByRole("group", { name: "csv-to-database-db" }), cluster);
+  await user.type(field(page, "Folder"), cluster.folder);
+  await user.press("Create draft");
+  await expect(field(page, "Type of Species")).toBeVisible();
+  await user.press("Create draft");
+  await user.click(page.locator('[data-step="read-file"]'));
+  await user.press("Add step");
+  await user.type(page.getByRole("textbox", { name: "Search" }), "filter");
+  await user.click(page.getByRole("menuitem", { name: "Filter", exact: true }));
+  await user.click(page.getByRole("combobox", { name: /1: field/ }));
+  await user.click(page.getByRole("option", { name: /Species/ }));
+  await user.type(page.getByRole("combobox", { name: /1: value/ }), "owl");
+  await page.keyboard.press("Tab");
+  await user.press("Deploy");
+  await expect(dialog).toContainText("The template made this test case from invented values");
+  await user.press("Delete the template’s tests");
+  await expect(dialog).toContainText("Test casesNone");
 });
 
 test("a file is loaded into an existing table's columns", async ({ page, user, cluster }) => {

@@ -31,12 +31,14 @@ import type { Target } from "./applicationTarget";
 import { ExistingColumns } from "./ExistingColumns";
 import { askedInputs, withOperation } from "./listOperations";
 import type { Choice } from "./listOperations";
+import { NewColumns } from "./NewColumns";
 import { OperationFields } from "./OperationFields";
 import { hasLists, OwnApplication, OwnRecords } from "./OwnApplication";
 import type { SignedIn } from "./OwnApplication";
 import { matchTable, STARTERS, TABLE_TO_APPLICATION, withOwnData } from "./ownData";
 import type { OwnData } from "./ownData";
 import { OwnFile, OwnQuestions, OwnTable, whyUnanswered } from "./OwnDataFields";
+import { withProposedColumns } from "./OwnDataFields";
 import { senderConnection, sendersOf, withSender } from "./sender";
 import type { Sender } from "./sender";
 import { canCreate, TargetRecords } from "./TargetRecords";
@@ -229,13 +231,22 @@ export function ConnectionsStep({ template, subject, error, isBusy, onBack, onCr
   });
   const isTargetReadable = own && target && starter?.asks.includes("table") && !whyNotReady(target);
 
+  /** Create the draft, unless the user must first see the columns of a new table. */
+  function proposeOrCreate(own?: OwnData) {
+    const proposed = starter && own && withProposedColumns(starter, own);
+    if (proposed) setOwn(proposed);
+    else create(own);
+  }
+
   /** Create the draft, unless the user must first see which fields an existing table lacks. */
   function checkAndCreate() {
-    if (!isTargetReadable) return create(own);
+    if (!isTargetReadable) return proposeOrCreate(own);
     const asked = { own, connection: reusedTarget || target.name };
     readTarget.mutate(asked, {
       onSuccess({ columns, fields }) {
-        if (!columns?.length) return create({ ...own, existing: undefined, isNewTable: true });
+        if (!columns?.length) {
+          return proposeOrCreate({ ...own, existing: undefined, isNewTable: true });
+        }
         if (JSON.stringify(columns) === JSON.stringify(own.existing?.columns)) return create(own);
         const matched = { ...own, existing: matchTable(fields, columns) };
         if (matched.existing.columnOf.size === fields.length) return create(matched);
@@ -412,6 +423,12 @@ export function ConnectionsStep({ template, subject, error, isBusy, onBack, onCr
             </section>
           );
         })}
+        {own?.newTable && !own.existing && (
+          <section ref={reveal} role="group" aria-label="Columns" className={styles.connection}>
+            <h3>Columns</h3>
+            <NewColumns own={own} columns={own.newTable} onChange={setOwn} />
+          </section>
+        )}
         {own?.existing && (
           <section ref={reveal} role="group" aria-label="Columns" className={styles.connection}>
             <h3>Columns</h3>
@@ -447,7 +464,7 @@ export function ConnectionsStep({ template, subject, error, isBusy, onBack, onCr
               tooltip="The draft assumes that the table has a column for each field."
               disabledReason={inputReason}
               busy={isBusy}
-              onClick={() => create(own)}
+              onClick={() => (own?.existing ? create(own) : proposeOrCreate(own))}
             >
               Create without reading the table
             </Button>
