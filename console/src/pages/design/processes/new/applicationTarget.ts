@@ -137,7 +137,11 @@ export function creatingRecords(starter: Starter, process: string, target?: Targ
       };
       return {
         description: `Create ${target.title} from ${isFile ? `new files such as ${own.source}` : "requests"}, once for each ${own.key}.`,
-        trigger: starter.rewrite(own, connection).trigger,
+        // `once_per` finds a repeated key, so each row of a file can succeed or fail alone.
+        trigger: {
+          ...starter.rewrite(own, connection).trigger,
+          ...(isFile && { per: "document" }),
+        },
         track: { [stemOf(own.key)]: key },
         steps: [
           { id: "check-fields", type: "validate", rules },

@@ -355,12 +355,26 @@ export const STARTERS: Record<string, Starter | undefined> = {
     rewrite(own, connection) {
       const { base, send, answers, effects } = sending(own, connection("http"));
       const pattern = `*${own.source.slice(withoutExtension(own.source).length)}`;
+      const check = { ...saving(own, "").check, on_error: "dead_letter" };
+      const rows = [record(own, 1), { ...record(own, 2), [own.key]: record(own, 1)[own.key] }];
       return {
         description: `Send each row of a new file such as ${own.source} to ${base}, and then archive the file.`,
-        trigger: { pattern, ...own.read },
+        // Only an execution that has the whole file can see a repeated key.
+        trigger: { pattern, per: "event", ...own.read },
         track: saving(own, "").track,
-        steps: [saving(own, "").check, ...requiringUniqueKey(own), send],
-        cases: [{ name: "sends a row", input: [record(own, 1)], answers, expect: { effects } }],
+        steps: [
+          check,
+          ...requiringUniqueKey(own, { on_error: "dead_letter" }),
+          { id: "each-row", type: "foreach", steps: [send] },
+        ],
+        cases: [
+          {
+            name: `sends a row, and sets one that repeats its ${own.key} aside`,
+            input: rows,
+            answers,
+            expect: { effects, dead_letters: ["check-repeat"] },
+          },
+        ],
       };
     },
   },
