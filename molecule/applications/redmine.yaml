@@ -82,7 +82,7 @@ records:
       is_private: boolean
       custom_fields: array
       notes: {type: string, write_only: true}
-      project_id: {type: any, write_only: true}
+      project_id: {type: any, write_only: true, required: true}
       tracker_id: {type: integer, write_only: true}
       status_id: {type: integer, write_only: true}
       priority_id: {type: integer, write_only: true}

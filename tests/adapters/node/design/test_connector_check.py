@@ -44,6 +44,7 @@ records:
     fields:
       id: integer
       subject: {type: string, required: true}
+      queue: {type: string, required: true, write_only: true}
       changed: timestamptz
       due: date
   notes:
@@ -178,7 +179,7 @@ async def test_a_right_profile_holds_and_says_what_was_not_checked(desk):
     ]
     skipped = rows_with(report, "not checked")
     assert list(skipped) == ["fields", "create, update", "webhooks"]
-    assert "no record fills due" in skipped["fields"]
+    assert "no record fills queue, due" in skipped["fields"]
     assert "--set notes.parent=VALUE" in rows_with(report, "not checked", "notes")["list"]
     assert report.pauses[:4] == [0, 2, 4, 2]
 

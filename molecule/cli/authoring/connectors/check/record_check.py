@@ -179,13 +179,14 @@ class RecordCheck:
             values = [value_at(one, name) for one in records]
             filled = [one for one in values if not is_nothing(one, field)]
             declared, setting = field.get("type", "any"), f"fields.{name}"
+            is_expected = field.get("required") and not field.get("write_only")
             if wrong := [one for one in filled if not has_type(one, declared)]:
                 kinds = " or ".join(sorted(set(map(describe, wrong))))
                 detail = f"{name} is no {declared} in {len(wrong)} of {len(filled)} values: {kinds}"
                 yield self._fact("fields", "does not hold", detail, setting)
             elif filled:
                 confirmed.append(name)
-            elif field.get("required") and self._fetched and all(x is ABSENT for x in values):
+            elif is_expected and self._fetched and all(x is ABSENT for x in values):
                 detail = f"no record has the required field {name}"
                 yield self._fact("fields", "does not hold", detail, setting)
             else:
