@@ -217,6 +217,8 @@ class Declared:
     """The value that is written for null in a field that is not declared."""
     inputs: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
     """The typed inputs of an operation and their nested values, in the form of `fields`."""
+    decimals: str | None = None
+    """The form in which a value is sent if its source declares it as a decimal."""
 
 
 class ProfileProtocol(Protocol):

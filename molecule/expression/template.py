@@ -6,7 +6,7 @@ data error, never an empty string.
 """
 
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from decimal import Decimal
 from typing import Any
 
@@ -22,7 +22,7 @@ from molecule.expression.expression import (
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.types.exact_number import ExactNumber
-from molecule.model.types.typed_values import list_of, object_of
+from molecule.model.types.typed_values import list_of, object_of, tagged
 from molecule.model.types.value_matching import completed_by_value, of_fields
 
 Escape = Callable[[str], str]
@@ -137,6 +137,22 @@ def typed_content(template: Template | None, document: Document, names: Names) -
         return document.value, document.declared
     value, declared = template.typed(document, names)
     return value, of_fields(declared) if template.keeps_by_value else declared
+
+
+def tagged_value(template: Template, document: Document, names: Names) -> Any:
+    """Return a template's value with a tag on each expression's result.
+
+    Unlike with `Template.typed`, the items of a list do not have to share a type.
+    """
+
+    def render(shape: Any) -> Any:
+        if isinstance(shape, StringTemplate):
+            return tagged(*replace(template, shape=shape).typed(document, names))
+        if isinstance(shape, dict):
+            return {key: render(item) for key, item in shape.items()}
+        return list(map(render, shape)) if isinstance(shape, list) else shape
+
+    return template.shape if template.fixed else render(template.shape)
 
 
 def _with_type(shape: Any, value: Any, document: Document, names: Names) -> tuple[Any, str]:

@@ -10,6 +10,8 @@ from decimal import Decimal
 from typing import Any, Final
 
 from molecule.component.conversions.exact_numbers import decimal_of, document_value
+from molecule.model.types.field_types import is_decimal, item_type, unnest
+from molecule.model.types.typed_values import unwrapped
 
 EACH_ITEM: Final = "[]"
 """The part of a field's dotted name that stands for every item of a list."""
@@ -91,6 +93,34 @@ class DeclaredValues:
         for path, convert, empty in self._written:
             values = _converted(values, path, convert, empty)
         return values
+
+
+class TypedDecimals:
+    """Converts the values that their source declares as decimals. It is false without a `form`."""
+
+    def __init__(self, form: str | None, fields: Mapping[str, Mapping[str, Any]]) -> None:
+        self._convert = _SENT[form] if form else None
+        # The profile's own type of a field wins over that of its source.
+        self._declared = {
+            name
+            for name, field in fields.items()
+            if field.get("type", "any") not in ("any", "object", "array")
+        }
+
+    def __bool__(self) -> bool:
+        return self._convert is not None
+
+    def written(self, value: Any, declared: str = "", path: tuple[str, ...] = ()) -> Any:
+        """Return a value without tags, with the decimals at any depth in the application's form."""
+        value, declared = unwrapped(value, declared)
+        if isinstance(value, dict):
+            types = unnest(declared)
+            return {k: self.written(x, types.get(k, ""), (*path, k)) for k, x in value.items()}
+        if isinstance(value, list):
+            return [self.written(x, item_type(declared), (*path, EACH_ITEM)) for x in value]
+        if self._convert and is_decimal(declared) and ".".join(path) not in self._declared:
+            return self._convert(value)
+        return value
 
 
 def _converted(holder: Any, path: Sequence[str], convert: Callable[[Any], Any], empty: Any) -> Any:

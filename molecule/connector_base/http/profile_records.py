@@ -8,12 +8,13 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import Reply, Request
-from molecule.component.conversions.declared_values import DeclaredValues
-from molecule.component.imported_api import ApiOperation, Declared
+from molecule.component.conversions.declared_values import DeclaredValues, TypedDecimals
+from molecule.component.imported_api import RECORD, ApiOperation, Declared
 from molecule.component.spec import Field
 from molecule.connector_base.http import incremental
 from molecule.expression.expression import data_error, format_value
 from molecule.expression.names import Names
+from molecule.expression.template import tagged_value
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
 from molecule.model.types.field_types import Family, completed, have_form, nest, unnest
@@ -70,6 +71,10 @@ class StepInputs:
     def __init__(self, operation: ApiOperation, config: Config, declared: Declared) -> None:
         self._inputs, self._defaults = operation.inputs, declared.defaults
         self._types = DeclaredValues(declared.inputs)
+        self._is_record = RECORD in operation.binding
+        self.decimals = TypedDecimals(
+            declared.decimals, declared.fields if self._is_record else declared.inputs
+        )
         self._key_words = frozenset(re.findall(r"\w+", str(operation.binding.get("key", ""))))
         self.templates = {
             name: template
@@ -84,7 +89,13 @@ class StepInputs:
         inputs: dict[str, Any] = {"params": params}
         for name, one in self._inputs.items():
             template = self.templates.get(name)
-            value = template.value(visible, names) if template else self._defaults.get(name)
+            if template is None:
+                value = self._defaults.get(name)
+            elif self.decimals and (name == "values" or not self._is_record):
+                path = () if self._is_record else (name,)
+                value = self.decimals.written(tagged_value(template, visible, names), path=path)
+            else:
+                value = template.value(visible, names)
             # Without its value, a path or a filter would select other records.
             if value in (None, "") and (one.required or (template and name == "version")):
                 raise data_error(f"{name}: must not be null or empty", field=name)

@@ -69,6 +69,7 @@ class ProfileSteps:
             record.get("check_id") is not False,
             record.get("get") is not False,
             empty=record.get("empty"),
+            decimals=record.get("decimals"),
         )
 
     def _operation(self, operation: ApiOperation, where: str) -> Declared:
@@ -92,4 +93,5 @@ class ProfileSteps:
             },
             idempotency_key=operation.binding.get("idempotency_key") or {},
             inputs=profile_sections.declared_fields(inputs),
+            decimals=self._profile.defaults.get("decimals"),
         )

@@ -1,0 +1,50 @@
+"""A value that its source types as a decimal is sent in the profile's form, at any depth."""
+
+import json
+
+from molecule.definition.imported import catalog
+from tests.connectors.profiles.desk import DESK, serving
+from tests.fakes.loads import Load
+
+ORDERS = """\
+steps:
+  - {id: read, type: split, format: csv, layout: {kinds: {qty: integer, price: decimal}}}
+  - {id: group, type: aggregate, by: {ref: order}, list: {lines: '%s'}}
+"""
+LINE = '{"quantity": qty, "unit_price": price}'
+
+
+async def sent(step, profile, line=LINE):
+    async with serving({"id": 1, "ticket": {"id": 1}}) as server:
+        connections = {"app": ("http", json.dumps({"base_url": server.url, "tls": "off"}))}
+        steps = f"{ORDERS % line}  - {{id: it, connection: app, {step}}}\n"
+        content = "order,qty,price\nA,2,19.90\nA,1,5\n"
+        job = Load(steps, connections, content, files={"connectors/app.yaml": profile})
+        assert not (await job.outcome()).error
+    return server.requests[0][2]
+
+
+def desk(form):
+    return DESK.replace("defaults: {", f"defaults: {{decimals: {form}, ")
+
+
+async def test_tryton_gets_the_prices_of_nested_lines_as_strings():
+    values = '{company: 1, party: 2, lines: [[create, "${lines}"]]}'
+    body = await sent(
+        f"type: app.sales.create, values: {values}", catalog.content("tryton").decode()
+    )
+    lines = [{"quantity": 2, "unit_price": "19.9"}, {"quantity": 1, "unit_price": "5"}]
+    assert body == {"company": 1, "party": 2, "lines": [["create", lines]]}
+
+
+async def test_a_calculated_decimal_is_converted_and_its_neighbours_are_not():
+    step = 'type: app.tickets.create, values: {subject: x, sums: ["${lines[0].total}", 3]}'
+    body = await sent(step, desk("string"), '{"total": qty * price}')
+    assert body["ticket"]["sums"] == ["39.8", 3]
+
+
+async def test_the_inputs_of_an_operation():
+    profile = desk("string").replace("result: ticket", "body: {a: '${lines}'}")
+    profile = profile.replace("{ticket: {required: true}}", "{ticket: {required: true}, lines: {}}")
+    body = await sent('type: app.close, ticket: 1, lines: "${lines}"', profile)
+    assert [one["unit_price"] for one in body["a"]] == ["19.9", "5"]
