@@ -1,8 +1,10 @@
 """Generates the page of each shipped application, and their index, from the profiles."""
 
+import re
 import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
+from urllib.parse import unquote
 
 from molecule.component.imported_api import ACTIONS, RECORD
 from molecule.definition.imported import (
@@ -163,6 +165,8 @@ def _records(name: str, file: ConnectorFile) -> list[str]:
             ("Field", "Type", "Notes"),
             [(f"`{k}`", x.get("type", "any"), _field_notes(x)) for k, x in fields.items()],
         )
+        if "filters" in record and (filters := _filters(record)):
+            params.append(f"The `query` of a `list` step accepts {filters}.")
         if params or table:
             details += [
                 f"### {record.get('title') or key}",
@@ -177,6 +181,19 @@ def _records(name: str, file: ConnectorFile) -> list[str]:
     )
     overview = _table(("Record type", "Actions", "`find` searches by", "Sync side"), rows)
     return ["## Records", usage, overview, *details] if rows else []
+
+
+def _filters(record: Mapping[str, Any]) -> str:
+    """List the names in `filters`, and those that the record type's `list` sends."""
+    request = record.get("list") or {}
+    request = {"path": request} if isinstance(request, str) else request
+    query = request.get("query")
+    own = [*map(unquote, re.findall(r"[?&]([^=&]+)=", request.get("path", "")))]
+    own += query if isinstance(query, dict) else ()
+    names = sorted({*record["filters"], *own})
+    if "*" in names:
+        return "any name"
+    return f"these names: {_code(names)}" if names else ""
 
 
 def _searched(file: ConnectorFile, key: str) -> str:

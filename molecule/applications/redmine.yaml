@@ -16,6 +16,7 @@ application:
     - Only issues can be listed by their change time. A sync reads the whole list of the other record types at each poll.
     - Redmine can answer a wrong key with its public records, so the connection confirms the key with a second request after each read.
     - "To filter issues by a custom field, add its parameter, such as `cf_1`, to `filters` under `overrides`. Redmine ignores it unless the field is set to Used as a filter."
+    - "Redmine ignores a filter that does not apply, such as `subproject_id` without a `project_id` that has subprojects, or `spent_time` for a user who may not view time entries. For time entries, `from` and `to` replace `spent_on`."
     - Deleting a project also deletes its subprojects, issues and time entries.
   sources:
     sign-in: https://redmine.org/projects/redmine/wiki/Rest_api/27
@@ -52,7 +53,10 @@ records:
     # `~` means "contains". Without an operator, Redmine would read one from the start of the value.
     find: {fields: [subject], query: {subject: "~${match.subject}"}}
     filters: [project_id, subproject_id, tracker_id, priority_id, author_id, assigned_to_id, fixed_version_id, category_id, parent_id, issue_id,
-      subject, description, created_on, updated_on, closed_on, start_date, due_date, done_ratio, is_private, include]
+      subject, description, created_on, updated_on, closed_on, start_date, due_date, done_ratio, is_private, include,
+      notes, estimated_hours, spent_time, child_id, member_of_group, assigned_to_role, watcher_id, updated_by, last_updated_by, attachment,
+      attachment_description, fixed_version.due_date, fixed_version.status, project.status, relates, duplicates, duplicated, blocks, blocked,
+      precedes, follows, copied_to, copied_from]
     # An update with `notes` adds a comment each time it is sent.
     effects: {update: once}
     read_as:
@@ -121,7 +125,8 @@ records:
     items: time_entries
     wrap: time_entry
     find: {fields: [comments], query: {comments: "~${match.comments}"}}
-    filters: [project_id, issue_id, user_id, activity_id, spent_on, comments, hours]
+    filters: [project_id, issue_id, user_id, activity_id, spent_on, from, to, comments, hours, author_id, subproject_id, project.status,
+      issue.tracker_id, issue.status_id, issue.fixed_version_id, issue.category_id]
     read_as: {project_id: project.id, issue_id: issue.id, activity_id: activity.id, user_id: user.id}
     fields:
       id: {type: integer, read_only: true}
@@ -146,7 +151,7 @@ records:
     items: users
     wrap: user
     find: {fields: [login, mail], query: {name: "${match.login ?? match.mail}"}}
-    filters: [name, group_id]
+    filters: [name, group_id, twofa]
     fields:
       id: {type: integer, read_only: true}
       login: {type: string, required: true}
@@ -180,4 +185,10 @@ operations:
     effect: pure
     inputs:
       text: {required: true, description: The words to find., schema: {type: string}}
-    binding: {method: GET, path: /search.json, query: {q: "${text}", limit: 100}, items: results, by: offset}
+    binding:
+      method: GET
+      path: /search.json
+      query: {q: "${text}", limit: 100}
+      items: results
+      by: offset
+      filters: [scope, all_words, titles_only, open_issues, attachments, issues, news, documents, changesets, wiki_pages, messages, projects]

@@ -11,10 +11,13 @@ application:
   notes:
     - The server needs Tryton's REST API, the module `company`, and the module of each record type that you use, such as `sale`.
     - Tryton returns only the fields that a request names with `f`. For further fields, override a record type's `list`, `item` and `create`.
-    - Decimals are read as strings such as `"12.50"`, and dates as `"2026-03-01"`. A decimal that is not among the declared fields must also be written as a string. A reference is the other record's ID.
+    - Decimals are read as strings such as `"12.50"`, and dates as `"2026-03-01"`. A reference is the other record's ID.
+    - Tryton takes a decimal only as a string. A step converts the fields that are declared as `decimal` here, and at any depth each value that its source types as a decimal, such as a CSV column of the kind `decimal`. Convert any other number yourself, as in `$string(price)` for a line's price from JSON.
     - Tryton's forms fill in values that its API does not, such as an invoice's account or a line's price.
     - Sales and invoices are created as drafts. Confirming and posting them is not included.
     - 'To create a record together with its lines, wrap the lines in the action `create`, as in `values: {company: 1, party: 2, lines: [[create, [{description: Tea, quantity: 2, unit_price: "1.50"}]]]}`. For lines from a document, write `lines: [[create, "${lines}"]]`. Tryton answers a plain list such as `lines: [{description: Tea}]` with HTTP 500, which leaves the step in doubt.'
+    - "To fetch the lines of a sale into a field, use `sale_lines.find` with `rows: all` and `output: {into: lines}`. A sale without lines gets an empty list."
+    - The filter `d` is a Tryton domain, and `o` is an order. Both are JSON in base64.
     - Lists include inactive records.
     - "Tryton refuses to create an inactive party with a `code`. Create it first, and then update it with `active: false`."
     - "`write_date` is the creation time if a record was never edited, so a list step can use `cursor: write_date`."

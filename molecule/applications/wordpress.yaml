@@ -47,7 +47,8 @@ records:
     changes: /posts?status=any&per_page=100&orderby=id&order=asc&modified_after=${since}
     item: /posts/${id}
     find: {fields: [slug], query: {slug: "${match.slug}"}}
-    filters: [search, slug, include, exclude, author, after, before, modified_after, modified_before, categories, tags, sticky]
+    filters: [search, slug, include, exclude, author, after, before, modified_after, modified_before, categories, tags, sticky,
+      author_exclude, categories_exclude, tags_exclude, tax_relation]
     get: {missing_if: "body.status = 'trash'"}
     read_as: {title: title.raw, content: content.raw, excerpt: excerpt.raw}
     fields:
@@ -70,7 +71,8 @@ records:
     changes: /pages?status=any&per_page=100&orderby=id&order=asc&modified_after=${since}
     item: /pages/${id}
     find: {fields: [slug], query: {slug: "${match.slug}"}}
-    filters: [search, slug, include, exclude, author, after, before, modified_after, modified_before, parent, menu_order]
+    filters: [search, slug, include, exclude, author, after, before, modified_after, modified_before, parent, menu_order,
+      author_exclude, parent_exclude]
     get: {missing_if: "body.status = 'trash'"}
     read_as: {title: title.raw, content: content.raw, excerpt: excerpt.raw}
     fields:
@@ -91,7 +93,7 @@ records:
     title: Comments
     list: /comments?status=all&per_page=100&orderby=id&order=asc
     item: /comments/${id}
-    filters: [search, include, exclude, post, parent, author, author_email, after, before]
+    filters: [search, include, exclude, post, parent, author, author_email, after, before, author_exclude, parent_exclude, type]
     get: {missing_if: "body.status in ['trash', 'spam']"}
     # The status `approve` reads back as `approved`.
     read_as: {content: content.raw, status: false}
@@ -149,7 +151,7 @@ records:
     list: /users?per_page=100&orderby=id
     item: /users/${id}
     find: {fields: [email], query: {search: "${match.email}"}}
-    filters: [search, slug, include, exclude, roles]
+    filters: [search, slug, include, exclude, roles, capabilities, who, has_published_posts]
     delete: false
     fields:
       id: {type: integer, read_only: true}

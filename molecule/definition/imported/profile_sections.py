@@ -70,16 +70,41 @@ def read(protocol: str, sections: Mapping[str, Any], overrides: Mapping[str, Any
                     f"{section}.{name}: must be a map, and have a name of at most 63 letters, "
                     "digits, - and _ that starts with a letter"
                 )
+    if isinstance(added := (overrides.get("defaults") or {}).get("filters"), list | str):
+        defaults["filters"] = _joined(sections.get("defaults", {}).get("filters"), added)
     check_key(defaults, "defaults")
     _check_decimals(defaults, "defaults")
     resolved = {name: with_defaults(defaults, one) for name, one in records.items()}
     for name, record in resolved.items():
+        _add_filters(record, name, sections, overrides)
         _check_record(record, f"records.{name}")
         if _is_addressed_by_override(name, sections, overrides):
             record.pop("check_id", None)
         if protocol == "odata":
             _add_edm_types(record)
     return Profile(protocol, resolved, webhooks, defaults)
+
+
+def _add_filters(
+    record: dict[str, Any], name: str, sections: Mapping[str, Any], overrides: Mapping[str, Any]
+) -> None:
+    """Make the `filters` of overrides extend those of the record type, instead of replace them."""
+    if "filters" not in record:
+        return
+    own = sections.get("records", {}).get(name)
+    own = own if isinstance(own, dict) else {}
+    changed = (overrides.get("records") or {}).get(name) or {}
+    added = [one.get("filters") for one in (overrides.get("defaults") or {}, changed)]
+    if any(one is not None for one in added):
+        shipped = own.get("filters", sections.get("defaults", {}).get("filters"))
+        record["filters"] = _joined(shipped, *added)
+
+
+def _joined(*lists: Any) -> list[Any]:
+    """Return the entries of all lists. A single entry may be written without its list."""
+    return [
+        x for one in lists if one is not None for x in (one if isinstance(one, list) else [one])
+    ]
 
 
 def _add_edm_types(record: dict[str, Any]) -> None:
