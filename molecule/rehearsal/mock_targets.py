@@ -17,6 +17,7 @@ import orjson
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
 from molecule.component.contract import CallContext, Reply, Request
+from molecule.component.conversions import stored_rows
 from molecule.data.lists.document_lists import lineage
 from molecule.definition.imported import examples, file_writer
 from molecule.definition.process.model import OutputMode, StepNode
@@ -411,6 +412,8 @@ def _values(step: StepNode, answer: Any) -> tuple[Any, ...]:
 
 def returns_one_list(step: StepNode) -> bool:
     """Return whether a read outputs all of its rows as one document."""
+    if stored_rows.applies_to(step.spec):
+        return False
     is_all = "rows" in step.spec.fields and step.config.text("rows") == "all"
     return is_all or step.capabilities.outputs_one_list
 

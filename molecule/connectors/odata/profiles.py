@@ -8,6 +8,7 @@ from typing import Any, Final, cast
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Operation, Reply, Request, StepContext
+from molecule.component.conversions import stored_rows
 from molecule.component.data_flow import Extent
 from molecule.component.imported_api import RECORD, ApiOperation, Declared
 from molecule.component.registry import Component, profile_protocol
@@ -79,6 +80,8 @@ class ODataProfiles:
         fields |= {"optional": OPTIONAL} if action == "get" else {}
         fields |= {"pages_max": PAGES_MAX} if action in ("list", "find") else {}
         fields |= CHANGES if action == "list" else {}
+        if _generic(operation).type == "odata.query" and "rows" not in operation.inputs:
+            fields["rows"] = stored_rows.ROWS
         return replace(generic, fields=fields, example=None)
 
     def build(self, operation: ApiOperation, declared: Declared, config: Config) -> Operation:

@@ -2,6 +2,7 @@
 
 import re
 
+from molecule.component.conversions import stored_rows
 from molecule.component.imported_api import MayMissPages
 from molecule.definition.authoring.lost_results import LostResults
 from molecule.definition.process.checks import paged_sources
@@ -106,7 +107,14 @@ def _check_result_use(
     elif problem := lost.problem(step, node):
         findings.risk(WarningCode.IGNORED_OUTPUT, position, where, *problem)
     has_rows = step.kind == "operation" and "rows" in step.spec.fields
-    if has_rows and step.output.mode is OutputMode.INTO and "rows" not in node.items:
+    if not has_rows or step.output.mode is not OutputMode.INTO:
+        return
+    if stored_rows.applies_to(step.spec):
+        if step.config.text("rows") == "each":
+            what = f"{step.output.into} will be a list, even if the step finds one record or none"
+            hint = "set `rows: one` to store the record or null, or `rows: all` to confirm the list"
+            findings.warn(position, where, what, hint, code=WarningCode.VARYING_RESULT)
+    elif "rows" not in node.items:
         what = (
             f"{step.output.into} will be null, one row or a list, depending on how many "
             "rows are returned"

@@ -16,6 +16,7 @@ from molecule.component.capabilities import capabilities_of
 from molecule.component.clients.connection_choice import MORE_CONNECTIONS
 from molecule.component.config import Config
 from molecule.component.contract import HasDefaultOutput
+from molecule.component.conversions import stored_rows
 from molecule.component.registry import Component, Registry
 from molecule.component.spec import Spec, former_names
 from molecule.component.writes import UNDECLARED, declared_by
@@ -354,7 +355,9 @@ class StepParser:
             writes=fields.writes(block_members.writes_of(members) if members else writes),
             members=members,
             accepted_warnings=self.accepted_in_file | accepted_warnings.codes_of(node),
-            output=_output(fields, instance, is_operation=is_operation, inside=scope),
+            output=_checked_for_rows(
+                _output(fields, instance, is_operation=is_operation, inside=scope), fields, spec
+            ),
             when_empty=fields.when_empty(reads=_replaces_document(instance))
             or (WhenEmpty.RUN if capabilities_of(instance).runs_when_empty else None),
             guard=scope.guard if spec.connection else NO_GATE,
@@ -716,6 +719,16 @@ def _without_own_fields(node: YamlNode, spec: Spec) -> YamlNode:
     return replace(
         node, items={at: one for at, one in node.items.items() if at != "source_version"}
     )
+
+
+def _checked_for_rows(output: Output, fields: CommonFieldReader, spec: Spec) -> Output:
+    """Report a profile step's `rows` if there is no field for it to fill."""
+    rows = fields.node.items.get("rows") if stored_rows.applies_to(spec) else None
+    if rows is not None and rows.value in ("all", "one") and output.mode is not OutputMode.INTO:
+        what = "applies only to a result that is stored in a field or a property"
+        hint = "add `output: {into: NAME}`, or remove `rows` to get one document per record"
+        fields.reader.report(rows, f"{fields.where}.rows", what, hint)
+    return output
 
 
 def _output(

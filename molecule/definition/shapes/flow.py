@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from molecule.component.contract import Table
+from molecule.component.conversions import stored_rows
 from molecule.component.purposes import Purpose, Store
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import (
@@ -130,6 +131,8 @@ class _Walker:
             return before
         if output.mode is OutputMode.INTO:
             stored = result if is_single or step.spec.output_schema else _one_or_many(result)
+            if rows := stored_rows.stored_as(step.spec, step.config):
+                stored = list_of(result) if rows == "all" else result
             if output.is_property:
                 return before._replace(
                     properties=with_field(before.properties, output.into, stored)

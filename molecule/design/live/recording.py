@@ -14,6 +14,7 @@ from typing import Any, Final, NoReturn
 import orjson
 
 from molecule.component.contract import CallContext, Reply
+from molecule.component.conversions import stored_rows
 from molecule.component.structure import StructuredRead
 from molecule.data.lists.list_builder import ListBuilder
 from molecule.data.rows.row_batches import Rows
@@ -281,6 +282,7 @@ class Recording:
     def _of_rows(self, item: PerformRequest, reply: Reply, *, is_cut: bool) -> list[Any]:
         step = item.step
         is_one_list = "rows" in step.spec.fields and step.config.text("rows") == "all"
+        is_one_list &= not stored_rows.applies_to(step.spec)
         is_one_list |= step.capabilities.outputs_one_list
         rows = list(reply.values[0] if is_one_list else reply.values)
         if is_cut or len(rows) > DOCUMENTS_MAX:

@@ -10,6 +10,7 @@ from typing import Any
 
 from molecule.component import failed_records
 from molecule.component.contract import FailedRecord, Reply
+from molecule.component.conversions import stored_rows
 from molecule.component.http_response import Answer
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.record_journal.journal import Kind
@@ -42,7 +43,7 @@ from molecule.model.types.field_types import (
     NO_TYPES,
     FieldTypes,
 )
-from molecule.model.types.typed_values import Typed, as_one
+from molecule.model.types.typed_values import Typed, as_list, as_one
 from molecule.model.types.value_matching import stored_type
 
 ANSWERED = "the caller has already received a response, so this one is ignored"
@@ -90,7 +91,15 @@ def apply_output(
         case OutputMode.KEEP:
             return [document]
         case OutputMode.INTO:
-            return _store_into(node, document, *as_one(values, types))
+            rows = stored_rows.stored_as(node.spec, node.config)
+            if rows == "one" and len(values) > 1:
+                message = (
+                    f"rows: one, but the step found {len(values)} records; narrow the search, or "
+                    "set `rows: all` to store a list"
+                )
+                return Failure(ErrorClass.DATA, OUTPUT_ERROR_CODE, message, node.path)
+            as_stored = as_list if rows == "all" else as_one
+            return _store_into(node, document, *as_stored(values, types))
         case OutputMode.REPLACE:
             return _children(document, values, types)
 

@@ -122,6 +122,11 @@ def as_one(values: Sequence[Any], types: FieldTypes) -> tuple[Any, str]:
     if len(values) <= 1:
         value = values[0] if values else None
         return unwrapped(value, value_type(value, types) if types else "")
+    return as_list(values, types)
+
+
+def as_list(values: Sequence[Any], types: FieldTypes) -> tuple[Any, str]:
+    """Return the values of a reply as a list with its type."""
     items = list(values)
     has_tags = not _PLAIN.keys().isdisjoint(map(type, items))
     return (untagged if has_tags else unwrapped)(items, value_type(items, types))

@@ -44,6 +44,10 @@ _RECORD_BYTES_MAX: Final = 16 * 1024 * 1024
 _REPEATED_LENGTH_MAX: Final = 64 * 1024 * 1024
 _LINE_END: Final = re.compile(r"\r\n|\r|\n")
 _ROW_FORMATS: Final = frozenset({"csv", "json_lines", "fixed_width", "excel", "avro", "protobuf"})
+_NULL_WARNING: Final = (
+    "warning: `path` returned null, which becomes one null document; for no documents, end `path` "
+    "with `?: []`, or set `rows: all` on the step that fetches the list [varying_result]"
+)
 _Part = tuple[Any, FieldTypes]
 """A value, and the field types that its file declares."""
 
@@ -206,9 +210,13 @@ class Split(CoreCapabilities, standard=True):
         if self._path is None:
             return iter(())
         if self._by_value and self._path.tracer and self._path.tracer.path is None:
-            items = _matched_items(self._path, document, context.names)
+            value = self._path.value(document, context.names)
+            items = _matched_items(self._path, value, document, context.names)
         else:
-            items = _typed_items(*self._path.typed_whole(document, context.names))
+            value, declared = self._path.typed_whole(document, context.names)
+            items = _typed_items(value, declared)
+        if value is None:
+            context.log(_NULL_WARNING)
         return items if self._schema is None else _conformed(items, self.record_schema, context)
 
     def _records(self, document: Document, context: StepContext) -> Iterator[_Part | FailedRecord]:
@@ -252,9 +260,11 @@ class Split(CoreCapabilities, standard=True):
         return ("\n".join(header + lines[start : start + self._size]) for start in starts)
 
 
-def _matched_items(path: Expression, document: Document, names: Names) -> Iterator[_Part]:
+def _matched_items(
+    path: Expression, value: Any, document: Document, names: Names
+) -> Iterator[_Part]:
     """Compare each item with the document, unless a variable gives the items their types."""
-    value, declared = path.value(document, names), ""
+    declared = ""
     if path.program.names:
         value, declared = path.with_type(value, document, names)
     items = _typed_items(value, of_fields(declared))

@@ -6,6 +6,7 @@ from typing import Final
 
 from molecule.component.config import Config
 from molecule.component.contract import Operation
+from molecule.component.conversions import stored_rows
 from molecule.component.imported_api import RECORD, ApiOperation, Declared
 from molecule.component.registry import profile_protocol, spec_of
 from molecule.component.spec import Field, Spec
@@ -39,6 +40,7 @@ _OPERATION: Final = {
 _PAGED: Final = {
     "query": Field.template("Further query parameters, such as filters.", default={}),
     "pages_max": PAGES_MAX,
+    "rows": stored_rows.ROWS,
 }
 _OPTIONS: Final = {
     "list": {**_PAGED, **CHANGES},

@@ -10,6 +10,7 @@ from molecule.model.records import field_counts
 VALUE_NOT_STORED: Final = f" [{WarningCode.VALUE_NOT_STORED}]"
 UNMATCHED_KEYS: Final = f" [{WarningCode.UNMATCHED_KEYS}]"
 UNFINISHED_WRITES: Final = f" [{WarningCode.UNFINISHED_WRITES}]"
+VARYING_RESULT: Final = f" [{WarningCode.VARYING_RESULT}]"
 _WARNINGS_MAX: Final = 5
 """The number of different warnings for one step, whose documents may each lose another field."""
 

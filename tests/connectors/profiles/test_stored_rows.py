@@ -1,0 +1,103 @@
+"""A profile's lists store one predictable shape in a field."""
+
+import json
+
+import pytest
+
+from molecule.engine.state.record_ledger import RecordLedger
+from tests.connectors.profiles.desk import DESK, ERP, build, load, run, serving
+from tests.fakes.loads import Load
+
+FIND = "type: app.tickets.find, value: x"
+LISTS = [
+    (FIND, "tickets", DESK),
+    ("type: app.tickets.list", "tickets", DESK),
+    ("type: app.search, text: x", "hits", DESK),
+    ("type: app.items.find, match: {Name: x}", "value", ERP),
+    ("type: app.items.list", "value", ERP),
+    ("type: app.named, name: x", "value", ERP),
+]
+each_list = pytest.mark.parametrize(("step", "items", "profile"), LISTS, ids=[x[0] for x in LISTS])
+
+
+def records(count):
+    return [{"id": n} for n in range(1, count + 1)]
+
+
+def process(server, *steps):
+    connections = {"app": ("http", json.dumps({"base_url": server.url, "tls": "off"}))}
+    text = "steps:\n" + "".join(f"  - {{id: s{n}, {one}}}\n" for n, one in enumerate(steps))
+    return Load(text, connections, {}, files={"connectors/app.yaml": DESK})
+
+
+@each_list
+@pytest.mark.parametrize(("rows", "count"), [("", 0), ("", 1), ("rows: all, ", 2)])
+async def test_the_field_is_always_a_list(step, items, profile, rows, count):
+    step += f", {rows}output: {{into: found}}"
+    outcome, _ = await run(step, {items: records(count)}, profile=profile)
+    assert [{"id": one["id"]} for one in outcome.values[0]["found"]] == records(count)
+
+
+@each_list
+async def test_one_refuses_records_from_several_pages(step, items, profile):
+    async with serving() as server:
+        link = f"{server.url}/next"
+        first = {items: records(1), "@odata.nextLink": link}
+        server.responses += [(200, first, {"Link": f'<{link}>; rel="next"'}), {items: [{"id": 2}]}]
+        step += ", rows: one, output: {into: found}"
+        outcome = await load(server, step, profile=profile).outcome()
+    assert "rows: one, but the step found 2 records" in outcome.error
+
+
+@pytest.mark.parametrize("count", [0, 1, 2])
+async def test_each_child_and_nothing_else_is_written(count):
+    async with serving({"tickets": records(count)}, {}, {}) as server:
+        job = process(
+            server,
+            f"{FIND}, connection: app, output: {{into: lines}}",
+            """type: map, to: {"ids[]": 'lines.{"id": id}'}""",
+            "type: split, path: ids",
+            "type: http.request, connection: app, method: POST, path: /lines",
+        )
+        assert not (await job.outcome()).error
+    assert [body for _, _, body in server.requests[1:]] == records(count)
+    assert "varying_result" not in job.warnings
+
+
+@pytest.mark.parametrize(("count", "methods", "ticket"), [(0, ["GET", "POST"], 9), (1, ["GET"], 1)])
+async def test_look_up_or_create(count, methods, ticket):
+    async with serving({"tickets": records(count)}, {"ticket": {"id": 9}}) as server:
+        shared = "connection: app, output: {into: found}"
+        create = f"type: app.tickets.create, when: found = null, values: {{subject: x}}, {shared}"
+        outcome = await process(server, f"{FIND}, rows: one, {shared}", create).outcome()
+    assert [method for method, _, _ in server.requests] == methods
+    assert outcome.values[0]["found"]["id"] == ticket
+
+
+@pytest.mark.parametrize(("rows", "warns"), [("", True), ("rows: one, ", 0), ("rows: all, ", 0)])
+def test_lint_asks_for_rows(rows, warns):
+    built = build(f"steps: [{{id: it, connection: app, {FIND}, {rows}output: {{into: found}}}}]")
+    assert not built.findings
+    assert any("set `rows: one`" in str(one) for one in built.warnings) == warns
+
+
+def test_lint_refuses_rows_without_a_field():
+    (finding,) = build(f"steps: [{{id: it, connection: app, {FIND}, rows: all}}]").findings
+    assert "output: {into: NAME}" in str(finding)
+
+
+@pytest.mark.parametrize(
+    ("path", "lines", "values", "warns"),
+    [("lines", None, [None], True), ("lines", [None], [None], 0), ("'lines ?: []'", None, [], 0)],
+)
+async def test_a_split_of_null_warns_and_keeps_its_result(path, lines, values, warns):
+    job = Load(f"steps: [{{id: it, type: split, path: {path}}}]", {}, {"lines": lines})
+    assert (await job.outcome()).values == values
+    assert ("`path` returned null" in job.warnings) == warns
+
+
+async def test_the_execution_counts_the_warning_of_a_split(monkeypatch):
+    counted = []
+    monkeypatch.setattr(RecordLedger, "count", lambda _, step, name, n=1: counted.append(name))
+    await Load("steps: [{id: it, type: split, path: lines}]", {}, {"lines": None}).outcome()
+    assert any("in step it, `path` returned null" in name for name in counted)
