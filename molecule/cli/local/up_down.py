@@ -133,15 +133,29 @@ def up(
 def down(
     *,
     folder: Annotated[
-        Path,
-        Parameter(help="Folder of the cluster, as passed to `molecule up`. Default: .molecule"),
-    ] = FOLDER,
+        Path | None,
+        Parameter(
+            help=(
+                "Folder of the cluster, as passed to `molecule up`. Default: the nearest "
+                ".molecule in this or a parent directory."
+            )
+        ),
+    ] = None,
 ) -> None:
     """Stop the local cluster and keep its data."""
     try:
-        asyncio.run(local_cluster.down(folder, report=output.print_status))
+        asyncio.run(local_cluster.down(folder or _nearest_folder(), report=output.print_status))
     except LocalClusterError as error:
         raise _failure("cannot stop the cluster", str(error)) from None
+
+
+def _nearest_folder() -> Path:
+    """Return the folder in which other commands find their context, from here upwards."""
+    for folder in (FOLDER, *(parent / FOLDER for parent in Path.cwd().parents)):
+        # The context of a remote cluster hides a local cluster further up.
+        if cluster_folder.exists(folder) or (folder / "context.json").is_file():
+            return folder
+    return FOLDER
 
 
 def _validate_options(

@@ -168,3 +168,22 @@ async def test_a_node_that_is_left_out_is_not_started_and_a_majority_has_to_be(
     await local_cluster.up(folder, without=("n1",))
 
     assert (started, missed) == (["n2", "n3"], ["n1"])
+
+
+@pytest.mark.parametrize("has_own_context", [False, True])
+def test_down_finds_the_folder_whose_context_other_commands_use(
+    shell: Shell, monkeypatch: pytest.MonkeyPatch, *, has_own_context: bool
+) -> None:
+    (shell.folder / ".molecule" / "cluster.json").write_text("[]")
+    inner = shell.folder / "repo" / "processes"
+    (inner / ".molecule").mkdir(parents=True)
+    if has_own_context:
+        (inner / ".molecule" / "context.json").write_text("{}")
+    monkeypatch.chdir(inner)
+    result = shell.run("down")
+    if has_own_context:
+        assert result.code == 1
+        assert f"there is no local cluster in {inner / '.molecule'}" in result.stderr
+    else:
+        assert result.code == 0
+        assert f"data is kept in {shell.folder / '.molecule'}" in result.stderr
