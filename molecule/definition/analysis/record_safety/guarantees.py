@@ -293,11 +293,19 @@ class _Process:
         return f"{text} A further one cancels the oldest." if options.overlap == "replace" else text
 
     def _record_turns(self, key: InputKey) -> str:
-        if not all(key.paths):
+        # All properties together are never a single value, so no input has such a key.
+        is_unreadable = not all(key.paths) or ("properties",) in map(tuple, key.paths)
+        if is_unreadable and key.is_required:
             return "Runs take turns to keep their writes in order, unless their caller waits."
+        if is_unreadable and self._may_follow_trigger():
+            return "Runs overlap, unless the trigger orders its events."
+        if is_unreadable:
+            return "Runs overlap, because no field of their input names the record."
         fields = ", ".join(f"`{'.'.join(path[1:]) or '$'}`" for path in key.paths)
         if self._may_follow_trigger():
             return f"Runs take turns in the trigger's order if it has one, and else by {fields}."
+        if fields == "`$`":
+            return "Runs whose whole input is the same single value take turns. Others may overlap."
         same = fields if key.is_exact else f"single value in {fields}"
         return f"Runs whose input has the same {same} take turns. Others may overlap."
 

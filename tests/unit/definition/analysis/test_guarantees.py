@@ -9,6 +9,7 @@ from molecule.definition.analysis import step_roles
 from molecule.definition.analysis.record_safety import guarantees
 from molecule.definition.resources.build_results import BuiltOptions
 from molecule.model.effect import Effect
+from molecule.model.records import record_labels
 from molecule.model.runtime.versions import version_traits
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import Replica
@@ -163,3 +164,19 @@ def test_steps_with_the_same_guarantee_share_a_line_and_a_reader_has_none():
         ("pay", "tip"),
     ]
     assert guarantees.describe(parse(READ)) == ()
+
+
+@pytest.mark.parametrize(
+    ("paths", "is_required", "start"),
+    [
+        ([("properties",), ("value",)], False, "Runs overlap, because no field"),
+        ([("properties",), ("value",)], True, "Runs take turns to keep their writes in order"),
+        ([("value",)], False, "Runs whose whole input is the same single value take turns."),
+    ],
+)
+def test_a_key_without_a_field_is_described_in_words(monkeypatch, paths, is_required, start):
+    key = record_labels.InputKey(paths, is_exact=False, is_required=is_required)
+    monkeypatch.setattr(guarantees._Process, "_input_key", lambda _: key)
+    assert topics(parse(SAVE % ""))["turns"].text.startswith(start)
+    content = orjson.dumps([{"value": 7, "properties": {"a": 1}}])
+    assert bool(record_labels.digests(key, content)) == (len(paths) == 1)
