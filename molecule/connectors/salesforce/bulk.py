@@ -84,7 +84,10 @@ class SalesforceBulk(sdk.Capabilities, standard=True):
         self._object = soql.check_name(config.text("object"), "object")
         self._action = config.text("action")
         kind = sdk.WriteKind.DELETE if self._action == "delete" else sdk.WriteKind.OVERWRITE
-        self.writes = sdk.Writes(kind, (self._object.lower(),), by_row=True)
+        is_update = self._action in ("update", "upsert")
+        self.writes = sdk.Writes(
+            kind, (self._object.lower(),), by_row=True, keeps_omitted=is_update
+        )
         self._external_id = config.optional_text("external_id")
         if (self._action == "upsert") != bool(self._external_id):
             raise sdk.InvalidConfig(

@@ -145,7 +145,11 @@ class RowSource:
         row = self._as_in_match(row)
         for name in self.match:
             if row.get(name) is None:
-                raise data_error(f"{name}: this match column has no value", field=name)
+                message = (
+                    f"{name}: this match column has no value, and null matches no row in SQL; "
+                    "map a placeholder, as in `FIELD ?: 0`, or filter out such documents"
+                )
+                raise data_error(message, field=name)
         if self.version and row.get(self.version) is None:
             message = f"{self.version}: {source_versions.why_invalid(None)}"
             raise data_error(message, field=self.version)

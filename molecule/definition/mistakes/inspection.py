@@ -9,7 +9,13 @@ from typing import Any, Final
 
 from molecule.component.purposes import Purpose
 from molecule.definition.analysis import step_roles
-from molecule.definition.mistakes import absent_fields, literal_text, settings, value_checks
+from molecule.definition.mistakes import (
+    absent_fields,
+    literal_text,
+    omitted_fields,
+    settings,
+    value_checks,
+)
 from molecule.definition.mistakes.absent_fields import Reader
 from molecule.definition.mistakes.sample_evaluation import (
     UNKNOWN,
@@ -17,6 +23,7 @@ from molecule.definition.mistakes.sample_evaluation import (
     Exhausted,
     followed,
     items_of,
+    single,
     truth,
 )
 from molecule.definition.mistakes.settings import Mistake, Setting
@@ -28,6 +35,7 @@ from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression import source_tree
 from molecule.expression.expression import Expression
 from molecule.expression.names import Names
+from molecule.expression.nothing import NOTHING
 from molecule.expression.source_tree import Form
 from molecule.model.document import Document
 from molecule.model.types.typed_values import tagged
@@ -56,6 +64,8 @@ class ProcessFacts:
         self.optional_names = _optional_names(definition)
         self.step_ids = {step.id for step in definition.all_steps()}
         self.accepted = {step.path: step.accepted_warnings for step in definition.all_steps()}
+        self.existing_fields: set[tuple[str, str]] = set()
+        """The mapped fields, by step, that had a value or were read from null, so are no typos."""
 
 
 class Inspector:
@@ -69,6 +79,7 @@ class Inspector:
             self._settings = [one for one in self._settings if one.keys == ("when",)]
         self._seen: dict[tuple[Keys, str], set[int]] = defaultdict(set)
         self._mapper = _mapper_before(definition, step) if self._settings else None
+        self._updated = omitted_fields.of_write(definition, step)
         outer = accumulate(step.path.split("/"), "{}/{}".format)
         self._accepted = {code for path in outer for code in process.accepted.get(path, ())}
         if definition.options.missing_fields == "allow":
@@ -77,13 +88,14 @@ class Inspector:
     @property
     def has_settings(self) -> bool:
         """Whether the step has anything to inspect."""
-        return bool(self._settings)
+        return bool(self._settings or self._updated)
 
     def mistakes(self, samples: Sequence[Sample]) -> list[Mistake]:
         """Return the mistakes that these documents reveal, unless the process accepts them."""
         found: list[Mistake] = []
         samples = samples[: max(1, _EVALUATIONS_MAX // max(1, len(self._settings)))]
         selected = [(one, True) for one in samples]
+        own_values: dict[str, list[Any]] = {}
         is_field = settings.unless_read(self._settings, partial(_has_single_value, samples))
         for setting in self._settings:
             if len(found) >= _FOUND_MAX:
@@ -97,12 +109,39 @@ class Inspector:
                     results = _evaluate(evaluation, reader, selected)
                     found += self._of_expression(reader, evaluation, results)
                     found += value_checks.quoted_fields(reader, is_field)
+                    if setting.keys[:-1] in (("to",), ("values",)):
+                        own_values[setting.name] = results
+                        if _reads_from_null(evaluation):
+                            self.process.existing_fields.add((self._step.path, setting.name))
                     if setting.keys == ("by",):
                         found += _of_routes(self._step, results)
                     if setting.keys == ("when",):
                         pairs = zip(samples, map(truth, results), strict=False)
                         selected = [(x, holds is True) for x, holds in pairs if holds is not False]
+        found += self._of_update(selected, own_values)
         return [one for one in dict.fromkeys(found) if one.code not in self._accepted]
+
+    def _of_update(
+        self, selected: Sequence[tuple[Sample, bool]], own_values: Mapping[str, list[Any]]
+    ) -> Iterator[Mistake]:
+        """Yield a warning for the fields that only some rows of an update have."""
+        if not (self._updated and all(is_certain for _, is_certain in selected)):
+            return
+        rows = [x for one, _ in selected for x in items_of(one["$$"]) if isinstance(x, dict)]
+        existing, omitted = self.process.existing_fields, []
+        for field in self._updated:
+            if field.step is self._step:
+                values = [single(x) for x in own_values.get(field.name, ()) if x is not UNKNOWN]
+                has_value = [one is not NOTHING for one in values]
+            else:
+                has_value = [field.name in row for row in rows]
+            if any(has_value):
+                existing.add((field.step.path, field.name))
+            # A field that never has a value is reported as absent from the source instead.
+            if not all(has_value) and (field.step.path, field.name) in existing:
+                omitted.append(field)
+        if omitted:
+            yield omitted_fields.mistake(omitted)
 
     def _reader(self, setting: Setting, source: str) -> Reader:
         others = (one for one in self._settings if one.keys != setting.keys)
@@ -126,6 +165,15 @@ class Inspector:
         yield from absent
         if not any(one.is_likely for one in absent):
             yield from value_checks.ValueChecks(reader, evaluation.visits).mistakes(results)
+
+
+def _reads_from_null(evaluation: Evaluation) -> bool:
+    return any(
+        visit.operands[0] is None
+        for term, visits in evaluation.visits.items()
+        if term.form is Form.NAME
+        for visit in visits
+    )
 
 
 def _of_routes(step: StepNode, keys: list[Any]) -> Iterator[Mistake]:

@@ -65,6 +65,7 @@ class WarningCode(StrEnum):
     SCHEMA_MISMATCH = auto()
     SKIPPED_NOT_FOUND = auto()
     STALE_RECORD = auto()
+    UNCLEARED_FIELD = auto()
     UNMATCHED_KEYS = auto()
     UNSET_VARIABLE = auto()
     VALUE_NOT_STORED = auto()

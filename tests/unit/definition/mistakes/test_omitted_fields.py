@@ -1,0 +1,128 @@
+"""A mapped field that some records lack is reported if an update would keep its old value."""
+
+import asyncio
+import json
+
+import pytest
+
+from molecule.config import Limits
+from molecule.definition.authoring.lint import lint
+from molecule.definition.imported import catalog
+from molecule.engine.flow.completeness import input_inspection
+from molecule.rehearsal import suite
+from tests.unit.rehearsal.case_runner import CONNECTIONS, REGISTRY
+
+CODE = "uncleared_field"
+ACCEPT = f", accept_warnings: [{CODE}]"
+READ = "{id: read, type: redmine.issues.list, connection: redmine}"
+MAP = "{id: row, type: map, to: {id: id, who: '%s'}%s}"
+ROW = MAP % ("assigned_to.name", "")
+SAVE = "{id: save, type: sql.upsert, connection: store, table: t, match: [id]%s}"
+UPSERT = SAVE % ""
+ASSIGNED, UNASSIGNED = {"id": 1, "assigned_to": {"name": "Ada"}}, {"id": 2, "assigned_to": None}
+FIXES = (
+    "so an update keeps the old value in the target",
+    (
+        "to clear it, add `?? null` to its expression in step row; to keep it, set "
+        "`accept_warnings: [uncleared_field]`"
+    ),
+)
+REPORTED = {
+    "map": [ROW, UPSERT],
+    "merging map": [MAP % ("assigned_to.name", ", merge: true"), UPSERT],
+    "values": [SAVE % ", values: {id: id, who: assigned_to.name}"],
+    "map and values": [ROW, SAVE % ", values: {id: id, who: who}"],
+    "unrelated filter": [ROW, "{id: f, type: filter, if: id > 0}", UPSERT],
+    "record": [ROW, "{id: u, type: redmine.issues.update, connection: redmine, record_id: 1}"],
+    "odata": [ROW, "{id: u, type: odata.update, connection: erp, entity_set: A, key: 1}"],
+    "hubspot": [ROW, "{id: u, type: hubspot.upsert, connection: crm, object: a, id_property: id}"],
+}
+INTENDED = {
+    "cleared": [MAP % ("assigned_to.name ?? null", ""), UPSERT],
+    "condition": [MAP % ("assigned_to ? assigned_to.name", ""), UPSERT],
+    "copied condition": [
+        MAP % ("assigned_to ? assigned_to.name", ""),
+        SAVE % ", values: {id: id, who: who}",
+    ],
+    "accepted by the write": [ROW, SAVE % ACCEPT],
+    "accepted by the map": [MAP % ("assigned_to.name", ACCEPT), UPSERT],
+    "filtered": [ROW, "{id: f, type: filter, if: $exists(who)}", UPSERT],
+    "selected": [ROW, SAVE % ", when: $exists(who)"],
+    "not written": [ROW, SAVE % ", values: {id: id}"],
+    "insert": [ROW, "{id: add, type: sql.insert, connection: store, table: t}"],
+    "replaced row": [ROW, "{id: put, type: table.put, table: t, key: id, value: $}"],
+}
+
+
+@pytest.fixture(autouse=True)
+def errors_of_inspections_are_raised(monkeypatch):
+    monkeypatch.setattr(input_inspection, "_CONTAINED", ())
+
+
+def repository(steps):
+    process = f"molecule: 2\nprocess: p\ntrigger: {{type: manual}}\nsteps: [{', '.join(steps)}]"
+    connectors = {"redmine": "http", "erp": "odata", "crm": "hubspot"}
+    return {
+        **CONNECTIONS,
+        **{
+            f"connections/{name}.yaml": f"connection: {name}\nconnector: {connector}\n".encode()
+            for name, connector in connectors.items()
+        },
+        "connectors/redmine.yaml": catalog.content("redmine"),
+        "processes/p.yaml": process.encode(),
+    }
+
+
+def linted(steps):
+    result = lint(repository([READ, *steps]), REGISTRY, Limits())
+    assert result.faults == ()
+    found = (*result.warnings, *result.suggestions)
+    return [(one.what, one.hint) for one in found if one.code == CODE]
+
+
+def run(steps, documents, **expected):
+    case = {"name": "it", "input": documents, "expect": {"state": "COMPLETED", **expected}}
+    if any("issues.update" in step for step in steps):
+        case["answers"] = {"u": {"status": 200, "body": {"issue": {"id": 1}}}}
+    cases = {"tests/p.yaml": json.dumps({"process": "p", "cases": [case]}).encode()}
+    (result,) = asyncio.run(suite.run(repository(steps) | cases, REGISTRY, Limits())).results
+    assert not result.problems
+    return [one for one in result.warnings if CODE in one]
+
+
+@pytest.mark.parametrize("name", REPORTED)
+def test_lint_and_the_run_name_the_field(name):
+    ((what, _),) = linted(REPORTED[name])
+    assert what.startswith("`who` has no value if `assigned_to` is null")
+    (warning,) = run(REPORTED[name], [ASSIGNED, UNASSIGNED])
+    assert "`who` has no value for some records" in warning
+
+
+@pytest.mark.parametrize("name", INTENDED)
+def test_an_intended_or_harmless_omission_is_not_reported(name):
+    assert linted(INTENDED[name]) == []
+    assert run(INTENDED[name], [ASSIGNED, UNASSIGNED]) == []
+
+
+def test_the_warning_names_both_fixes_and_the_row_stays_partial():
+    assert linted([ROW, UPSERT]) == [
+        (f"`who` has no value if `assigned_to` is null, {FIXES[0]}", FIXES[1])
+    ]
+    (warning,) = run([ROW, UPSERT], [UNASSIGNED], effects=[{"step": "save", "sent": {"id": 2}}])
+    assert warning.endswith("; ".join(FIXES))
+
+
+def test_the_suggested_default_sends_null():
+    effects = [{"step": "save", "sent": {"id": 2, "who": None}}]
+    assert run(INTENDED["cleared"], [UNASSIGNED], effects=effects) == []
+
+
+@pytest.mark.parametrize(
+    ("documents", "count"), [([ASSIGNED], 0), ([ASSIGNED, {"id": 2}], 1), ([{"id": 2}], 0)]
+)
+def test_a_run_needs_a_record_without_the_field_and_evidence_that_it_exists(documents, count):
+    assert len(run([ROW, UPSERT], documents)) == count
+
+
+def test_lint_accepts_a_declared_field_because_a_profile_outputs_null_for_it():
+    assert linted([MAP % ("due_date", ""), UPSERT]) == []
