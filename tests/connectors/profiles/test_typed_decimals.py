@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from molecule.definition.imported import catalog
 from tests.connectors.profiles.desk import DESK, serving
 from tests.fakes.loads import Load
@@ -35,6 +37,12 @@ async def test_tryton_gets_the_prices_of_nested_lines_as_strings():
     )
     lines = [{"quantity": 2, "unit_price": "19.9"}, {"quantity": 1, "unit_price": "5"}]
     assert body == {"company": 1, "party": 2, "lines": [["create", lines]]}
+
+
+@pytest.mark.parametrize(("form", "prices"), [("string", ["19.9", "5"]), ("number", [19.9, 5])])
+async def test_the_document_as_values(form, prices):
+    body = await sent("type: app.tickets.create", desk(form))
+    assert [one["unit_price"] for one in body["ticket"]["lines"]] == prices
 
 
 async def test_a_calculated_decimal_is_converted_and_its_neighbours_are_not():

@@ -212,6 +212,8 @@ class RecordWrite(_RecordStep, standard=True):
             if self.sends_document and isinstance(document.value, Stored):
                 raise data_error("values: the document is a file or a long list; set `values`")
             values = document.value if self.sends_document else inputs["values"]
+            if self.sends_document and self._inputs.decimals:
+                values = self._inputs.decimals.written(values, document.declared)
             inputs["values"] = self._fields.written(values)
             if self._parent_field and "parent" in inputs:
                 inputs["values"][self._parent_field] = inputs["parent"]
