@@ -92,7 +92,7 @@ export function Mapper(props: Props) {
     [sampled, neighbours.source],
   );
   const isPlainXml = !neighbours.hasSourceSchema && (neighbours.readsXml || hasText(sampled));
-  const mapper = useMapper(history, shape, isPlainXml, props.isOwnField);
+  const mapper = useMapper(history, shape, isPlainXml, neighbours.consumer, props.isOwnField);
   const { root, sources, links, selected, pending, suggestions } = mapper;
   const [sourceTree, targetTree] = [useTree(sources, TEXT), useTree(root)];
   const [left, setLeft] = useState<HTMLDivElement | null>(null);
@@ -345,7 +345,7 @@ export function Mapper(props: Props) {
             title={offered.length ? "Result with suggestions" : "Result"}
             settings={
               offered.length
-                ? writeStep(step, withKeys(sources, connectAll(sources, root, offered)), merge)
+                ? writeStep(step, withKeys(sources, mapper.withLinks(offered)), merge)
                 : settings
             }
             actions={<DocumentPager index={index} count={documents.length} />}

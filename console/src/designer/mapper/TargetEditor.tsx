@@ -9,13 +9,14 @@ import type { Path } from "../expressions/paths";
 import type { SampleDocument } from "../samples/SampleProvider";
 import { findField, updateField } from "../samples/shape";
 import type { Shape, ValueType } from "../samples/shape";
+import { keepsOmitted } from "./clearing";
 import { clearField, expressionAt, removeField, typeToEnforce } from "./edits";
 import { contextAt } from "./iteration";
 import styles from "./mapper.module.css";
 import { exactSum, isMapped, SINGLE } from "./mapping";
 import type { Target } from "./mapping";
 import { MenuButton } from "./MenuButton";
-import { operand } from "./recipes/patterns";
+import { operand, withNull, withoutNull } from "./recipes/patterns";
 import { RecipeEditor } from "./recipes/RecipeEditor";
 import { columnMisfit } from "./results";
 
@@ -104,9 +105,12 @@ export function TargetEditor(props: Props) {
     );
   const functions = Object.entries(FUNCTIONS).map(([name, wrap]) => {
     const isList = field.isList && !name.endsWith(" list");
-    const expression = isList
-      ? `${operand(field.expression)}.(${wrap("$", field.name)})`
-      : wrap(field.expression, field.name);
+    // Most functions pass on a missing value, but fail for null or turn it into "null".
+    const value = withoutNull(field.expression);
+    const wrapped = isList
+      ? `${operand(value)}.(${wrap("$", field.name)})`
+      : wrap(value, field.name);
+    const expression = value === field.expression ? wrapped : withNull(wrapped);
     return [name, () => update({ expression, isList })] as const;
   });
   const source = expressionAt(root, path);
@@ -198,6 +202,7 @@ export function TargetEditor(props: Props) {
           field={field}
           scope={{ fields: sources, context }}
           documents={props.documents}
+          clears={keepsOmitted(root, path, props.consumer)}
           onChange={(expression) => update({ expression, enforced }, `forms ${pathKey(path)}`)}
         />
       )}

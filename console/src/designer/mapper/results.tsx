@@ -13,6 +13,7 @@ import styles from "./mapper.module.css";
 import { SINGLE } from "./mapping";
 import type { Target } from "./mapping";
 import type { MapSettings } from "./mapStep";
+import { withoutNull } from "./recipes/patterns";
 
 /** Return why the column of a target field would refuse a value, and how to fix that. */
 export function columnMisfit(field: Target, value: unknown, write: Fields = {}) {
@@ -41,7 +42,9 @@ interface ValueProps {
 export function FieldValue(props: ValueProps) {
   const { expression, source, isPerItem, enforced, document, findMisfit } = props;
   const result = useEvaluation({ source }, document);
-  const isComputed = tokenize(expression).some(({ kind, text }) => kind !== "name" && text !== ".");
+  const isComputed = tokenize(withoutNull(expression)).some(
+    ({ kind, text }) => kind !== "name" && text !== ".",
+  );
   const values = isPerItem && Array.isArray(result?.value) ? result.value : [result?.value];
   const text = values
     .slice(0, 8)

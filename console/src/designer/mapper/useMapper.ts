@@ -1,16 +1,19 @@
 /** The mapper's selection, suggestions and messages, and the actions that change them. */
 
 import { useMemo, useState } from "react";
+import type { Fields } from "@/process/document";
 import { plural } from "@/ui/format";
 import { pathKey } from "../expressions/paths";
 import type { Path } from "../expressions/paths";
 import { isPath } from "../expressions/tokens";
 import { findField, updateField } from "../samples/shape";
 import type { Shape } from "../samples/shape";
+import { clearingNew } from "./clearing";
 import { addField, addNamedFields, clearField, findLinks, takeOver, withFields } from "./edits";
 import type { Link } from "./iteration";
 import { hasWholeValue, isMapped, newTarget, withShape } from "./mapping";
 import type { Target } from "./mapping";
+import { withoutNull } from "./recipes/patterns";
 import { nameOf } from "./rows";
 import { asSeen, pairAgain, withKeys } from "./structure";
 import { connectAll, drawLink, suggestLinks, SUGGESTIONS_MAX } from "./suggest";
@@ -32,7 +35,7 @@ function combine(root: Target, path: Path, replaced: string): Target {
   const operand = (text: string) => (isPath(text) || !text.includes("?") ? text : `(${text})`);
   return updateField(root, path, (field) => ({
     ...field,
-    expression: `${operand(replaced)} & " " & ${field.expression}`,
+    expression: `${operand(withoutNull(replaced))} & " " & ${withoutNull(field.expression)}`,
   }));
 }
 
@@ -40,6 +43,7 @@ export function useMapper(
   history: History,
   input: Shape,
   isPlainXml: boolean,
+  consumer: Fields | undefined,
   isOwnField: (name: string) => boolean = () => false,
 ) {
   const root = history.value;
@@ -78,6 +82,9 @@ export function useMapper(
     setMessage({ text, root: next, combined });
   }
 
+  const withLinks = (more: readonly Link[]) =>
+    clearingNew(root, connectAll(sources, root, more), consumer);
+
   return {
     root,
     links,
@@ -88,6 +95,7 @@ export function useMapper(
     suggestions,
     message: message?.root === root ? message : undefined,
     change,
+    withLinks,
     setPending,
     setSuggestions: (items: readonly Suggestion[]) => setSuggested({ root, items }),
     select(path: Path) {
@@ -104,10 +112,13 @@ export function useMapper(
       change(pairAgain(marked, answered), selected);
     },
     draw(link: Link) {
-      const [next, path] = drawLink(sources, root, link);
+      const [drawn, path] = drawLink(sources, root, link);
+      const next = clearingNew(root, drawn, consumer, path);
       const [before, after] = [findField(root, path), findField(next, path)!];
       const replaced =
-        before && !before.children.length && before.expression !== after.expression
+        before &&
+        !before.children.length &&
+        withoutNull(before.expression) !== withoutNull(after.expression)
           ? before.expression
           : "";
       const text = `Connected ${nameOf(link.source, "the input")} to ${nameOf(path, "the output")}`;
@@ -115,7 +126,7 @@ export function useMapper(
       change(
         next,
         path,
-        replaced ? `${text}, replacing ${replaced}.` : `${text}.`,
+        replaced ? `${text}, replacing ${withoutNull(replaced)}.` : `${text}.`,
         canCombine ? combine(next, path, replaced) : undefined,
       );
     },
@@ -140,7 +151,8 @@ export function useMapper(
       change(next, paths[0], `Added ${plural(paths.length, "field")}.${replacesOutput}`);
     },
     takeOver(source: Path) {
-      const [next, path] = takeOver(sources, root, source);
+      const [copied, path] = takeOver(sources, root, source);
+      const next = clearingNew(root, copied, consumer);
       change(next, path, `Copied ${nameOf(source, "the input")} to the output.${replacesOutput}`);
     },
     importShape(shape: Shape) {
@@ -161,11 +173,7 @@ export function useMapper(
     },
     accept() {
       const accepted = suggestions.filter((each) => each.isChosen);
-      change(
-        connectAll(sources, root, accepted),
-        undefined,
-        `Connected ${plural(accepted.length, "field")}.`,
-      );
+      change(withLinks(accepted), undefined, `Connected ${plural(accepted.length, "field")}.`);
     },
   };
 }

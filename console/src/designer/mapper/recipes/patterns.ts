@@ -50,6 +50,17 @@ export function match(pattern: string, expression: string): string[] | undefined
   return from(0, 0);
 }
 
+/** Make a path or a call give null if it has no value. Any other expression stays as it is. */
+export function withNull(expression: string): string {
+  return expression.trim() && isPath(expression) ? `${expression} ?? null` : expression;
+}
+
+/** Undo `withNull`. */
+export function withoutNull(expression: string): string {
+  const inner = /^(.*?)\s*\?\?\s*null\s*$/s.exec(expression)?.[1];
+  return inner && isPath(inner) ? inner : expression;
+}
+
 /** Return the candidates that fit the most examples, if any fits one. */
 export function bestFits<Candidate>(
   candidates: readonly Candidate[],

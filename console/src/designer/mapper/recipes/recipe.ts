@@ -11,7 +11,7 @@ import { proposeDate, readDate, writeDate } from "./dates";
 import type { DateConversion } from "./dates";
 import { readNumber, writeNumber } from "./numbers";
 import type { NumberConversion } from "./numbers";
-import { isSame, match, operand, quote, unquote } from "./patterns";
+import { isSame, match, operand, quote, unquote, withNull, withoutNull } from "./patterns";
 
 export interface Lookup {
   kind: "lookup";
@@ -36,6 +36,8 @@ export interface Recipe {
   conversion?: Conversion;
   /** The result if the value is missing, null or empty. An empty expression omits the field. */
   fallback?: string;
+  /** Whether a missing value becomes null if there is no `fallback`. An empty string stays. */
+  clears?: boolean;
 }
 
 function writeLookup(value: string, { table, column, missing }: Lookup): string {
@@ -72,7 +74,8 @@ function choose(when: string, then: string, otherwise: string): string {
 export function writeRecipe(recipe: Recipe): string {
   const { rules, value, fallback } = recipe;
   const isPresent = `${operand(value)} != null and ${operand(value)} != ""`;
-  const converted = convert(recipe);
+  const clears = recipe.clears && fallback === undefined;
+  const converted = clears ? withNull(convert(recipe)) : convert(recipe);
   return rules
     .filter(({ when, then }) => when.trim() && then.trim())
     .reduceRight(
@@ -83,6 +86,11 @@ export function writeRecipe(recipe: Recipe): string {
 
 /** Return the ways to read an expression as a converted value, the most specific first. */
 function readings(expression: string): Recipe[] {
+  const inner = withoutNull(expression);
+  if (inner !== expression) {
+    const cleared = readings(inner).map((each) => ({ ...each, clears: true }));
+    return [...cleared, { rules: [], value: expression }];
+  }
   const [value, conversion] =
     readDate(expression) ?? readNumber(expression) ?? readLookup(expression) ?? [];
   return [...(value ? [{ rules: [], value, conversion }] : []), { rules: [], value: expression }];
@@ -95,7 +103,8 @@ export function readRecipe(expression: string): Recipe {
   const fits = (recipe: Recipe) => isSame(writeRecipe(recipe), expression);
   const [when, then, otherwise = ""] =
     match("§ ? § : §", expression) ?? match("§ ? §", expression) ?? [];
-  if (!when || !then) return readings(expression).find(fits) ?? plain;
+  const isConditional = when && then && withoutNull(expression) === expression;
+  if (!isConditional) return readings(expression).find(fits) ?? plain;
   const rest = readRecipe(otherwise);
   const candidates = [
     ...readings(then).map((each) => ({ ...each, fallback: otherwise })),
