@@ -49,6 +49,14 @@ function mayHave(value: unknown, path: Path): boolean {
   return isRecord(value) && Object.hasOwn(value, name) && mayHave(value[name], rest);
 }
 
+/** An optional object that is null in the whole sample says nothing about its fields either. */
+function isInsideNull(values: readonly unknown[], [name, ...rest]: Path): boolean {
+  if (name === undefined) return false;
+  const owners = values.flat().filter(isRecord);
+  const inner = owners.filter((each) => Object.hasOwn(each, name)).map((each) => each[name]);
+  return inner.length > 0 && (inner.every((each) => each === null) || isInsideNull(inner, rest));
+}
+
 /** `$trigger` is checked only if the sample came from a real trigger. */
 function missingVariable(expression: string, input: readonly SampleDocument[], trigger: unknown) {
   const variables = {
@@ -72,9 +80,11 @@ function ofStep(step: Step, catalog: Catalog, input: readonly SampleDocument[], 
       expression: quoteName(name),
     })),
   ];
+  const sampled = input[0]?.isDeclared ? [] : values;
+  const isMissing = (path: Path) => !mayHave(values, path) && !isInsideNull(sampled, path);
   return sources.flatMap(({ keyPath, expression }): Problem[] => {
     if (OTHER_INPUT.test(`${step.type}.${keyPath[0]}`) || UNDECIDABLE.test(expression)) return [];
-    const missing = findReferences(expression).find(({ path }) => !mayHave(values, path));
+    const missing = findReferences(expression).find(({ path }) => isMissing(path));
     const field = missing ? missing.path.join(".") : missingVariable(expression, input, trigger);
     if (!field) return [];
     const others = missing && listed ? `, whose fields are ${listed}` : "";
