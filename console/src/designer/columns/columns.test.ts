@@ -67,6 +67,9 @@ test.each([
   [{ qty: "1.5" }, "not a whole number"],
   [{ day: "2027-02-31" }, "not a date"],
   [{ day: "31.02.2027" }, "YYYY-MM-DD"],
+  [{ day: "2027-01-05T09:30:00Z" }, "would lose its time"],
+  [{ day: "2027-01-05 00:00:00.5" }, "would lose its time"],
+  [{ day: "2027-01-05T00:00:00+01:00" }, undefined],
   [{ name: "x" }, "no column"],
 ])("a draft run's row %j is %s", (sent, problem) => {
   const problems = refusedRows(parseProcess(`steps: [{${SAVE}}]`), DATABASE, [

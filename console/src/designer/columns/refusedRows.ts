@@ -14,6 +14,7 @@ const INTEGER_TYPE = /^(tiny|small|medium|big)?int(eger)?\b/;
 const NUMBER_TYPE = /^(numeric|decimal|number|real|double|float)\b/;
 /** MariaDB reports a JSON column as `longtext`, and SQL Server keeps JSON in `nvarchar`. */
 const OTHER_SCALAR_TYPE = /^(n?(var)?char|(tiny|medium|ci|n)?text|string|uuid|date|time|bool)/;
+const TIME_AFTER_MIDNIGHT = /[\sT](?=\d\d?:)[0:.,]*[1-9]/;
 const QUOTED_MAX = 40;
 const FIXES: Record<string, string> = {
   "is not a number": "choose Number",
@@ -21,6 +22,7 @@ const FIXES: Record<string, string> = {
   "has too many decimals": "choose Number, to set its format and its decimals",
   "is not a date": "choose Date",
   "is not written as YYYY-MM-DD": "choose Date",
+  "would lose its time": "choose Date, to keep only the date",
   "is neither true nor false": "choose Condition",
   "is not allowed": "choose Default, and enter the value that replaces an empty one",
   "is an object": "connect one of the object’s fields instead",
@@ -44,11 +46,13 @@ function numberProblem(text: string, type: string, step: Fields): string | undef
   return fraction.length > Number(scale) && !mayRound ? "has too many decimals" : undefined;
 }
 
-function dateProblem(text: string, step: Fields): string | undefined {
+function dateProblem(text: string, type: string, step: Fields): string | undefined {
   const [isIso, year, month, day] = /^(\d{4})-(\d\d)-(\d\d)/.exec(text) ?? [];
   if (isIso) {
     const date = new Date(Date.UTC(Number(year), Number(month) - 1, Number(day)));
-    return date.getUTCMonth() === Number(month) - 1 ? undefined : "is not a date";
+    if (date.getUTCMonth() !== Number(month) - 1) return "is not a date";
+    const losesTime = type === "date" && TIME_AFTER_MIDNIGHT.test(text);
+    return losesTime && (step.rounding ?? "fail") === "fail" ? "would lose its time" : undefined;
   }
   if (/^\d\d?[-/.]\d\d?[-/.]\d/.test(text) && step.ambiguous_dates !== "allow") {
     return "is not written as YYYY-MM-DD";
@@ -80,7 +84,7 @@ export function valueProblem(
   if ((typeof value !== "string" && typeof value !== "number") || type.endsWith("]")) return;
   const text = String(value).trim();
   if (INTEGER_TYPE.test(type) || NUMBER_TYPE.test(type)) return numberProblem(text, type, step);
-  if (/^(date|datetime2?|timestamp)\b/.test(type)) return dateProblem(text, step);
+  if (/^(date|datetime2?|timestamp)\b/.test(type)) return dateProblem(text, type, step);
   if (type === "boolean" && !/^(t|true|f|false|y|yes|n|no|on|off|0|1)$/i.test(text)) {
     return "is neither true nor false";
   }

@@ -76,7 +76,10 @@ function useTemplateCheck(
   if (!problems.length && !data) return { isBlocked: false };
   if (!problems.length) {
     const notice = !setAside?.length && (
-      <Notice tone="success">A sample of the real source fits the draft.</Notice>
+      <Notice tone="success">
+        A sample of the real source fits the draft. Nothing was written, so the target can still
+        reject a value.
+      </Notice>
     );
     return { isBlocked: false, notice, effects: check.effects, setAside };
   }

@@ -35,7 +35,13 @@ import { NewColumns } from "./NewColumns";
 import { OperationFields } from "./OperationFields";
 import { hasLists, OwnApplication, OwnRecords } from "./OwnApplication";
 import type { SignedIn } from "./OwnApplication";
-import { matchTable, STARTERS, TABLE_TO_APPLICATION, withOwnData } from "./ownData";
+import {
+  fieldsSavedAsDate,
+  matchTable,
+  STARTERS,
+  TABLE_TO_APPLICATION,
+  withOwnData,
+} from "./ownData";
 import type { OwnData } from "./ownData";
 import { OwnFile, OwnQuestions, OwnTable, whyUnanswered } from "./OwnDataFields";
 import { withProposedColumns } from "./OwnDataFields";
@@ -223,7 +229,9 @@ export function ConnectionsStep({ template, subject, error, isBusy, onBack, onCr
         "columns",
       );
       const columns = await queries.fetchQuery({ ...read, staleTime: 0, retry: false });
-      if (!columns?.length || !listed || !source) return { columns, fields: own.fields };
+      const isMatched = JSON.stringify(columns) === JSON.stringify(own.existing?.columns);
+      if (!columns?.length || isMatched || !listed || !source)
+        return { columns, fields: own.fields };
       const from = reused[source.name] || source.name;
       const records = await sampleRecords(subject, withApplications({}), from, own);
       return { columns, fields: withSampledFields(own.fields, records) };
@@ -238,7 +246,7 @@ export function ConnectionsStep({ template, subject, error, isBusy, onBack, onCr
     else create(own);
   }
 
-  /** Create the draft, unless the user must first see which fields an existing table lacks. */
+  /** Create the draft, unless the user must first see what an existing table cannot store. */
   function checkAndCreate() {
     if (!isTargetReadable) return proposeOrCreate(own);
     const asked = { own, connection: reusedTarget || target.name };
@@ -248,8 +256,12 @@ export function ConnectionsStep({ template, subject, error, isBusy, onBack, onCr
           return proposeOrCreate({ ...own, existing: undefined, isNewTable: true });
         }
         if (JSON.stringify(columns) === JSON.stringify(own.existing?.columns)) return create(own);
-        const matched = { ...own, existing: matchTable(fields, columns) };
-        if (matched.existing.columnOf.size === fields.length) return create(matched);
+        const known = reusedTarget ? deployed : listConnections(files, environment);
+        const url = known.find(({ name }) => name === asked.connection)?.address.url;
+        const dateHasTime = String(url).startsWith("oracle:");
+        const matched = { ...own, existing: { ...matchTable(fields, columns), dateHasTime } };
+        const hasAllFields = matched.existing.columnOf.size === fields.length;
+        if (hasAllFields && !fieldsSavedAsDate(matched).length) return create(matched);
         setOwn(matched);
       },
     });
@@ -441,6 +453,13 @@ export function ConnectionsStep({ template, subject, error, isBusy, onBack, onCr
           </section>
         )}
       </div>
+      {(readTarget.isPending || isBusy) && (
+        <p role="status" className="muted">
+          {isBusy
+            ? "Creating the draft…"
+            : `Reading the table ${own?.target}${listed && !own?.existing ? ` and the first records of ${listed.title}` : ""}…`}
+        </p>
+      )}
       <ErrorNotice
         error={error ?? readTarget.error ?? shipped.error ?? senderProfile.shipped.error}
       />

@@ -1,6 +1,6 @@
 import { simplified } from "@/designer/forms/sql/columns";
 import { Select } from "@/ui";
-import { fitOf } from "./ownData";
+import { fitOf, savesDate } from "./ownData";
 import type { ExistingTable, OwnData, OwnField } from "./ownData";
 
 interface Props {
@@ -20,7 +20,8 @@ function describeMisfit(field: OwnField, column: OwnField): string | undefined {
 }
 
 /** Return the option for a field and a column, unless the column cannot store the field. */
-function optionFor(field: OwnField, column: OwnField, value: string) {
+function optionFor(own: OwnData, field: OwnField, column: OwnField, value: string) {
+  if (savesDate(own, field, column)) return { value, label: `${value} (its date)` };
   const fit = fitOf(field, column);
   return fit === "none" ? [] : { value, label: fit === "name" ? `${value} (its name)` : value };
 }
@@ -67,7 +68,7 @@ export function ExistingColumns({ own, existing, isByColumn, onChange }: Props) 
                   { value: "", label: "None: do not write it" },
                   ...existing.fields
                     .filter(({ name }) => (columnOf.get(name) ?? column.name) === column.name)
-                    .flatMap((field) => optionFor(field, column, field.name)),
+                    .flatMap((field) => optionFor(own, field, column, field.name)),
                 ]}
               />
             ))
@@ -86,7 +87,7 @@ export function ExistingColumns({ own, existing, isByColumn, onChange }: Props) 
                   { value: "", label: "None: leave it out" },
                   ...existing.columns
                     .filter(({ name }) => (fieldOf.get(name) ?? field.name) === field.name)
-                    .flatMap((column) => optionFor(field, column, column.name)),
+                    .flatMap((column) => optionFor(own, field, column, column.name)),
                 ]}
               />
             ))}

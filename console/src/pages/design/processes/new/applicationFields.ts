@@ -21,7 +21,9 @@ export function declaredFields(profile: string | undefined, recordType: string):
     if (typeof place === "string" && PLAIN_PATH.test(place)) {
       return [{ name, type, path: place.split(".") }];
     }
-    return valueAt(each, ["write_only"]) ? [] : [{ name, type, path: name.split(".") }];
+    const hasName = type === "object" && declared.some(([other]) => other === `${name}.name`);
+    const field = { name, type, path: name.split("."), ...(hasName && { hasName }) };
+    return valueAt(each, ["write_only"]) ? [] : [field];
   });
 }
 

@@ -181,6 +181,52 @@ test("an application's records fill only the columns of an existing table", () =
   expect(save?.data.match).toEqual(["ID"]);
 });
 
+test("the declared members of an object are matched although the sample has none", () => {
+  const profile = "records: {issues: {fields: {id: integer, owner: object, owner.name: any}}}";
+  const fields = withSampledFields(declaredFields(profile, "issues"), [{ id: 1, owner: null }]);
+  const columns = ["id", "owner", "owner_name"].map((name) => ({ name, type: "text" }));
+  const mapping = (id: string, own: Partial<OwnData>) =>
+    parseProcess(build(id, own)["processes/birds.yaml"]!).steps.find(
+      (step) => step.id === "map-row",
+    )?.data.to;
+  expect(mapping("api-to-database", { fields, existing: matchTable(fields, columns) })).toEqual({
+    id: "id ?? null",
+    owner: "owner.name ?? null",
+    owner_name: "owner.name ?? null",
+  });
+  expect(Object.keys(mapping("api-to-excel", { fields })!)).toEqual(["id", "owner"]);
+});
+
+test("a date column that stores the time gets the whole timestamp", () => {
+  const fields = [{ name: "created", type: "timestamptz" }];
+  const existing = {
+    ...matchTable(fields, [{ name: "created", type: "date" }]),
+    dateHasTime: true,
+  };
+  expect(build("api-to-database", { fields, existing })["processes/birds.yaml"]).toContain(
+    "created: created ?? null",
+  );
+});
+
+test.each(["api-to-database", "database-copy"])(
+  "%s saves the date of a timestamp in a date column, unless it is the key",
+  (id) => {
+    const fields = ["at", "created", "updated"].map((name) => ({ name, type: "timestamptz" }));
+    const columns = fields.map((each) =>
+      each.name === "updated" ? each : { ...each, type: "date" },
+    );
+    const files = build(id, { fields, existing: matchTable(fields, columns), key: "at" });
+    const { steps } = parseProcess(files["processes/birds.yaml"]!);
+    const orNull = id === "api-to-database" ? " ?? null" : "";
+    expect(steps.find((step) => step.id === "map-row")?.data.to).toEqual({
+      at: `at${orNull}`,
+      created:
+        'created != null and created != "" ? $format_time($instant($substring(created, 0, 19), "UTC"), "[Y0001]-[M01]-[D01]", "UTC") : null',
+      updated: `updated${orNull}`,
+    });
+  },
+);
+
 test.each([
   ["api-to-database", withSampledFields.bind(null, []), " ?? null"],
   ["webhook-to-database", fieldsOf.bind(null, []), ""],

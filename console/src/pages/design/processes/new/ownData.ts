@@ -8,6 +8,8 @@ import { stringify } from "yaml";
 import { isScalarType } from "@/designer/columns/refusedRows";
 import { quoteName, writePath } from "@/designer/expressions/paths";
 import { matchByName, newColumns } from "@/designer/forms/sql/columns";
+import { AS_WRITTEN, ISO_DATE } from "@/designer/mapper/recipes/dates";
+import { writeRecipe } from "@/designer/mapper/recipes/recipe";
 import { isRecord } from "@/designer/samples/shape";
 import { isFields, valueAt } from "@/process/document";
 import type { Fields } from "@/process/document";
@@ -41,6 +43,8 @@ export interface ExistingTable {
   columns: OwnField[];
   /** The column for each field. A field without one is left out. */
   columnOf: ReadonlyMap<string, string>;
+  /** Whether a `date` column also stores the time of day, as in Oracle. */
+  dateHasTime?: boolean;
 }
 
 export interface OwnData {
@@ -176,6 +180,27 @@ function savesName(existing: ExistingTable | undefined, name: string): boolean {
   return !!field && !!column && fitOf(field, column) === "name";
 }
 
+/** Return whether a column gets only the date of a timestamp. A key would then merge records. */
+export function savesDate({ key, existing }: OwnData, field: OwnField, column: OwnField): boolean {
+  if (field.name === key || existing?.dateHasTime) return false;
+  return /^(timestamp|datetime)/.test(field.type) && column.type === "date";
+}
+
+/** Return the names of the fields of which an existing table gets only the date. */
+export function fieldsSavedAsDate(own: OwnData): string[] {
+  const { fields = [], columns = [], columnOf } = own.existing ?? {};
+  return fields.flatMap((field) => {
+    const column = columns.find(({ name }) => name === columnOf?.get(field.name));
+    return column && savesDate(own, field, column) ? [field.name] : [];
+  });
+}
+
+/** Return the mapper's conversion of a timestamp to the date that is written in it. */
+function dateOf(value: string): string {
+  const conversion = { kind: "date", from: "iso", to: ISO_DATE, zone: AS_WRITTEN } as const;
+  return writeRecipe({ rules: [], value, conversion, fallback: "null" });
+}
+
 /** Match the fields with the columns of an existing table that have their names and fit them. */
 export function matchTable(fields: OwnField[], columns: OwnField[]): ExistingTable {
   const to = matchByName(
@@ -233,10 +258,12 @@ function requiringUniqueKey(own: OwnData, settings?: Fields): Fields[] {
 /** Return the steps that check, map and save a record, and the row for an invented one. */
 function saving(own: OwnData, connection: string, columnOf = columnsFor(own)) {
   const savedPath = (name: string) => (savesName(own.existing, name) ? [name, "name"] : [name]);
+  const dates = fieldsSavedAsDate(own);
   const to = Object.fromEntries(
     [...columnOf].map(([name, column]) => {
-      const created = createdColumn(own, name);
-      return [column, created ? expressionFor(created) : writePath(savedPath(name))];
+      const [created, value] = [createdColumn(own, name), writePath(savedPath(name))];
+      if (created) return [column, expressionFor(created)];
+      return [column, dates.includes(name) ? dateOf(value) : value];
     }),
   );
   const types = declaredTypes(createdColumns(own));
@@ -256,10 +283,10 @@ function saving(own: OwnData, connection: string, columnOf = columnsFor(own)) {
     track: { [match[0]!]: quoteName(own.key) },
     row: (number: number) =>
       Object.fromEntries(
-        [...columnOf].map(([name, column]) => [
-          column,
-          valueAt(record(own, number), savedPath(name)),
-        ]),
+        [...columnOf].map(([name, column]) => {
+          const value = valueAt(record(own, number), savedPath(name));
+          return [column, dates.includes(name) ? String(value).split("T")[0] : value];
+        }),
       ),
   };
 }
@@ -269,12 +296,17 @@ function expressionOf({ name, path = [name] }: OwnField): string {
 }
 
 /** Return the step that maps an application's record to a row. An omitted field becomes null. */
-function mappingTo(existing: ExistingTable): Fields {
+function mappingTo(own: OwnData, existing: ExistingTable): Fields {
   const { fields, columnOf } = existing;
+  const dates = fieldsSavedAsDate(own);
   const saved = fields.filter(({ name }) => columnOf.has(name));
   const to = saved.map((field) => {
     const member = savesName(existing, field.name) ? ".name" : "";
-    return [columnOf.get(field.name), `${expressionOf(field)}${member} ?? null`];
+    const value = expressionOf(field) + member;
+    return [
+      columnOf.get(field.name),
+      dates.includes(field.name) ? dateOf(value) : `${value} ?? null`,
+    ];
   });
   return { id: "map-row", type: "map", to: Object.fromEntries(to) };
 }
@@ -555,7 +587,7 @@ export const STARTERS: Record<string, Starter | undefined> = {
         steps: [
           { id: "read-records", ...own.read },
           ...requiringUniqueKey(own),
-          ...(existing ? [mappingTo(existing)] : []),
+          ...(existing ? [mappingTo(own, existing)] : []),
           save,
         ],
         cases: [],
@@ -566,10 +598,15 @@ export const STARTERS: Record<string, Starter | undefined> = {
     from: "application",
     asks: [],
     rewrite(own, connection) {
-      const cells = own.fields.map((field) => {
-        const [{ name, type }, value] = [field, expressionOf(field)];
-        return [name, NESTED.test(type) ? `${value} = null ? null : $string(${value})` : value];
-      });
+      // The cell of an object already holds its members.
+      const isMember = ({ name }: OwnField) =>
+        own.fields.some((each) => each.type === "object" && name.startsWith(`${each.name}.`));
+      const cells = own.fields
+        .filter((field) => !isMember(field))
+        .map((field) => {
+          const [{ name, type }, value] = [field, expressionOf(field)];
+          return [name, NESTED.test(type) ? `${value} = null ? null : $string(${value})` : value];
+        });
       const path = `${stemOf(own.source)}-${TODAY}.xlsx`;
       const write = { id: "write-file", type: "file.write", connection: connection("file") };
       return {
