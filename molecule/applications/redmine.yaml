@@ -98,6 +98,20 @@ records:
       created_on: {type: timestamptz, read_only: true}
       updated_on: {type: timestamptz, read_only: true}
       closed_on: {type: timestamptz, read_only: true}
+      # With another type than `any`, a member would give its object a data type.
+      project.id: {type: any, read_only: true}
+      project.name: {type: any, read_only: true}
+      tracker.id: {type: any, read_only: true}
+      tracker.name: {type: any, read_only: true}
+      status.id: {type: any, read_only: true}
+      status.name: {type: any, read_only: true}
+      priority.id: {type: any, read_only: true}
+      priority.name: {type: any, read_only: true}
+      author.id: {type: any, read_only: true}
+      author.name: {type: any, read_only: true}
+      assigned_to.id: {type: any, read_only: true}
+      assigned_to.name: {type: any, read_only: true}
+      parent.id: {type: any, read_only: true}
   projects:
     title: Projects
     list: /projects.json?status=1|5&limit=100&sort=identifier
@@ -118,6 +132,8 @@ records:
       parent: {type: object, read_only: true}
       created_on: {type: timestamptz, read_only: true}
       updated_on: {type: timestamptz, read_only: true}
+      parent.id: {type: any, read_only: true}
+      parent.name: {type: any, read_only: true}
   time_entries:
     title: Time entries
     list: /time_entries.json?limit=100&sort=created_on
@@ -143,6 +159,13 @@ records:
       activity: {type: object, read_only: true}
       created_on: {type: timestamptz, read_only: true}
       updated_on: {type: timestamptz, read_only: true}
+      project.id: {type: any, read_only: true}
+      project.name: {type: any, read_only: true}
+      issue.id: {type: any, read_only: true}
+      user.id: {type: any, read_only: true}
+      user.name: {type: any, read_only: true}
+      activity.id: {type: any, read_only: true}
+      activity.name: {type: any, read_only: true}
   users:
     title: Users
     # An empty status includes locked users.
@@ -179,6 +202,8 @@ records:
       sharing: string
       project: {type: object, read_only: true}
       updated_on: {type: timestamptz, read_only: true}
+      project.id: {type: any, read_only: true}
+      project.name: {type: any, read_only: true}
 operations:
   search:
     summary: Search the text of issues, wiki pages and other content in all projects.

@@ -2,6 +2,7 @@
 
 import pytest
 
+from molecule.connectors.http.sync.records import value_at
 from molecule.definition.imported.profile_sections import fields_of
 from tests.applications.added_profile import AddedProfile
 
@@ -41,7 +42,7 @@ async def check_fields(profile, record, optional, *, fixed=None, unfilled=()):
     readable = [name for name, one in fields_of(settings).items() if not one.get("write_only")]
     listed = {one["id"]: one for one in await profile.run(f"{record}.list", **params)}
     for shown in (await read(profile, record, record_id), listed[record_id]):
-        empty = {name for name in readable if shown[name] in (None, "", [])}
+        empty = {name for name in readable if value_at(shown, name) in (None, "", [])}
         assert empty == set(unfilled), record
         assert {k: raw(shown[k]) for k in optional if k in shown} == {
             k: value for k, value in optional.items() if k in shown
