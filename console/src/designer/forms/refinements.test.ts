@@ -58,7 +58,7 @@ test("headers become columns", () => {
     "ID",
     "first_name_2",
     "first_name",
-    "gro_e_cm",
+    "grosse_cm",
     "_2nd",
   ]);
 });
