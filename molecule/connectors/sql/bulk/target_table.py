@@ -9,6 +9,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import partial
+from itertools import starmap
 from typing import TYPE_CHECKING, Final
 
 from molecule.component.batches.contract import refuse_rows, refused_rows
@@ -37,6 +38,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming import execution_ids
 from molecule.model.types.exact_number import SAFE_INTEGER_MAX
+from molecule.model.types.field_types import CALCULATED
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
@@ -73,6 +75,8 @@ class _Plan:
     own: dict[str, OwnType] = field(default_factory=dict)
     added: dict[str, OwnType] = field(default_factory=dict)
     widened: dict[str, OwnType] = field(default_factory=dict)
+    text_decimals: dict[str, str] = field(default_factory=dict)
+    """The fields with calculated decimals that would get a text column, by column."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -214,10 +218,12 @@ class TargetTable:
             needed = OwnType.of(values, load) if current is None else current.widened(values, load)
             if needed != current:
                 changes[name] = needed
+                if needed.name is Guess.TEXT and CALCULATED in (values.mixed or [values.declared]):
+                    plan.text_decimals[name] = source
 
     async def _change(self, client: Sql, call: CallContext, rows: Rows, plan: _Plan) -> list[str]:
         """Make the planned changes that are still needed, and return a description of each."""
-        notes = []
+        notes, warnings = [], list(starmap(_text_decimal_warning, plan.text_decimals.items()))
         if plan.added:
             async with self._editing(client, call, rows) as (editor, latest):
                 notes += await self._add(editor, latest)
@@ -232,7 +238,7 @@ class TargetTable:
                     raise
                 # A view may depend on the column. The write refuses the values that do not fit.
                 notes.append(f"could not widen {name}: {error.message}")
-        return notes
+        return notes + warnings
 
     @asynccontextmanager
     async def _editing(
@@ -262,6 +268,15 @@ class TargetTable:
         for name, type_ in plan.added.items():
             await editor.add(name, type_)
         return [f"added columns: {', '.join(plan.added)}"]
+
+
+def _text_decimal_warning(column: str, source: str) -> str:
+    # The type stays, because the readers of existing jobs may rely on getting strings.
+    return (
+        f"warning: the column {column} was created as text, because its calculated decimals are "
+        f"strings; add `types: {{{source}: decimal}}` to a map, and change the column's type in "
+        "the database"
+    )
 
 
 def _with_widening_fix(error: StepError, plan: _Plan) -> StepError:
