@@ -58,6 +58,8 @@ class ValueSchema:
 
     root: Mapping[str, Any]
     shared: Mapping[str, Any] = field(repr=False)
+    is_record: bool = False
+    """The value holds the fields that a profile's step writes, and defaults to the document."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -182,7 +182,9 @@ def _component(
             FieldKind.TEMPLATE,
             one.description,
             one.required,
-            value_schema=ValueSchema(one.schema, api.schemas),
+            value_schema=ValueSchema(
+                one.schema, api.schemas, is_record=RECORD in operation.binding and name == "values"
+            ),
         )
         for name, one in operation.inputs.items()
     }

@@ -7,10 +7,11 @@ from molecule.component.contract import Table
 from molecule.component.purposes import Purpose
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import StepNode
-from molecule.definition.shapes import declared, inferred, map_step
+from molecule.definition.shapes import declared, inferred, map_step, problems
 from molecule.definition.shapes.inferred import item_of, record, sequence, union, with_fields
 from molecule.definition.shapes.problems import Keys
 from molecule.definition.shapes.settings import Settings
+from molecule.definition.syntax.findings import shortened
 from molecule.expression.template import StringTemplate
 from molecule.formats.schemas import field_lists
 from molecule.model.types.field_types import Family
@@ -61,6 +62,8 @@ def _fields(step: StepNode, settings: Settings) -> dict[str, Shape]:
     results = {}
     for name, field in step.spec.fields.items():
         if not step.config.has(name):
+            if field.value_schema and field.value_schema.is_record:
+                _check_record(settings, declared.imported_shape(field.value_schema))
             if name == "body" and field.value_schema and step.capabilities.sends_document:
                 settings.fit(
                     value, declared.imported_shape(field.value_schema), "the operation", ("type",)
@@ -89,6 +92,19 @@ def _check_input(settings: Settings, part: object, shape: Shape, target: Shape, 
     elif isinstance(part, dict):
         for key in part.keys() & target.fields.keys():
             _check_input(settings, part[key], shape.fields[key], target.fields[key], (*keys, key))
+
+
+def _check_record(settings: Settings, target: Shape) -> None:
+    """Report the likely misspelled fields of a document that a profile's step writes."""
+    document = settings.documents.value
+    if document.is_open or inferred.Mark.MIXED in document.annotations:
+        return
+    absent = [name for name in target.fields if name not in document.fields]
+    for name in document.fields:
+        meant = problems.nearest(name, absent) if problems.is_typo(name, absent) else ""
+        if name not in target.fields and (meant := meant or shortened(name, absent)):
+            what = f"the profile has no writable field {name}, so the application may ignore it"
+            settings.report(("type",), what, f"did you mean {meant}?")
 
 
 def _check_content(step: StepNode, settings: Settings, fields: Mapping[str, Shape]) -> None:

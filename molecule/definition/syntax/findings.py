@@ -1,6 +1,7 @@
 """Collect all errors and warnings in a user's file instead of stopping at the first."""
 
 import difflib
+import re
 from collections.abc import Iterable
 from dataclasses import replace
 
@@ -88,6 +89,16 @@ def did_you_mean(word: str, candidates: Iterable[str], *, or_all: bool = True) -
     if near:
         return f"did you mean {near[0]}?"
     return f"available: {', '.join(words)}" if words and or_all else ""
+
+
+def shortened(name: str, candidates: Iterable[str]) -> str:
+    """Return the candidate that is `name` and one more word, as `due_date` is for `due`, or ""."""
+    words = _words(name)
+    return min((one for one in candidates if words and _words(one)[:-1] == words), default="")
+
+
+def _words(name: str) -> list[str]:
+    return [word.lower() for word in re.split(r"[-_ ]|(?<=[a-z])(?=[A-Z])", name) if word]
 
 
 def _by_position(finding: Finding) -> tuple[str, int, int]:

@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 
 from molecule.component.imported_api import SCHEMA_PREFIX
 from molecule.component.spec import ValueSchema
-from molecule.definition.syntax.findings import Findings, did_you_mean
+from molecule.definition.syntax.findings import Findings, did_you_mean, shortened
 from molecule.definition.syntax.safe_yaml import YamlNode
 
 _DEPTH_MAX: Final = 100
@@ -38,7 +38,8 @@ class _Problem(NamedTuple):
 
 def check(node: YamlNode, schema: ValueSchema, where: str, findings: Findings) -> None:
     """Record the mismatches between a template and its schema."""
-    for problem in _Checker(schema.shared).problems(node, schema.root, where, 0):
+    checker = _Checker(schema.shared, schema.is_record)
+    for problem in checker.problems(node, schema.root, where, 0):
         record = findings.add if problem.is_error else findings.warn
         record(problem.position, problem.where, problem.what, problem.hint)
 
@@ -46,6 +47,7 @@ def check(node: YamlNode, schema: ValueSchema, where: str, findings: Findings) -
 @dataclass(slots=True)
 class _Checker:
     shared: Mapping[str, Any]
+    is_record: bool
     results: dict[tuple[int, int], list[_Problem]] = field(default_factory=dict)
     """The problems of each node and schema, which ends cycles and prevents repeated work."""
 
@@ -101,7 +103,11 @@ class _Checker:
         is_closed = any(part.get("additionalProperties") is False for part in parts)
         for name, position in node.keys.items():
             if name not in known:
-                hint = did_you_mean(name, known.keys() - node.keys.keys(), or_all=False)
+                absent = known.keys() - node.keys.keys()
+                hint = did_you_mean(name, absent, or_all=False)
+                # A new warning for an imported operation would fail the lint of existing jobs.
+                if self.is_record and (meant := shortened(name, absent)):
+                    hint = f"did you mean {meant}?"
                 if hint or is_closed:
                     what = f"unknown field {name}"
                     problems.append(_Problem(position, f"{where}.{name}", what, hint, is_closed))
