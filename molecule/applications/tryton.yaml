@@ -21,6 +21,7 @@ application:
     - Lists include inactive records.
     - "Tryton refuses to create an inactive party with a `code`. Create it first, and then update it with `active: false`."
     - "`write_date` is the creation time if a record was never edited, so a list step can use `cursor: write_date`."
+    - "If a change to a line changes a sale's total, the sale keeps its `write_date`, so `cursor`, `since` and a sync's poll for changes miss the new total. Also run `sale_lines.list` with `cursor: write_date`, and read each line's `sale` with `sales.get`. That list does not show deleted lines, so list all sales regularly too."
     - Each connection works for one company. If its test fails with 404, check the company's ID.
   sources:
     sign-in, paging and filters: https://pypi.org/project/trytond/
