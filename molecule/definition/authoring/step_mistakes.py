@@ -112,7 +112,10 @@ def _check_result_use(
     if stored_rows.applies_to(step.spec):
         if step.config.text("rows") == "each":
             what = f"{step.output.into} will be a list, even if the step finds one record or none"
-            hint = "set `rows: one` to store the record or null, or `rows: all` to confirm the list"
+            hint = (
+                "set `rows: one` for a record that must exist, `rows: one_or_null` for one that "
+                "may be missing, or `rows: all` to confirm the list"
+            )
             findings.warn(position, where, what, hint, code=WarningCode.VARYING_RESULT)
     elif "rows" not in node.items:
         what = (

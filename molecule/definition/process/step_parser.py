@@ -724,7 +724,8 @@ def _without_own_fields(node: YamlNode, spec: Spec) -> YamlNode:
 def _checked_for_rows(output: Output, fields: CommonFieldReader, spec: Spec) -> Output:
     """Report a profile step's `rows` if there is no field for it to fill."""
     rows = fields.node.items.get("rows") if stored_rows.applies_to(spec) else None
-    if rows is not None and rows.value in ("all", "one") and output.mode is not OutputMode.INTO:
+    is_stored = output.mode is OutputMode.INTO
+    if rows is not None and rows.value in stored_rows.INTO_ONLY and not is_stored:
         what = "applies only to a result that is stored in a field or a property"
         hint = "add `output: {into: NAME}`, or remove `rows` to get one document per record"
         fields.reader.report(rows, f"{fields.where}.rows", what, hint)

@@ -92,11 +92,7 @@ def apply_output(
             return [document]
         case OutputMode.INTO:
             rows = stored_rows.stored_as(node.spec, node.config)
-            if rows == "one" and len(values) > 1:
-                message = (
-                    f"rows: one, but the step found {len(values)} records; narrow the search, or "
-                    "set `rows: all` to store a list"
-                )
+            if message := stored_rows.count_problem(rows, len(values)):
                 return Failure(ErrorClass.DATA, OUTPUT_ERROR_CODE, message, node.path)
             as_stored = as_list if rows == "all" else as_one
             return _store_into(node, document, *as_stored(values, types))

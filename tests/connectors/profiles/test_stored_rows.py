@@ -39,14 +39,38 @@ async def test_the_field_is_always_a_list(step, items, profile, rows, count):
 
 
 @each_list
-async def test_one_refuses_records_from_several_pages(step, items, profile):
+@pytest.mark.parametrize("rows", ["one", "one_or_null"])
+async def test_one_refuses_records_from_several_pages(step, items, profile, rows):
     async with serving() as server:
         link = f"{server.url}/next"
         first = {items: records(1), "@odata.nextLink": link}
         server.responses += [(200, first, {"Link": f'<{link}>; rel="next"'}), {items: [{"id": 2}]}]
-        step += ", rows: one, output: {into: found}"
+        step += f", rows: {rows}, output: {{into: found}}"
         outcome = await load(server, step, profile=profile).outcome()
-    assert "rows: one, but the step found 2 records" in outcome.error
+    assert f"rows: {rows}, but the step found 2 records" in outcome.error
+
+
+@each_list
+async def test_only_one_or_null_accepts_a_missing_record(step, items, profile):
+    step += ", output: {into: found}, rows: one"
+    required, _ = await run(step, {items: []}, profile=profile)
+    assert "found no record; if the record may be missing, set `rows: one_or_" in required.error
+    optional, _ = await run(f"{step}_or_null", {items: []}, profile=profile)
+    assert optional.values == [{"found": None}]
+
+
+@pytest.mark.parametrize(("codes", "written", "missing"), [("[]", [], []), ("[1, 2]", [7], [1])])
+async def test_a_mandatory_lookup_fails_only_the_document_without_a_record(codes, written, missing):
+    async with serving({"tickets": []}, {"tickets": [{"id": 7}]}, {}) as server:
+        outcome = await process(
+            server,
+            f"""type: split, path: '[{codes}.{{"code": $}}]'""",
+            f"{FIND}, connection: app, rows: one, on_error: dead_letter, output: {{into: found}}",
+            "type: http.request, connection: app, method: POST, path: /x, body: '${found.id}'",
+        ).outcome()
+    assert outcome.state == "COMPLETED"
+    assert [body for method, _, body in server.requests if method == "POST"] == written
+    assert [document.value["code"] for document, _, _ in outcome.dead_letters] == missing
 
 
 @pytest.mark.parametrize("count", [0, 1, 2])
@@ -69,7 +93,7 @@ async def test_look_up_or_create(count, methods, ticket):
     async with serving({"tickets": records(count)}, {"ticket": {"id": 9}}) as server:
         shared = "connection: app, output: {into: found}"
         create = f"type: app.tickets.create, when: found = null, values: {{subject: x}}, {shared}"
-        outcome = await process(server, f"{FIND}, rows: one, {shared}", create).outcome()
+        outcome = await process(server, f"{FIND}, rows: one_or_null, {shared}", create).outcome()
     assert [method for method, _, _ in server.requests] == methods
     assert outcome.values[0]["found"]["id"] == ticket
 
@@ -81,8 +105,9 @@ def test_lint_asks_for_rows(rows, warns):
     assert any("set `rows: one`" in str(one) for one in built.warnings) == warns
 
 
-def test_lint_refuses_rows_without_a_field():
-    (finding,) = build(f"steps: [{{id: it, connection: app, {FIND}, rows: all}}]").findings
+@pytest.mark.parametrize("rows", ["all", "one", "one_or_null"])
+def test_lint_refuses_rows_without_a_field(rows):
+    (finding,) = build(f"steps: [{{id: it, connection: app, {FIND}, rows: {rows}}}]").findings
     assert "output: {into: NAME}" in str(finding)
 
 
