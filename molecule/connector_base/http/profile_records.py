@@ -47,6 +47,8 @@ _FAMILIES: Final = {
     "timestamptz": Family.TIMESTAMP_WITH_ZONE,
     "datetime": Family.TIMESTAMP_WITH_ZONE,
     "uuid": Family.UUID,
+    "array": Family.JSON,
+    "object": Family.JSON,
 }
 """The declared types that have an SQL type. The values of the others show their own."""
 _UNTYPED: Final = "untyped_fields"
@@ -125,6 +127,8 @@ class RecordFields:
             name: _FAMILIES[one["type"]]
             for name, one in self._fields.items()
             if one.get("type") in _FAMILIES
+            # A JSON type would replace the types of the field's declared members.
+            and not any(other.startswith(f"{name}.") for other in self._fields)
         }
 
     def check_writable(self, config: Config) -> None:
@@ -221,6 +225,10 @@ def _fits(value: Any, path: Sequence[str], family: Family) -> bool:
         if not isinstance(value, Mapping):
             return value is None
         value = value.get(name)
+    if family is Family.JSON:
+        # Only null hides that a field is a list or an object. Steps such as `sql.transform` give
+        # an actual one a more specific type than JSON.
+        return value is None
     return have_form(family, (value,))
 
 
