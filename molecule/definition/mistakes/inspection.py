@@ -79,7 +79,7 @@ class Inspector:
             self._settings = [one for one in self._settings if one.keys == ("when",)]
         self._seen: dict[tuple[Keys, str], set[int]] = defaultdict(set)
         self._mapper = _mapper_before(definition, step) if self._settings else None
-        self._updated = omitted_fields.of_write(definition, step)
+        self._omissions = omitted_fields.of_write(definition, step)
         outer = accumulate(step.path.split("/"), "{}/{}".format)
         self._accepted = {code for path in outer for code in process.accepted.get(path, ())}
         if definition.options.missing_fields == "allow":
@@ -88,7 +88,7 @@ class Inspector:
     @property
     def has_settings(self) -> bool:
         """Whether the step has anything to inspect."""
-        return bool(self._settings or self._updated)
+        return bool(self._settings or self._omissions)
 
     def mistakes(self, samples: Sequence[Sample]) -> list[Mistake]:
         """Return the mistakes that these documents reveal, unless the process accepts them."""
@@ -118,18 +118,19 @@ class Inspector:
                     if setting.keys == ("when",):
                         pairs = zip(samples, map(truth, results), strict=False)
                         selected = [(x, holds is True) for x, holds in pairs if holds is not False]
-        found += self._of_update(selected, own_values)
+        found += self._of_write(selected, own_values)
         return [one for one in dict.fromkeys(found) if one.code not in self._accepted]
 
-    def _of_update(
+    def _of_write(
         self, selected: Sequence[tuple[Sample, bool]], own_values: Mapping[str, list[Any]]
     ) -> Iterator[Mistake]:
-        """Yield a warning for the fields that only some rows of an update have."""
-        if not (self._updated and all(is_certain for _, is_certain in selected)):
+        """Yield a warning for the fields that only some rows of a write have."""
+        if not (self._omissions and all(is_certain for _, is_certain in selected)):
             return
+        consequence, fields = self._omissions
         rows = [x for one, _ in selected for x in items_of(one["$$"]) if isinstance(x, dict)]
         existing, omitted = self.process.existing_fields, []
-        for field in self._updated:
+        for field in fields:
             if field.step is self._step:
                 values = [single(x) for x in own_values.get(field.name, ()) if x is not UNKNOWN]
                 has_value = [one is not NOTHING for one in values]
@@ -137,11 +138,13 @@ class Inspector:
                 has_value = [field.name in row for row in rows]
             if any(has_value):
                 existing.add((field.step.path, field.name))
+                if consequence is omitted_fields.Consequence.CREATES_NO_COLUMN:
+                    continue  # A single value creates the column, and its position does not matter.
             # A field that never has a value is reported as absent from the source instead.
             if not all(has_value) and (field.step.path, field.name) in existing:
                 omitted.append(field)
         if omitted:
-            yield omitted_fields.mistake(omitted)
+            yield omitted_fields.mistake(consequence, omitted)
 
     def _reader(self, setting: Setting, source: str) -> Reader:
         others = (one for one in self._settings if one.keys != setting.keys)

@@ -1,10 +1,12 @@
-"""Find the mapped fields that an update omits if they have no value, leaving the old one stored.
+"""Find the mapped fields whose omission changes the result of a write.
 
-A mapping omits a field without a value, and many writes change only the fields that they get.
-Partial updates rely on both, so the combination is only a warning.
+A mapping omits a field without a value. An update then leaves the old value stored, and an output
+that takes its columns from the documents lacks the column or has it in another position. Existing
+jobs rely on partial updates and on such columns, so both are only warnings.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from enum import Enum, auto
 from itertools import accumulate
 from typing import Final, NamedTuple
 
@@ -19,59 +21,134 @@ from molecule.expression.expression import Expression, Expressions, Nested
 from molecule.expression.source_tree import Form, Term
 from molecule.model.types.shapes import UNKNOWN, Kind, Shape
 
-_CODE: Final = WarningCode.UNCLEARED_FIELD
 _LISTED_MAX: Final = 8
+_TABLE_FORMATS: Final = ("csv", "excel", "parquet")
+
+
+class Consequence(Enum):
+    """The effect of an omitted field on a write."""
+
+    KEEPS_OLD_VALUE = auto()
+    CHANGES_FILE_COLUMNS = auto()
+    CREATES_NO_COLUMN = auto()
+
+    @property
+    def code(self) -> WarningCode:
+        """The code of the warning."""
+        is_update = self is Consequence.KEEPS_OLD_VALUE
+        return WarningCode.UNCLEARED_FIELD if is_update else WarningCode.OMITTED_COLUMN
+
+
+_EXPLANATIONS: Final = {
+    Consequence.KEEPS_OLD_VALUE: (
+        "an update keeps the old value in the target",
+        "to clear it, {fix}; to keep it, set `accept_warnings: [uncleared_field]`",
+    ),
+    Consequence.CHANGES_FILE_COLUMNS: (
+        "the file's columns and their order depend on the data",
+        "{fix}, or list the columns in `layout.columns`",
+    ),
+    Consequence.CREATES_NO_COLUMN: (
+        "a table that is created from such records lacks a column",
+        "{fix}",
+    ),
+}
 
 
 class MappedField(NamedTuple):
-    """A field of an update, and the step that computes it: a `map`, or the update itself."""
+    """A field of a write, and the step that computes it: a `map`, or the write itself."""
 
     name: str
     step: StepNode
     tree: Term
 
 
-def of_write(definition: ProcessDefinition, write: StepNode) -> list[MappedField]:
-    """Return the fields that a write would leave unchanged, unless the process intends that."""
-    if not write.writes.keeps_omitted:
-        return []
+class Omissions(NamedTuple):
+    """The fields that a write must not lack, and the reason."""
+
+    consequence: Consequence
+    fields: list[MappedField]
+
+
+def of_write(definition: ProcessDefinition, write: StepNode) -> Omissions | None:
+    """Return the fields whose omission would matter to a write, unless the process intends it."""
+    if write.writes.keeps_omitted:
+        consequence = Consequence.KEEPS_OLD_VALUE
+    elif write.capabilities.adapts_target and _is_set(write, "create"):
+        consequence = Consequence.CREATES_NO_COLUMN
+    elif _infers_file_columns(_file_writer(definition, write)):
+        consequence = Consequence.CHANGES_FILE_COLUMNS
+    else:
+        return None
     # A write fails if one of these has no value.
     required = {name.casefold() for name in (*write.writes.key, write.writes.version_column)}
     fields = [
         one
         for one in _sent_fields(definition, write)
-        if one.name.casefold() not in required and not _is_intended(definition, one)
+        if one.name.casefold() not in required
+        and not _is_intended(definition, one, consequence.code)
     ]
-    return fields if fields and not _accepts(definition, write) else []
+    is_reported = fields and not _accepts(definition, write, consequence.code)
+    return Omissions(consequence, fields) if is_reported else None
 
 
-def mistake(fields: Sequence[MappedField], why: str = "for some records") -> Mistake:
+def mistake(
+    consequence: Consequence, fields: Sequence[MappedField], why: str = "for some records"
+) -> Mistake:
     """Return the warning for fields of one write."""
     names = [f"`{one.name}`" for one in fields]
     listed = ", ".join(names[:_LISTED_MAX]) + ", ..." * (len(names) > _LISTED_MAX)
     verb, its = ("has", "its") if len(names) == 1 else ("have", "each")
     steps = " and ".join(dict.fromkeys(one.step.id for one in fields))
-    what = f"{listed} {verb} no value {why}, so an update keeps the old value in the target"
-    hint = (
-        f"to clear it, add `?? null` to {its} expression in step {steps}; to keep it, set "
-        f"`accept_warnings: [{_CODE}]`"
-    )
-    return Mistake(_CODE, what, hint)
+    fix = f"add `?? null` to {its} expression in step {steps}"
+    if any(is_operator(one.tree, "?") for one in fields):
+        fix += ", as in `(a ? b) ?? null`"
+    result, hint = _EXPLANATIONS[consequence]
+    what = f"{listed} {verb} no value {why}, so {result}"
+    return Mistake(consequence.code, what, hint.format(fix=fix))
 
 
 def by_declarations(
     definition: ProcessDefinition, write: StepNode, input_of: Callable[[StepNode], Shape]
 ) -> Iterator[Mistake]:
     """Yield a warning if fields are read from an object that a connector declares as nullable."""
+    if (omissions := of_write(definition, write)) is None:
+        return
     owners = [
         (one, owner)
-        for one in of_write(definition, write)
+        for one in omissions.fields
         if (owner := _nullable_owner(definition, one, input_of))
         and not _is_selected_by(definition, write, {one.name, *owner.split(".")})
     ]
     if owners:
         nulls = list(dict.fromkeys(f"`{owner}`" for _, owner in owners))[:_LISTED_MAX]
-        yield mistake([one for one, _ in owners], f"if {' or '.join(nulls)} is null")
+        why = f"if {' or '.join(nulls)} is null"
+        yield mistake(omissions.consequence, [one for one, _ in owners], why)
+
+
+def _is_set(step: StepNode, setting: str) -> bool:
+    return step.config.has(setting) and bool(step.config.anything(setting))
+
+
+def _file_writer(definition: ProcessDefinition, step: StepNode) -> StepNode:
+    """Return the step that serializes a step's input, which follows it if it only makes a list."""
+    if step.capabilities.packs_rows and not step.config.has("format"):
+        later = step_roles.after(definition.steps, step.path)
+        return next((x for x in later if _infers_file_columns(x) or x.data_flow.sets != ()), step)
+    return step
+
+
+def _infers_file_columns(step: StepNode) -> bool:
+    """Return whether a step writes its input as a file whose columns nothing declares."""
+    config = step.config
+    is_writer = step.capabilities.packs_rows or "content" in step.spec.fields
+    if not (is_writer and step.capabilities.follows_conventions and "layout" in step.spec.fields):
+        return False
+    if config.has("content") or config.has("schema") or not config.has("format"):
+        return False
+    layout = config.anything("layout") if config.has("layout") else None
+    has_columns = isinstance(layout, Mapping) and bool(layout.get("columns"))
+    return config.anything("format") in _TABLE_FORMATS and not has_columns
 
 
 def _sent_fields(definition: ProcessDefinition, write: StepNode) -> Iterator[MappedField]:
@@ -113,22 +190,27 @@ def _copied(definition: ProcessDefinition, field: MappedField) -> MappedField | 
     return next((one for one in fields if one.name == field.tree.text), None)
 
 
-def _is_intended(definition: ProcessDefinition, field: MappedField) -> bool:
-    """Return whether a field has a condition, as in `a ? b` or `a[$ != ""]`, or is accepted."""
-    tree = field.tree
-    if is_operator(tree, "[") and tree.operands[1].form is not Form.NUMBER:
-        return True
-    if any(is_operator(one, "?") for one in walk(tree)) or _accepts(definition, field.step):
+def _is_intended(definition: ProcessDefinition, field: MappedField, code: WarningCode) -> bool:
+    """Return whether a field is accepted, or has a condition that makes an update partial."""
+    is_update = code is WarningCode.UNCLEARED_FIELD
+    if _accepts(definition, field.step, code) or (is_update and _has_condition(field.tree)):
         return True
     earlier = _copied(definition, field)
     return earlier is not None and (
-        earlier.step.when is not None or _is_intended(definition, earlier)
+        (is_update and earlier.step.when is not None) or _is_intended(definition, earlier, code)
     )
 
 
-def _accepts(definition: ProcessDefinition, step: StepNode) -> bool:
+def _has_condition(tree: Term) -> bool:
+    """Return whether an expression has a condition, as in `a ? b` or `a[$ != ""]`."""
+    if is_operator(tree, "[") and tree.operands[1].form is not Form.NUMBER:
+        return True
+    return any(is_operator(one, "?") for one in walk(tree))
+
+
+def _accepts(definition: ProcessDefinition, step: StepNode, code: WarningCode) -> bool:
     outer = set(accumulate(step.path.split("/"), "{}/{}".format))
-    return any(_CODE in x.accepted_warnings for x in definition.all_steps() if x.path in outer)
+    return any(code in x.accepted_warnings for x in definition.all_steps() if x.path in outer)
 
 
 def _nullable_owner(

@@ -62,6 +62,7 @@ class WarningCode(StrEnum):
     MISREAD_EXPRESSION = auto()
     MISREAD_NUMBER = auto()
     MISREAD_YAML = auto()
+    OMITTED_COLUMN = auto()
     SCHEMA_MISMATCH = auto()
     SKIPPED_NOT_FOUND = auto()
     STALE_RECORD = auto()

@@ -9,7 +9,7 @@ import type { Path } from "../expressions/paths";
 import type { SampleDocument } from "../samples/SampleProvider";
 import { findField, updateField } from "../samples/shape";
 import type { Shape, ValueType } from "../samples/shape";
-import { keepsOmitted } from "./clearing";
+import { needsNull } from "./clearing";
 import { clearField, expressionAt, removeField, typeToEnforce } from "./edits";
 import { contextAt } from "./iteration";
 import styles from "./mapper.module.css";
@@ -202,7 +202,7 @@ export function TargetEditor(props: Props) {
           field={field}
           scope={{ fields: sources, context }}
           documents={props.documents}
-          clears={keepsOmitted(root, path, props.consumer)}
+          clears={needsNull(root, path, props.consumer)}
           onChange={(expression) => update({ expression, enforced }, `forms ${pathKey(path)}`)}
         />
       )}

@@ -1,4 +1,4 @@
-"""A mapped field that some records lack is reported if an update would keep its old value."""
+"""A mapped field that some records lack is reported if that changes the result of a write."""
 
 import asyncio
 import json
@@ -68,16 +68,17 @@ def repository(steps):
             f"connections/{name}.yaml": f"connection: {name}\nconnector: {connector}\n".encode()
             for name, connector in connectors.items()
         },
+        "connections/disk.yaml": b"connection: disk\nconnector: file\n",
         "connectors/redmine.yaml": catalog.content("redmine"),
         "processes/p.yaml": process.encode(),
     }
 
 
-def linted(steps):
+def linted(steps, code=CODE):
     result = lint(repository([READ, *steps]), REGISTRY, Limits())
     assert result.faults == ()
     found = (*result.warnings, *result.suggestions)
-    return [(one.what, one.hint) for one in found if one.code == CODE]
+    return [(one.what, one.hint) for one in found if one.code == code]
 
 
 def run(steps, documents, **expected):
@@ -87,7 +88,7 @@ def run(steps, documents, **expected):
     cases = {"tests/p.yaml": json.dumps({"process": "p", "cases": [case]}).encode()}
     (result,) = asyncio.run(suite.run(repository(steps) | cases, REGISTRY, Limits())).results
     assert not result.problems
-    return [one for one in result.warnings if CODE in one]
+    return [one for one in result.warnings if "no value for some records" in one]
 
 
 @pytest.mark.parametrize("name", REPORTED)
@@ -126,3 +127,62 @@ def test_a_run_needs_a_record_without_the_field_and_evidence_that_it_exists(docu
 
 def test_lint_accepts_a_declared_field_because_a_profile_outputs_null_for_it():
     assert linted([MAP % ("due_date", ""), UPSERT]) == []
+
+
+COLUMN = "omitted_column"
+COLUMNS = "{id: row, type: map, to: {id: id, who: '%s', next: id + 1}}"
+BARE = COLUMNS % "assigned_to.name"
+SORT = "{id: order, type: sort, by: id, keep_order: true}"
+COMBINE = "{id: file, type: combine, format: %s}"
+WRITE = "{id: put, type: file.write, connection: disk, path: a.csv, format: %s}"
+INSERT = "{id: add, type: sql.insert, connection: store, table: t, create: %s}"
+TABULAR = {
+    "csv": [BARE, SORT, COMBINE % "csv"],
+    "excel": [BARE, COMBINE % "excel"],
+    "parquet": [BARE, COMBINE % "parquet"],
+    "file": [BARE, WRITE % "csv"],
+    "list and file": [BARE, "{id: all, type: combine}", WRITE % "csv"],
+    "created table": [BARE, INSERT % "true"],
+}
+FIXED_COLUMNS = {
+    "default": [COLUMNS % "assigned_to.name ?? null", COMBINE % "csv"],
+    "layout": [BARE, COMBINE % "csv, layout: {columns: [id, who, next]}"],
+    "accepted": [BARE, COMBINE % f"csv, accept_warnings: [{COLUMN}]"],
+    "json": [BARE, COMBINE % "json"],
+    "list and json": [BARE, "{id: all, type: combine}", WRITE % "json"],
+    "existing table": [BARE, INSERT % "false"],
+}
+
+
+@pytest.mark.parametrize("name", TABULAR)
+def test_lint_and_the_run_name_a_missing_column(name):
+    ((what, hint),) = linted(TABULAR[name], COLUMN)
+    assert what.startswith("`who` has no value if `assigned_to` is null")
+    assert hint.startswith("add `?? null` to its expression in step row")
+    (warning,) = run(TABULAR[name], [UNASSIGNED])
+    assert "`who` has no value for some records" in warning
+
+
+@pytest.mark.parametrize("name", FIXED_COLUMNS)
+def test_columns_that_do_not_depend_on_the_data_are_not_reported(name):
+    assert linted(FIXED_COLUMNS[name], COLUMN) == []
+    assert run(FIXED_COLUMNS[name], [UNASSIGNED]) == []
+
+
+def test_a_single_value_gives_a_created_table_its_column():
+    assert run(TABULAR["created table"], [UNASSIGNED, ASSIGNED]) == []
+
+
+@pytest.mark.parametrize(
+    ("who", "lines", "count"),
+    [
+        ("assigned_to.name", ["id,next,who", "2,3,", "1,2,Ada"], 1),
+        ("assigned_to ? assigned_to.name", ["id,next,who", "2,3,", "1,2,Ada"], 1),
+        ("assigned_to.name ?? null", ["id,who,next", "2,,3", "1,Ada,2"], 0),
+        ("(assigned_to ? assigned_to.name) ?? null", ["id,who,next", "2,,3", "1,Ada,2"], 0),
+    ],
+)
+def test_a_column_is_in_its_mapped_position_or_is_reported(who, lines, count):
+    steps = [COLUMNS % who, COMBINE % "csv", WRITE % "bytes"]
+    effects = [{"step": "put", "sent": "".join(f"{x}\r\n" for x in lines)}]
+    assert len(run(steps, [UNASSIGNED, ASSIGNED], effects=effects)) == count

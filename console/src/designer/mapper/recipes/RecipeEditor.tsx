@@ -24,7 +24,7 @@ interface Props {
   field: Target;
   scope: Scope;
   documents: readonly SampleDocument[];
-  /** Whether the field must be null without a value, because the next step would keep the old one. */
+  /** Whether the field must be null without a value, because the next step must not lack it. */
   clears: boolean;
   onChange: (expression: string) => void;
 }

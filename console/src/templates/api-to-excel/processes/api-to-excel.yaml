@@ -20,8 +20,8 @@ steps:
     type: map
     to:
       id: $require(id, "the item has no id")
-      name: name
-      price: price
+      name: name ?? null
+      price: price ?? null
   - id: one-file
     type: combine
     format: excel
