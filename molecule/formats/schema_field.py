@@ -1,6 +1,6 @@
 """The `schema` field that all readers and writers share."""
 
-from typing import Any, Final
+from typing import Any, Final, Protocol, runtime_checkable
 
 from molecule.component.config import Config
 from molecule.component.spec import Field
@@ -27,6 +27,18 @@ def record_schema(schema: Schema, layout: Layout | None) -> Schema:
     if isinstance(layout, XmlLayout) and layout.binding is not None:
         return layout.binding.schema
     return schema if schema.kind == "avro" else items_of(schema)
+
+
+@runtime_checkable
+class ReadsRecords(Protocol):
+    """A reader or trigger that can convert each record to a schema."""
+
+    record_schema: Schema | None
+
+
+def record_schema_of(component: object) -> Schema | None:
+    """Return the schema to which a component converts each record that it reads."""
+    return component.record_schema if isinstance(component, ReadsRecords) else None
 
 
 def record_shape(format_: str, layout: Any, schema: Schema | None) -> Shape:

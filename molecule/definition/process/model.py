@@ -22,6 +22,7 @@ from molecule.component.writes import UNDECLARED, Writes
 from molecule.definition.process.field_checks import FieldChecks
 from molecule.definition.process.language_versions import VersionedSetting
 from molecule.expression.expression import Expression, Expressions
+from molecule.formats.schema_field import record_schema_of
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.alerting.deadline import Deadline
 from molecule.model.effect import Effect
@@ -396,9 +397,12 @@ class TriggerNode:
     hearing: EndSubscription | None = None
     """The process whose finished executions this trigger subscribes to."""
     capabilities: CoreCapabilities = field(init=False, compare=False, repr=False)
+    record_schema: Schema | None = field(init=False, compare=False, repr=False)
+    """The schema to which the trigger converts each record. Every execution asks for it."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "capabilities", capabilities_of(self.component))
+        object.__setattr__(self, "record_schema", record_schema_of(self.component))
 
     @property
     def data_flow(self) -> DataFlow:

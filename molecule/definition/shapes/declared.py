@@ -4,7 +4,7 @@ The `schema` of a trigger or a reader describes its output, and that of a writer
 component for which that is not so has the attribute `output_shape` or `input_shape`.
 """
 
-from typing import Any, Protocol, runtime_checkable
+from typing import Any
 
 from molecule.component.config import Config
 from molecule.component.purposes import Purpose
@@ -26,18 +26,6 @@ def schema_of(config: Config, field: str = "schema") -> Schema | None:
 def title(schema: Schema | None) -> str:
     """Return the words for a schema in a message."""
     return f"the schema {schema.name}" if schema and schema.name else "the schema"
-
-
-@runtime_checkable
-class ReadsRecords(Protocol):
-    """A reader or trigger that can convert each record to a schema."""
-
-    record_schema: Schema | None
-
-
-def record_schema_of(component: object) -> Schema | None:
-    """Return the schema to which a component converts each record that it reads."""
-    return component.record_schema if isinstance(component, ReadsRecords) else None
 
 
 def output_shape(node: StepNode | TriggerNode) -> Shape:

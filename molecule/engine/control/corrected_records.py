@@ -8,8 +8,8 @@ from itertools import pairwise
 
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.definition.process.model import OutputMode, ProcessDefinition
-from molecule.definition.shapes.declared import record_schema_of
 from molecule.engine.state.run_state import Run
+from molecule.formats.schema_field import record_schema_of
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.document import Document
 from molecule.model.errors import InvalidInput
@@ -39,7 +39,7 @@ def _schema_before(
 ) -> Schema | None:
     if not begins_at:
         is_record = TRIGGER_PROPERTY in document.properties
-        return record_schema_of(definition.trigger.component) if is_record else None
+        return definition.trigger.record_schema if is_record else None
     nested = (steps for node in definition.all_steps() for steps in node.paths.values())
     for steps in (definition.steps, *nested):
         for reader, step in pairwise(steps):

@@ -13,8 +13,8 @@ from molecule.definition import package
 from molecule.definition.analysis import step_roles
 from molecule.definition.process import state_usage
 from molecule.definition.process.model import OutputMode, StepNode
-from molecule.definition.shapes.declared import record_schema_of
 from molecule.expression.expression import Expression, Expressions
+from molecule.formats.schema_field import record_schema_of
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.effect import Effect
 from molecule.rehearsal.replay import behaviour
