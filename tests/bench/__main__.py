@@ -63,7 +63,7 @@ from tests.bench.depth import (
 from tests.bench.depth import workload as depth
 from tests.bench.distance import workload as distance
 from tests.bench.events import faults as event_faults
-from tests.bench.events import record_order
+from tests.bench.events import record_order, release_cost
 from tests.bench.events import workload as events
 from tests.bench.figures import Figures, Scale
 from tests.bench.growth import plot
@@ -192,6 +192,7 @@ _SELF_CONTAINED: Final = {
     outage_backlog.NAME: outage_backlog.measure,
     distant_voters.NAME: distant_voters.measure,
     earlier_release.NAME: earlier_release.measure,
+    release_cost.NAME: release_cost.measure,
     replica_backlog.NAME: replica_backlog.measure,
     transaction.NAME: transaction.measure,
     idle_tables.NAME: idle_tables.measure,
@@ -258,6 +259,7 @@ _DESCRIPTIONS: Final = {
     "sync": "API calls, CPU and delay of a sync with a million records (one node)",
     "distant-sites": "a relayed action, and the hub's pages with 200 distant sites",
     "site-table": "the site table and the fleet's plans with 200 sites, of which 20 are offline",
+    "request-cost": f"CPU time per request or message, relative to {earlier_release.RELEASE}",
 }
 _ALIASES: Final = {f"W{number}": name for number, name in enumerate(_DESCRIPTIONS, start=1)}
 """Invariant: a new workload goes last in `_DESCRIPTIONS`, so that these keep their meaning."""

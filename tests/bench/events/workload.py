@@ -57,17 +57,40 @@ _RUNS: Final = (
 """The contender, the method of `Driver`, and the number of messages or requests."""
 
 
+def _listener(name: str, method: str) -> dict[str, str]:
+    return {"type": "http.listen", "method": method, "path": f"/{name}"}
+
+
+def _lookup(name: str) -> dict[str, Any]:
+    return _listener(name, "GET") | {"parameters": {"id": "integer"}, "result": "one"}
+
+
+PROCESSES_BY_SIZE: Final = {
+    1: {
+        "single": (consumer("single", per="message"), SHAPE, upsert("single")),
+        "listed": (consumer("listed"), SHAPE, upsert("listed")),
+        "mixed": (consumer("mixed"), systems.upsert_or_delete("mixed")),
+        "forward": (consumer("forward"), SHAPE, _PUT | {"path": "/forward"}),
+        "webhook": (_listener("webhook", "POST"), SHAPE, upsert("webhook")),
+        "query": (_listener("query", "GET"), _QUERY, _RESPOND),
+        "mapped": (_listener("mapped", "GET"), _MAP, _RESPOND),
+        "durable": (_lookup("durable"), _LOOKUP),
+        "volatile": (_lookup("volatile"), _LOOKUP),
+    },
+    3: {"clustered": (consumer("clustered"), SHAPE, upsert("clustered"))},
+}
+"""The trigger and the steps of each process, by the number of nodes that run it."""
+
+
 async def measure(figures: Figures, scale: Scale, folder: Path) -> None:
     """Warm every contender up, and then measure the full rounds, or one short round."""
     async with contextlib.AsyncExitStack() as stack:
         outside = await stack.enter_async_context(systems.running())
-        for name in {"customers", *(name for name, _, _ in _RUNS)}:
-            await outside.create(name)
-        client = await stack.enter_async_context(outside.database.client())
-        customers = [systems.row(key, 3) for key in range(CUSTOMERS)]
-        await client.copy_records_to_table("customers", records=customers)
+        client = await prepare_tables(stack, outside)
         contenders = _start_scripts(stack, outside, folder)
-        contenders |= await _start_clusters(stack, outside, folder)
+        for size, processes in PROCESSES_BY_SIZE.items():
+            site = BenchCluster(folder / str(size), Layout(nodes=size))
+            contenders |= await start_cluster(stack, outside, site, processes)
         driver = Driver(outside, client)
         for number, divisor in enumerate((10, 5) if scale.is_quick else (10, *[1] * scale.rounds)):
             results = {
@@ -96,36 +119,26 @@ def _start_scripts(stack, outside: Systems, folder: Path) -> dict[str, Contender
     return contenders
 
 
-async def _start_clusters(stack, outside: Systems, folder: Path) -> dict[str, Contender]:
-    def listener(name: str, method: str) -> dict[str, str]:
-        return {"type": "http.listen", "method": method, "path": f"/{name}"}
+async def prepare_tables(stack, outside: Systems):
+    """Create every contender's table, fill `customers`, and return a database client."""
+    for name in {"customers", *(name for name, _, _ in _RUNS)}:
+        await outside.create(name)
+    client = await stack.enter_async_context(outside.database.client())
+    customers = [systems.row(key, 3) for key in range(CUSTOMERS)]
+    await client.copy_records_to_table("customers", records=customers)
+    return client
 
-    def lookup(name: str) -> dict[str, Any]:
-        return listener(name, "GET") | {"parameters": {"id": "integer"}, "result": "one"}
 
-    processes_by_size = {
-        1: {
-            "single": (consumer("single", per="message"), SHAPE, upsert("single")),
-            "listed": (consumer("listed"), SHAPE, upsert("listed")),
-            "mixed": (consumer("mixed"), systems.upsert_or_delete("mixed")),
-            "forward": (consumer("forward"), SHAPE, _PUT | {"path": "/forward"}),
-            "webhook": (listener("webhook", "POST"), SHAPE, upsert("webhook")),
-            "query": (listener("query", "GET"), _QUERY, _RESPOND),
-            "mapped": (listener("mapped", "GET"), _MAP, _RESPOND),
-            "durable": (lookup("durable"), _LOOKUP),
-            "volatile": (lookup("volatile"), _LOOKUP),
-        },
-        3: {"clustered": (consumer("clustered"), SHAPE, upsert("clustered"))},
-    }
-    contenders = {}
-    for size, processes in processes_by_size.items():
-        site = await stack.enter_async_context(BenchCluster(folder / str(size), Layout(nodes=size)))
-        await outside.deploy(site, {"volatile": {"durability": "volatile"}}, **processes)
-        await stack.enter_async_context(site.undisturbed(keeps_processes=False))
-        files = site.local.files
-        access = (files.nodes[0].http, str(files.ca), files.token)
-        contenders |= {name: Contender(name, site.pids, *access) for name in processes}
-    return contenders
+async def start_cluster(
+    stack, outside: Systems, site: BenchCluster, processes: Mapping[str, Any]
+) -> dict[str, Contender]:
+    """Start a cluster, deploy the processes, and return a contender for each."""
+    await stack.enter_async_context(site)
+    await outside.deploy(site, {"volatile": {"durability": "volatile"}}, **processes)
+    await stack.enter_async_context(site.undisturbed(keeps_processes=False))
+    files = site.local.files
+    access = (files.nodes[0].http, str(files.ca), files.token)
+    return {name: Contender(name, site.pids, *access) for name in processes}
 
 
 def _record(figures: Figures, results: Mapping[tuple[str, str], Cost]) -> None:
