@@ -605,7 +605,9 @@ export const STARTERS: Record<string, Starter | undefined> = {
         .filter((field) => !isMember(field))
         .map((field) => {
           const [{ name, type }, value] = [field, expressionOf(field)];
-          return [name, NESTED.test(type) ? `${value} = null ? null : $string(${value})` : value];
+          // A field without a value would be omitted, and its column with it.
+          const text = `${value} = null ? null : $string(${value})`;
+          return [name, `${NESTED.test(type) ? `(${text})` : value} ?? null`];
         });
       const path = `${stemOf(own.source)}-${TODAY}.xlsx`;
       const write = { id: "write-file", type: "file.write", connection: connection("file") };
