@@ -1,8 +1,9 @@
 """Describe the imported operations that a draft can use, and import a description into a draft."""
 
+from collections.abc import Mapping
 from typing import Any
 
-from molecule.component.imported_api import Description
+from molecule.component.imported_api import Description, Input
 from molecule.definition.imported import confirmations, connector_file, file_writer, importing
 from molecule.definition.imported.components import ImportedConnectors
 from molecule.design import applications, catalog, linting, manual_links
@@ -19,8 +20,9 @@ def list_operations(task: TaskInput) -> dict[str, Any]:
         for key, operation in file.api.operations.items():
             item = catalog.describe(imported.steps[f"{name}.{key}"], task.registry)
             schemas = {
-                "inputs": {field: one.schema for field, one in operation.inputs.items()},
+                "inputs": {field: _form_schema(one) for field, one in operation.inputs.items()},
                 "output": operation.output,
+                "is_profile": file.is_profile,
             }
             item["manual"] = manual_links.of_connector_file(name, file)
             if about := file.application:
@@ -42,6 +44,14 @@ def list_operations(task: TaskInput) -> dict[str, Any]:
         ],
         "findings": linting.views(imported.findings),
     }
+
+
+def _form_schema(one: Input) -> Mapping[str, Any]:
+    """Return an input's schema, which for the `match` of a `find` has the searchable fields."""
+    searchable = one.binding.get("fields") if one.schema == {"type": "object"} else None
+    if not searchable:
+        return one.schema
+    return {**one.schema, "properties": {name: {} for name in searchable}}
 
 
 def import_connector(task: TaskInput) -> dict[str, Any]:

@@ -15,6 +15,7 @@ class ImportedOperation(ComponentShape):
 
     inputs: dict[str, Any] = Field(description="The JSON Schema of each input.")
     output: dict[str, Any] = Field(description="The JSON Schema of the result.")
+    is_profile: bool | None = Field(None, description="Whether the connector file is a profile.")
 
 
 class ImportedOperations(Shape):

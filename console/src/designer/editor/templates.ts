@@ -82,21 +82,25 @@ export function newSettings(component: Component, { connections }: Vocabulary): 
 /** Keeps the ID of a step with a long imported name valid. */
 const TYPE_IN_ID_MAX = 56;
 
-/** Read an imported operation's required inputs from the document, and output its result. */
-function importedDefaults(
+/**
+ * Read an imported operation's required inputs from the document, and output its result.
+ * A profile's write keeps the document, and the user chooses the fields of its `match`.
+ */
+export function importedDefaults(
   component: Component | ImportedOperations["items"][number],
   schemas: Catalog["schemas"],
 ): Fields {
   if (!("inputs" in component)) return {};
-  const { fields, inputs, effect, output } = component;
+  const { fields, inputs, effect, output, is_profile: isProfile } = component;
   const isConfirmed = !!fields.properties?.paginate?.default;
   const list = effect === "pure" && !isConfirmed ? pagedList(component, schemas) : undefined;
   // Without a sign of paging, the list may be a part of one record, such as an order's lines.
   const step = list && list.paging.by !== "link" ? pagingFields(list) : {};
-  for (const name of fields.required?.filter((each) => each in inputs) ?? [])
+  const isPreset = (name: string) => name in inputs && !(isProfile && name === "match");
+  for (const name of fields.required?.filter(isPreset) ?? [])
     step[name] =
       name === step.paginate_parameter ? (step.paginate_first ?? "") : `\${${quoteName(name)}}`;
-  if (effect !== "pure" && Object.keys(output).length) step.output = "replace";
+  if (!isProfile && effect !== "pure" && Object.keys(output).length) step.output = "replace";
   return step;
 }
 

@@ -74,6 +74,8 @@ function editorsOfKind(schema: FieldSchema): Editor[] | undefined {
       return [{ is: "picker", of: kind }];
     case "template": {
       if (schema.enum) return [{ is: "choice", choices: schema.enum }, { is: "template" }];
+      if (schema.properties && schema.prefersFields)
+        return [{ is: "object", schema }, { is: "template" }, YAML];
       if (schema.properties) return [{ is: "template" }, { is: "object", schema }, YAML];
       const editors: Editor[] = [{ is: "template" }, { is: "map", item: TEMPLATE }];
       // A template's schema accepts any value, so only its description tells that it is a map.

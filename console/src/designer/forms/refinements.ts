@@ -18,6 +18,12 @@ export const PAGING_LABELS = {
   page: "Page number",
   offset: "Offset",
 };
+const STORED_ROWS_LABELS = {
+  each: "One document each, or a list in a field",
+  all: "A list of all records",
+  one: "Exactly one record; fail if there is none",
+  one_or_null: "One record, or null if there is none",
+};
 const RATE = { limit: INTEGER, per: DURATION };
 const moveTo = (label: string): FieldSchema => ({
   ...objectOf({ move: { ...TEXT, label: `Folder for ${label.toLowerCase()} files` } }, ["move"]),
@@ -184,6 +190,8 @@ export function refine(component: Component, value: Fields, changes: FieldChange
         // A schema supplies what the layout would otherwise require.
         ...(layout && value.schema ? { required: [], isSection: true } : {}),
         ...lookUp(WORDING, name),
+        ...(name === "rows" &&
+          field.enum?.includes("one_or_null") && { choiceLabels: STORED_ROWS_LABELS }),
         ...lookUp(changes, name),
       },
     ];

@@ -65,7 +65,12 @@ export function withInputTypes(imported: ImportedOperations | undefined, compone
   const isOpen = operation.group === "applications";
   for (const [name, schema] of Object.entries(operation.inputs)) {
     const field = fieldSchema(shapeOf(imported, operation, schema), 1, isOpen);
-    properties[name] = { ...field, description: properties[name]?.description };
+    const isMatch = operation.is_profile && name === "match";
+    properties[name] = {
+      ...field,
+      ...(isMatch && { prefersFields: true }),
+      description: properties[name]?.description,
+    };
   }
   return { ...component, fields: { ...component.fields, properties } };
 }

@@ -37,6 +37,22 @@ async def test_a_listed_application_can_be_added_to_a_draft(api):
     )
 
 
+async def test_the_match_of_a_find_lists_the_searchable_fields(api):
+    profile = """
+        protocol: http
+        records:
+          users: {list: /users, by: link, find: {path: /users, query: {mail: "${match.email}"}}}
+    """
+    body = {"files": {"connectors/desk.yaml": profile}}
+
+    draft = await api("POST connectors/operations", body, model=ImportedOperations)
+
+    assert draft["findings"] == []
+    (find,) = (one for one in draft["items"] if one["type"] == "desk.users.find")
+    assert find["is_profile"] is True
+    assert find["inputs"]["match"] == {"type": "object", "properties": {"email": {}}}
+
+
 async def test_a_missing_answer_or_an_unknown_application_is_refused(api):
     missing = await api(
         "POST connectors/add", {"application": "redmine", "answers": {}}, status=400
