@@ -60,7 +60,9 @@ def read(task: TaskInput, *, now_ms: int) -> "DraftRun | list[Any]":
     if repository.findings:
         return linting.views(repository.findings)
     definition = definition_of(repository, arguments["process"])
-    given = {name: arguments[name] for name in case_files.RUN_FIELDS if arguments[name] is not None}
+    given = {
+        name: arguments[name] for name in case_files.RUN_FIELDS if arguments.get(name) is not None
+    }
     given.setdefault("at", now_ms)
     case, findings = case_files.read_run(
         lossless_json.dumps(given), definition, task.registry, task.limits

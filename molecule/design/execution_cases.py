@@ -20,7 +20,7 @@ from molecule.definition import package, package_marks
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import Environment, ParsedRepository
 from molecule.definition.resources.environment_export import PortableDumper
-from molecule.design import simulation
+from molecule.design import sample_types, simulation
 from molecule.design.task_input import TaskInput
 from molecule.model.codec import lossless_json, payload
 from molecule.model.document import Document, Stored
@@ -49,7 +49,7 @@ def build(task: TaskInput) -> dict[str, Any]:
         if any("$environment" in text and name in text for text in sources.values())
     }
     case = _case(execution, payload.decode_documents(task.files["input"]), values, steps)
-    for name in ("answers", "tables"):
+    for name in ("answers", "answer_types", "tables"):
         if known := task.arguments.get(name):
             case[name] = lossless_json.loads_stored(lossless_json.dumps(known))
     trial = _Trial(task, repository, process, case)
@@ -89,9 +89,11 @@ def _case(
     started = datetime.fromtimestamp(execution["accepted_at_ms"] / 1_000, UTC)
     has_response = step is not None and step.kind == "operation" and not step.spec.inside
     answer = _failed_answer(execution) if has_response else None
+    types = sample_types.shared_by((each.value, each.types) for each in documents)
     case = {
         "name": f"execution {execution['id']}" + (f" fails in {name}" if name else ""),
         "input": [document.value for document in documents],
+        **({"input_types": types} if types else {}),
         **({} if trigger is None else {"trigger": trigger}),
         **({"values": values} if values else {}),
         "at": started.isoformat(timespec="milliseconds").replace("+00:00", "Z"),

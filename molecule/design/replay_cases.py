@@ -4,7 +4,7 @@ import asyncio
 from typing import Any, Final
 
 from molecule.component.registry import Registry
-from molecule.design import execution_cases
+from molecule.design import execution_cases, sample_types
 from molecule.design.task_input import TaskInput
 from molecule.model.codec import payload
 from molecule.model.document import Stored, count_documents
@@ -43,7 +43,7 @@ async def build(task: w.DesignTask, services: Services, registry: Registry) -> d
         },
         "values": process.environment.values,
         "expects_writes": True,
-        "answers": _answers(both, both.before if side == "baseline" else both.after),
+        **_answers(both, both.before if side == "baseline" else both.after),
         "tables": both.reads.tables(),
     }
     files = {
@@ -54,11 +54,15 @@ async def build(task: w.DesignTask, services: Services, registry: Registry) -> d
     return await asyncio.to_thread(execution_cases.build, case_task)
 
 
-def _answers(both: BothRuns, run: Replayed) -> Any:
-    """Return the real responses that a test case can state. Other steps get example answers."""
+def _answers(both: BothRuns, run: Replayed) -> dict[str, Any]:
+    """Return the real responses that a test case can state, with their types.
+
+    Other steps get example answers.
+    """
     if count_documents(both.inputs) > _DOCUMENTS_MAX:
         return {}  # The case has only a part of the input.
     answers: dict[str, list[Any]] = {}
+    records: dict[str, list[sample_types.TypedRecord]] = {}
     for step, reply in run.replies:
         if reply.next_request or reply.upcoming or any(isinstance(v, Stored) for v in reply.values):
             return {}
@@ -71,8 +75,12 @@ def _answers(both: BothRuns, run: Replayed) -> Any:
         elif step.spec.reads_outside and not step.is_over_http:
             rows = reply.values[0] if returns_one_list(step) else reply.values
             answers.setdefault(step.path, []).append(rows)
+            records.setdefault(step.path, []).extend((row, reply.types) for row in rows)
     answers = readable(both.redact(answers))
-    return answers if len(repr(answers)) <= _INPUT_BYTES_MAX else {}
+    if len(repr(answers)) > _INPUT_BYTES_MAX:
+        return {}
+    types = {path: own for path, rows in records.items() if (own := sample_types.shared_by(rows))}
+    return {"answers": answers, "answer_types": both.redact(types)}
 
 
 def _input(both: BothRuns) -> bytes:

@@ -23,6 +23,7 @@ from molecule.engine.protocol.events import Outcome
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.protocol.instructions import PerformRequest, PrepareRequests, RunStep
 from molecule.engine.state.run_state import StepObserver
+from molecule.model.types.field_types import FieldTypes
 from molecule.rehearsal.case_files import Case
 from molecule.rehearsal.in_memory_cluster import InMemoryCluster
 from molecule.rehearsal.mock_approvers import MockApprovers
@@ -43,8 +44,10 @@ _ResultT = TypeVar("_ResultT")
 class PinnedTargets(MockTargets):
     """Mocked targets that remember the step that lacked a response, or assume an example for it."""
 
-    def __init__(self, answers: Mapping[str, Any], *, assume: bool) -> None:
-        super().__init__(answers)
+    def __init__(
+        self, answers: Mapping[str, Any], answer_types: Mapping[str, FieldTypes], *, assume: bool
+    ) -> None:
+        super().__init__(answers, answer_types=answer_types)
         self._assume = assume
         self.unanswered: dict[str, StepNode] = {}
         """The steps that had no usable response, by path."""
@@ -92,7 +95,7 @@ def prepare(
     targets: PinnedTargets | None = None,
 ) -> Simulation:
     """Set up an execution of `case`. With `assume`, a missing response is an example instead."""
-    targets = targets or PinnedTargets(case.answers, assume=assume)
+    targets = targets or PinnedTargets(case.answers, case.answer_types, assume=assume)
     approvers = MockApprovers(case.answers, {}, targets.responses, agree=True)
     cluster = InMemoryCluster(EXECUTION_ID, process.environment.name, at_ms=case.at_ms)
     world = Surroundings(targets, approvers, cluster, local)

@@ -18,12 +18,13 @@ from molecule.definition.syntax.ignored_files import process_hint
 from molecule.definition.syntax.safe_yaml import YamlNode, as_node, load
 from molecule.definition.syntax.value_reader import ValueReader
 from molecule.model import instants
-from molecule.model.codec import lossless_json
+from molecule.model.codec import lossless_json, type_tags
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import Finding
 from molecule.model.naming import queue_names
 from molecule.model.naming.ids import ProcessName
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.types.field_types import FieldTypes, nest
 from molecule.rehearsal import mock_approvers
 from molecule.rehearsal.field_comparison import Comparison
 
@@ -39,9 +40,9 @@ EXPECTABLE_STATES: Final = (
 CRASH_POINTS: Final = ("before", "during", "after")
 CASE_FIELDS: Final = (
     *("name", "input", "trigger", "at", "values", "tables", "queues", "last"),
-    *("signals", "answers", "crash", "expect"),
+    *("signals", "answers", "input_types", "answer_types", "crash", "expect"),
 )
-RUN_FIELDS: Final = ("trigger", "at", "tables", "signals", "answers")
+RUN_FIELDS: Final = ("trigger", "at", "tables", "signals", "answers", "input_types", "answer_types")
 """The fields that a dry run accepts in addition to its documents."""
 EXPECT_FIELDS: Final = (
     *("state", "error", "documents", "effects", "dead_letters", "answer"),
@@ -92,6 +93,10 @@ class Case:
     answers: Mapping[str, Any] = field(default_factory=dict)
     """The mocked responses by step path; a list holds one response per call."""
     crash: Crash | None = None
+    input_types: FieldTypes = field(default_factory=dict)
+    """The types of the fields of `documents`."""
+    answer_types: Mapping[str, FieldTypes] = field(default_factory=dict)
+    """The types of the fields of the rows in `answers`, by step path."""
 
 
 def read_cases(
@@ -244,6 +249,8 @@ class _CaseParser:
             self._signals(node),
             self._answers(node, steps),
             self._crash(node, steps),
+            self._types(node.items.get("input_types"), f"{self.where}.input_types"),
+            self._answer_types(node, steps),
         )
 
     def _documents(self, node: YamlNode) -> tuple[Any, ...]:
@@ -372,6 +379,30 @@ class _CaseParser:
                 self._check_error(answer, where)
             by_path[path] = item.document_value()
         return by_path
+
+    def _answer_types(self, node: YamlNode, steps: Mapping[str, StepNode]) -> dict[str, FieldTypes]:
+        by_path = {}
+        for name in self._map(node, "answer_types"):
+            item, where = (
+                node.items["answer_types"].items[name],
+                f"{self.where}.answer_types.{name}",
+            )
+            if name in steps and (steps[name].kind != "operation" or steps[name].is_over_http):
+                message = f"the responses of {name}, a {steps[name].type} step, are not rows"
+                self.reader.report(item, where, message, "remove its types")
+            by_path[self._step(item, name, where, steps)] = self._types(item, where)
+        return by_path
+
+    def _types(self, node: YamlNode | None, where: str) -> FieldTypes:
+        if node is None or not self.reader.is_map(node, where):
+            return {}
+        types: dict[str, Any] = node.document_value()
+        are_strings = all(isinstance(declared, str) for declared in types.values())
+        if are_strings and type_tags.are_valid(type_tags.of_type(nest(types))):
+            return types
+        hint = """such as {rate: "numeric(8,2)", lines: '{"price": "numeric"}'}"""
+        self.reader.report(node, where, "must map each field to its type as a string", hint)
+        return {}
 
     def _check_error(self, node: YamlNode, where: str) -> None:
         error = node.items.get("error")

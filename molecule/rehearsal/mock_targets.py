@@ -28,6 +28,7 @@ from molecule.model.codec import lossless_json
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId, EffectKey
+from molecule.model.types.field_types import NO_TYPES, FieldTypes
 from molecule.model.types.typed_values import plain
 from molecule.worker.steps import block_steps, component_calls
 
@@ -98,6 +99,8 @@ class MockTargets:
     answers: Mapping[str, Any]
     before: Responses = field(default_factory=dict)
     """The responses of an earlier run, which are replayed regardless of the order of requests."""
+    answer_types: Mapping[str, FieldTypes] = field(default_factory=dict)
+    """The types of the fields of the rows in `answers`, by step path."""
     responses: dict[_Key, list[Any]] = field(default_factory=dict)
     effects: list[RecordedEffect] = field(default_factory=list)
     """The effects that happened, in order."""
@@ -138,7 +141,8 @@ class MockTargets:
         answer = next_answer()
         try:
             _raise_error(answer)
-            return Reply(_values(item.step, answer), item.request.target)
+            types = self.answer_types.get(item.step.path, NO_TYPES)
+            return Reply(_values(item.step, answer), item.request.target, types=types)
         except StepError as error:
             return failures.from_error(error).at(item.step.path)
 

@@ -167,7 +167,9 @@ class SimulatedExecution:
         self._began_ms = self._now_ms = case.at_ms
         properties = {TRIGGER_PROPERTY: case.trigger} if case.trigger is not None else {}
         inputs = [
-            Document(DocumentId(str(at)), value, properties=dict(properties))
+            Document(
+                DocumentId(str(at)), value, properties=dict(properties), types=case.input_types
+            )
             for at, value in enumerate(case.documents)
         ]
         # Encode and decode as a cluster does, which may sort fields by name and so affect a file's

@@ -60,7 +60,7 @@ class Surroundings:
 
 def for_test_case(case: Case, environment: str, before: Responses) -> Surroundings:
     """Build the mocks that a test case describes; `before` holds an earlier run's responses."""
-    targets = MockTargets(case.answers, before)
+    targets = MockTargets(case.answers, before, case.answer_types)
     approvers = MockApprovers(case.answers, before, targets.responses)
     return Surroundings(
         targets,

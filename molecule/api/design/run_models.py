@@ -18,6 +18,12 @@ class RunInput(Body):
     answers: dict[str, Any] | None = Field(
         None, description="Pinned responses by step ID or path, as in test cases."
     )
+    input_types: dict[str, str] | None = Field(
+        None, description="The types of the fields of `documents`, as in test cases."
+    )
+    answer_types: dict[str, dict[str, str]] | None = Field(
+        None, description="The types of the fields in `answers` by step, as in test cases."
+    )
     trigger: Any = Field(None, description="The value of `$trigger`.")
     values: dict[str, Any] | None = Field(None, description="Overrides of `$environment.values`.")
     signals: list[dict[str, Any]] | None = Field(None, description="Signals for `await` steps.")

@@ -196,10 +196,9 @@ class SqlWatch(CoreCapabilities, standard=True):
         """Return the newest rows, and neither delete nor mark them."""
         named = (self._watermark, self._key) if self._watermark else (self._key,)
         order = await stored_names(client, self._table, named)
-        values = await last_rows(client, self._table, order, count)
-        if not values:
+        rows = await last_rows(client, self._table, order, count)
+        if not rows:
             raise no_sample(f"the table {self._table} has no rows: add one first")
-        rows = [Row(value, value[order[-1]], b"") for value in values]
         return TriggerSample(self._table, self._documents(rows))
 
     def _documents(self, rows: Sequence[Row]) -> list[Document]:

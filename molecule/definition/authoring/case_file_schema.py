@@ -62,6 +62,7 @@ EXPECT: Final = {
         "description": "The fields or /regular expressions/ that `sent` and `returned` ignore.",
     },
 }
+_TYPES: Final = {"type": "object", "additionalProperties": {"type": "string"}}
 CASE: Final = {
     "name": {"type": "string", "description": "A sentence that describes the expected behavior."},
     "input": {"description": "The list of input documents."},
@@ -103,6 +104,15 @@ CASE: Final = {
         "description": (
             "The mocked response of each operation, by step ID. A list has one response per call."
         ),
+    },
+    "input_types": {
+        **_TYPES,
+        "description": "The types of the fields of `input`, such as `numeric` or `timestamptz`.",
+    },
+    "answer_types": {
+        "type": "object",
+        "additionalProperties": _TYPES,
+        "description": "The types of the fields of the rows in `answers`, by step ID.",
     },
     "crash": {
         **_object_schema(

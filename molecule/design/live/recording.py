@@ -8,7 +8,7 @@ import base64
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial
-from itertools import islice
+from itertools import islice, repeat
 from typing import Any, Final, NoReturn
 
 import orjson
@@ -18,6 +18,7 @@ from molecule.component.conversions import stored_rows
 from molecule.component.structure import StructuredRead
 from molecule.data.lists.list_builder import ListBuilder
 from molecule.data.rows.row_batches import Rows
+from molecule.design import sample_types
 from molecule.design.bounded_samples import Budget, Sample
 from molecule.design.live.connections import DraftConnections
 from molecule.engine.protocol.failures import Failure
@@ -59,22 +60,25 @@ class _FirstValues(ListBuilder, KeepsFileRows):
         super().__init__(self._stop)
         self.values: list[Any] = []
         self.first_types = NO_TYPES
+        self.value_types: list[FieldTypes] = []
 
     def add(self, value: Any, size_bytes: int = 0, types: FieldTypes = NO_TYPES) -> None:  # noqa: ARG002 - the base's signature
         if len(self.values) >= DOCUMENTS_MAX:
             self._stop()
         self.values.append(value)
+        self.value_types.append(types)
         self.first_types = self.first_types or types
         self.count += 1
 
     def add_rows(self, rows: Rows, size_bytes: int) -> None:
         del size_bytes
         self.first_types = self.first_types or rows.types
-        self.extend(rows.values())
+        self.extend(rows.values(), rows.types)
 
     def finish(self, *, as_batches: bool = False) -> tuple[Any, ...]:
         if as_batches:  # The reader discards these values and starts again.
             self.values.clear()
+            self.value_types.clear()
         return tuple(self.values)
 
     def _stop(self, *_: Rows) -> NoReturn:
@@ -102,6 +106,8 @@ class Recording:
 
     connections: DraftConnections
     answers: list[Any] = field(default_factory=list)
+    types: dict[str, str] = field(default_factory=dict)
+    """The types of the fields of the rows in `answers`, as an entry of `answer_types`."""
     documents: list[Any] = field(default_factory=list)
     """The first values that the step's replies contained."""
     notes: dict[str, None] = field(default_factory=dict)
@@ -115,6 +121,7 @@ class Recording:
     pages: list[dict[str, Any]] = field(default_factory=list)
     """The replies that `read_pages` has received."""
     calls: int = 0
+    _rows: list[sample_types.TypedRecord] = field(default_factory=list)
     _bytes: int = 0
     _pages: int = 0
     _paged_documents: int = 0
@@ -213,7 +220,7 @@ class Recording:
             answers = await asyncio.to_thread(self._of_responses, responses)
         else:
             is_cut = is_cut or result.next_request is not None
-            answers = [await asyncio.to_thread(self._of_rows, item, result, is_cut=is_cut)]
+            answers = [await asyncio.to_thread(self._of_rows, item, result, builder, is_cut=is_cut)]
         if failure := await asyncio.to_thread(self._add, item, answers):
             return failure
         await self._describe(item, result, builder.first_types if builder else NO_TYPES)
@@ -279,7 +286,9 @@ class Recording:
             for status, headers, content in responses
         ]
 
-    def _of_rows(self, item: PerformRequest, reply: Reply, *, is_cut: bool) -> list[Any]:
+    def _of_rows(
+        self, item: PerformRequest, reply: Reply, builder: _FirstValues | None, *, is_cut: bool
+    ) -> list[Any]:
         step = item.step
         is_one_list = "rows" in step.spec.fields and step.config.text("rows") == "all"
         is_one_list &= not stored_rows.applies_to(step.spec)
@@ -290,6 +299,10 @@ class Recording:
             self.notes[
                 f"Only the first {len(rows)} records were read. An execution reads all of them."
             ] = None
+        # A reader gives the types either to the list builder or in its reply.
+        types = builder.value_types if builder and builder.values else repeat(reply.types)
+        self._rows += ((row, own or reply.types) for row, own in zip(rows, types, strict=False))
+        self.types = self.connections.redact(sample_types.shared_by(self._rows))
         redacted = self.connections.redact(rows)
         values: list[Any] = readable(redacted)
         if values != redacted:

@@ -26,6 +26,7 @@ from molecule.engine.protocol.instructions import PerformRequest
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidInput
 from molecule.model.naming.ids import EffectKey
+from molecule.rehearsal.case_files import Case
 from molecule.rehearsal.simulation_dependencies import LocalExecutor
 
 _THREADS: Final = ThreadPoolExecutor(4, thread_name_prefix="design-live")
@@ -58,15 +59,15 @@ class _LiveTargets(simulation.PinnedTargets):
 
     def __init__(
         self,
-        answers: Mapping[str, Any],
+        case: Case,
         chosen: StepNode,
         connections: DraftConnections,
         loop: asyncio.AbstractEventLoop,
         pages: int | None,
     ) -> None:
         self._pages = pages
-        self._pinned = {path: each for path, each in answers.items() if path != chosen.path}
-        super().__init__(self._pinned, assume=False)
+        self._pinned = {path: each for path, each in case.answers.items() if path != chosen.path}
+        super().__init__(self._pinned, case.answer_types, assume=False)
         self._chosen, self._connections, self._loop = chosen, connections, loop
         self.recordings: dict[str, Recording] = {}
         self.failure: Failure | None = None
@@ -92,6 +93,7 @@ class _LiveTargets(simulation.PinnedTargets):
             if failure or pages:
                 raise _Interrupted
             self.answers = {**self.answers, step.path: recording.answers}
+            self.answer_types = {**self.answer_types, step.path: recording.types}
         return await super().perform(item, call)
 
     def _is_live(self, step: StepNode) -> bool:
@@ -160,6 +162,7 @@ async def send(task: TaskInput, connections: DraftConnections) -> dict[str, Any]
     return report | {
         "state": "DONE",
         "answers": {item.step.path: recording.answers} if recording.answers else {},
+        "answer_types": {item.step.path: recording.types} if recording.types else {},
         "documents": recording.documents,
         "notes": list(recording.notes),
     }
@@ -185,7 +188,7 @@ def _simulate_here(
     pages = task.arguments.get("pages")
     if pages and not is_read(step):
         raise InvalidInput(f"pages: {step.id} writes, so it has no pages to read")
-    targets = _LiveTargets(draft.case.answers, step, connections, loop, pages)
+    targets = _LiveTargets(draft.case, step, connections, loop, pages)
     # A step inside a loop or a `try` block may be called again until that block completes.
     until = step.path.partition("/")[0]
 
@@ -203,6 +206,7 @@ def _simulate_here(
         **_NOTHING,
         "state": "DONE",
         "answers": {path: each.answers for path, each in recordings.items()},
+        "answer_types": {path: each.types for path, each in recordings.items() if each.types},
         "documents": own.documents,
         "structure": own.structure,
         "calls": own.calls,
@@ -215,7 +219,7 @@ def _simulate_here(
         view |= {"state": "FAILED", "error": draft_runs.failure_view(targets.failure)}
         view["response"] = targets.failed_response
     elif outcome and (outcome["error"] or {}).get("code") == "timeout":
-        view |= {"state": "FAILED", "error": outcome["error"], "answers": {}}
+        view |= {"state": "FAILED", "error": outcome["error"], "answers": {}, "answer_types": {}}
     elif targets.write is None and paged is None and not own.answers:
         view |= {"state": "FAILED", "error": _why_not_reached(step, outcome)}
     called = [*recordings, *([targets.failure.step] if targets.failure else [])]

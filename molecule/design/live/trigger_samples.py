@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from molecule.component import structure
 from molecule.component.triggering import TRIGGER_PROPERTY
-from molecule.design import draft_runs, linting
+from molecule.design import draft_runs, linting, sample_types
 from molecule.design.bounded_samples import Budget, Sample
 from molecule.design.live import request_preview
 from molecule.design.live.connections import DraftConnections
@@ -47,8 +47,10 @@ async def read(task: TaskInput, connections: DraftConnections) -> dict[str, Any]
     if trigger.capabilities.has_columns:
         row = found.documents[0]
         view["structure"] = connections.redact(structure.of_columns(row.value, row.types))
+    types = sample_types.shared_by((each.value, each.types) for each in found.documents)
     return view | {
         "documents": sample.values,
+        "input_types": connections.redact(types),
         "trigger": readable(found.documents[0].properties[TRIGGER_PROPERTY]),
         "source": found.source,
         "notes": connections.redact(list(found.problems)),

@@ -2,7 +2,7 @@ import { createContext, useContext, useMemo, useState } from "react";
 import type { ReactNode } from "react";
 import { useDeployedFiles } from "../forms/useDeployedFiles";
 import { tablesIn } from "../lookups/grid";
-import { shapeOfSamples, withDeclared } from "./shape";
+import { shapeOfSamples, withDeclared, withSourceTypes } from "./shape";
 import type { Shape } from "./shape";
 
 export interface SampleDocument {
@@ -121,10 +121,14 @@ export function useStepSample(step: string | undefined) {
   const { stepShapes = {} } = samples;
   const declared = step && Object.hasOwn(stepShapes, step) ? stepShapes[step] : undefined;
   const documents = fromRun?.length ? fromRun : (declared ? NO_SAMPLE : samples).documents;
-  const shape = useMemo(
-    () => withDeclared(shapeOfSamples(documents.map(({ value }) => value)), declared),
-    [declared, documents],
-  );
+  const shape = useMemo(() => {
+    const sampled = shapeOfSamples(documents.map(({ value }) => value));
+    const types = documents.reduce<Record<string, string>>(
+      (all, each) => ({ ...each.types?.value, ...all }),
+      {},
+    );
+    return withDeclared(withSourceTypes(sampled, types), declared);
+  }, [declared, documents]);
   const index = Math.max(0, Math.min(samples.index, documents.length - 1));
   const origin = fromRun?.length
     ? "This step’s input in the last run"

@@ -18,6 +18,8 @@ export interface Shape {
   examples?: readonly unknown[];
   /** The type of a database column. The database converts strings to it. */
   columnType?: string;
+  /** For a string that holds a decimal or a time: the type that it had in a run. */
+  sourceType?: string;
   /** Whether the field takes a date such as 2026-12-31. */
   isDate?: boolean;
   /** Whether a schema allows only whole numbers. */
@@ -148,6 +150,30 @@ export function withDeclared(sample: Shape, declared: Shape | undefined): Shape 
   return { ...sample, type: "object", isList: sample.isList || declared.isList, children };
 }
 
+const DECIMAL_OR_TIME = /^(numeric|decimal|calculated|date|time)/i;
+
+/** Mark the strings that are decimals or times. An object's type is JSON with its fields' types. */
+export function withSourceTypes(shape: Shape, types: Record<string, string> | undefined): Shape {
+  if (!types) return shape;
+  const children = shape.children.map((child) => {
+    const declared = Object.hasOwn(types, child.name) ? String(types[child.name]) : "";
+    if (declared.startsWith("{")) return withSourceTypes(child, nestedTypes(declared));
+    if (child.type !== "string" || !DECIMAL_OR_TIME.test(declared)) return child;
+    const name = declared.replace(/(\[\])+$/, "");
+    return { ...child, sourceType: name === "calculated" ? "decimal" : name };
+  });
+  return { ...shape, children };
+}
+
+/** A test case that is written by hand may hold invalid types, which its run reports. */
+function nestedTypes(declared: string): Record<string, string> | undefined {
+  try {
+    return JSON.parse(declared) as Record<string, string>;
+  } catch {
+    return undefined;
+  }
+}
+
 interface Tree<Node> {
   name: string;
   children: readonly Node[];
@@ -198,7 +224,9 @@ export function listFields<Node extends Tree<Node>>(root: Node) {
   return fields;
 }
 
-export function describeType({ type, isList }: Pick<Shape, "type" | "isList">): string {
+export function describeType(field: Pick<Shape, "type" | "isList" | "sourceType">): string {
+  const { isList } = field;
+  const type = field.sourceType ?? field.type;
   return isList ? (type === "any" || type === "object" ? "list" : `${type} list`) : type;
 }
 

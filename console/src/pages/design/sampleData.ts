@@ -1,6 +1,6 @@
 /** The editor's own data, which is saved with a draft but never deployed. */
 
-import type { Sample } from "@/designer/samples/SampleProvider";
+import type { Sample, SampleDocument } from "@/designer/samples/SampleProvider";
 import { isFields } from "@/process/document";
 import type { Fields } from "@/process/document";
 
@@ -8,6 +8,8 @@ export type SampleData = {
   sample?: Sample;
   /** Pinned responses by step ID or path. */
   answers?: Fields;
+  /** The types of the fields in `answers`, such as `numeric`, under the same names. */
+  answer_types?: Fields;
   /** Further fields of a test case, such as `trigger`. */
   context?: Fields;
   /** The mapper's target fields by step ID. */
@@ -27,7 +29,7 @@ const CONTEXT_FIELDS = ["trigger", "values", "tables", "signals", "at"];
 
 /** Any client of the API may have written the data, so parts of the wrong shape are dropped. */
 export function readSampleData(data: Fields): SampleData {
-  const { sample, answers, context, mapper_targets, ...rest } = data;
+  const { sample, answers, answer_types, context, mapper_targets, ...rest } = data;
   const isSample =
     isFields(sample) &&
     typeof sample.origin === "string" &&
@@ -37,15 +39,23 @@ export function readSampleData(data: Fields): SampleData {
     ...rest,
     ...(isSample && { sample: sample as unknown as Sample }),
     ...(isFields(answers) && { answers }),
+    ...(isFields(answer_types) && { answer_types }),
     ...(isFields(context) && { context }),
     ...(isFields(mapper_targets) && { mapper_targets }),
   };
 }
 
+/** Return sample documents whose fields have the types in `input_types`. */
+export function typedDocuments(values: readonly unknown[], types: unknown): SampleDocument[] {
+  const hasTypes = isFields(types) && Object.keys(types).length > 0;
+  const shared = hasTypes ? { types: { value: types as Record<string, string> } } : {};
+  return values.map((value) => ({ value, ...shared }));
+}
+
 /** Return the input and the responses of a test case, for running it step by step. */
 export function sampleDataOfCase(fields: Fields) {
   const input: unknown[] = Array.isArray(fields.input) ? fields.input : [];
-  const documents = input.map((value) => ({ value }));
+  const documents = typedDocuments(input, fields.input_types);
   return {
     sample: {
       origin: `Test case “${String(fields.name)}”`,
@@ -53,6 +63,7 @@ export function sampleDataOfCase(fields: Fields) {
       ...(isFields(fields.trigger) && { trigger: fields.trigger }),
     },
     answers: isFields(fields.answers) ? fields.answers : {},
+    answer_types: isFields(fields.answer_types) ? fields.answer_types : {},
     context: Object.fromEntries(
       Object.entries(fields).filter(([name]) => CONTEXT_FIELDS.includes(name)),
     ),

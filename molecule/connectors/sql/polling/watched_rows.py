@@ -357,12 +357,15 @@ async def stored_names(client: Sql, table: str, names: Sequence[str]) -> list[st
         return [column_names.resolve([name], view.declared).get(name, name) for name in names]
 
 
-async def last_rows(
-    client: Sql, table: str, order: Sequence[str], count: int
-) -> list[dict[str, Any]]:
+async def last_rows(client: Sql, table: str, order: Sequence[str], count: int) -> list[Row]:
     """Return the newest rows of a table, oldest first, without acknowledging them."""
     async with _open_view(client, table, order) as view:
-        return (await view.rows((), order, count, backwards=True))[::-1]
+        values = await view.rows((), order, count, backwards=True)
+    key = order[-1]
+    return [
+        Row(value, value[key], b"", types=types, key_type=types.get(key, ""))
+        for value, types in zip(values, values.row_types(), strict=True)
+    ][::-1]
 
 
 def _identity(value: Any) -> Any:

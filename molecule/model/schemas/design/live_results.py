@@ -120,6 +120,9 @@ class StepRun(LiveResult):
     answers: Payload[dict[str, Any]] = Field(
         description="Responses to pin, by step path: those of the step, and of reads that had none."
     )
+    answer_types: Payload[dict[str, dict[str, str]] | None] = Field(
+        default=None, description="The types of the fields in `answers`, by step path."
+    )
     calls: Metadata[int] = Field(description="The number of requests that the step made.")
     unread_rows: ErrorText[list[str] | None] = Field(
         default=None,
@@ -144,6 +147,9 @@ class TriggerSample(LiveResult):
 
     source: BusinessKey[str] = Field(description="The file or table.")
     trigger: Payload[Any] = Field(description="The value of `$trigger` for the first document.")
+    input_types: Payload[dict[str, str] | None] = Field(
+        default=None, description="The types of the fields of `documents`."
+    )
 
 
 class SyncDraftPlan(SiteResponse):

@@ -7,7 +7,7 @@ import { withholds } from "@/designer/site/withheld";
 import { parseProcess } from "@/process/model";
 import type { Workspace } from "../draft/workspace";
 import { findFile } from "../files";
-import { callsTarget, stepInputs, usableAnswers, withAnswers } from "../run/outcome";
+import { callsTarget, stepInputs, pinnedInput, withPins } from "../run/outcome";
 import type { Outcome } from "../run/outcome";
 import { readTrigger, runDraft, runStep, SAMPLED_TRIGGERS, sampleOf } from "../run/requests";
 import type { SampleData } from "../sampleData";
@@ -64,16 +64,16 @@ export async function checkSource(workspace: Workspace, catalog: Catalog): Promi
     unread = result.unread_rows ?? [];
     if (!result.documents.length && unread.length) return { problems: unread.slice(0, 1) };
     if (!result.documents.length) return { unchecked: `${read.id} read no records`, problems: [] };
-    data = { sample: undefined, answers: withAnswers(model, {}, result.answers), context: {} };
+    data = { sample: undefined, ...withPins(model, {}, result), context: {} };
   } else if (model.trigger?.method === "GET" && read?.data.type === "sql.query") {
     const request = { documents: [null], trigger: own.sample?.trigger };
     const { result } = await runStep({ ...body, ...request }, source, read.path);
-    const { error, documents, answers } = result;
+    const { error, documents } = result;
     if (error) return { problems: [`Step \`${error.step}\`: ${error.message}`] };
     if (withholds(result, "payloads")) return WITHHELD;
     if (!documents.length)
       return { unchecked: `${read.id} found no row for the example request`, problems: [] };
-    data = { sample: own.sample, answers: withAnswers(model, {}, answers) };
+    data = { sample: own.sample, ...withPins(model, {}, result) };
   } else if (own.sample?.documents.length && own.sample.origin !== own.templateOrigin) {
     data = own;
   } else {
@@ -84,7 +84,7 @@ export async function checkSource(workspace: Workspace, catalog: Catalog): Promi
   const input = {
     documents: data.sample?.documents.map(({ value }) => value) ?? noInput,
     trigger: data.sample?.trigger,
-    answers: usableAnswers(model, data.answers),
+    ...pinnedInput(model, data, data.sample),
   };
   const outcome = await runDraft({ ...body, ...input }, source);
   const { error, findings, steps, effects } = outcome;

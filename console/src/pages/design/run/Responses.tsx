@@ -33,7 +33,10 @@ export function Responses({ runner }: { runner: Runner }) {
   const preview = (name: string): string | undefined =>
     JSON.stringify(valueAt(data.answers, [name]))?.slice(0, PREVIEW_LENGTH);
   const unpin = (name: string) =>
-    runner.remember({ answers: withValue(data.answers, [name], undefined) as Fields });
+    runner.remember({
+      answers: withValue(data.answers, [name], undefined) as Fields,
+      answer_types: withValue(data.answer_types ?? {}, [name], undefined) as Fields,
+    });
   return (
     <DataTable
       label="Pinned responses"

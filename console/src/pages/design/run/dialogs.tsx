@@ -140,9 +140,11 @@ export function SaveCaseDialog({ workspace, run, onSaved, onClose }: SaveCasePro
     const fields = {
       name: name.trim(),
       input: documents,
+      input_types: body.input_types,
       ...{ trigger, signals, tables, at },
       values: values.length ? Object.fromEntries(values) : undefined,
       answers: answers.length ? (Object.fromEntries(answers) as Fields) : undefined,
+      answer_types: body.answer_types,
       expect: expectationOf(run.outcome),
     };
     edit((content) => ({ files: withCase(content.files, process, fields) }));

@@ -1,12 +1,15 @@
 /** Interpret a draft run for the diagram, the forms and test cases. */
 
 import type { Schema } from "@/api/client";
+import type { Sample } from "@/designer/samples/SampleProvider";
 import { sourceKey } from "@/designer/samples/SourceSample";
 import type { Annotation } from "@/diagram/ProcessDiagram";
+import { isFields } from "@/process/document";
 import type { Fields } from "@/process/document";
 import type { Process, Step } from "@/process/model";
 import type { Tone } from "@/ui";
 import { formatCount, plural } from "@/ui/format";
+import type { SampleData } from "../sampleData";
 import { isBinary } from "./binary";
 
 export type Outcome = Schema<"DraftRun">;
@@ -98,6 +101,37 @@ export function withAnswers(process: Process, answers: Fields | undefined, byPat
     ([path, answer]) => [pinName(process, path), answer] as const,
   );
   return Object.fromEntries([...kept, ...added]);
+}
+
+type Pins = Pick<SampleData, "answers" | "answer_types">;
+
+/** Pin the responses of a live run. Their types replace those of the steps' earlier responses. */
+export function withPins(
+  process: Process,
+  pins: Pins,
+  live: Pick<Schema<"StepRun">, "answers" | "answer_types">,
+): Pins {
+  const types = Object.keys(live.answers).map((path) => [path, live.answer_types?.[path] ?? {}]);
+  return {
+    answers: withAnswers(process, pins.answers, live.answers),
+    answer_types: withAnswers(process, pins.answer_types, Object.fromEntries(types)),
+  };
+}
+
+/** Return the fields of a run's request that hold the pinned responses and all types. */
+export function pinnedInput(process: Process, pins: Pins, sample: Sample | undefined) {
+  const answers = usableAnswers(process, pins.answers);
+  const types = Object.entries(usableAnswers(process, pins.answer_types)).filter(
+    ([path, fields]) =>
+      Object.hasOwn(answers, path) && isFields(fields) && Object.keys(fields).length > 0,
+  );
+  return {
+    answers,
+    answer_types: types.length
+      ? (Object.fromEntries(types) as Record<string, Record<string, string>>)
+      : undefined,
+    input_types: sample?.documents[0]?.types?.value,
+  };
 }
 
 export function canBecomeCase({ state, error }: Outcome): boolean {

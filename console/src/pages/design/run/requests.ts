@@ -7,6 +7,7 @@ import { atDesignSite } from "@/designer/site/designSite";
 import { setValue } from "@/process/edit";
 import type { Process } from "@/process/model";
 import type { Finding } from "../Findings";
+import { typedDocuments } from "../sampleData";
 import type { Outcome } from "./outcome";
 import { placeholder, withPlaceholders } from "./unfinishedSteps";
 
@@ -21,11 +22,16 @@ export interface Source {
 function finishedPart(body: RunBody, { model, path }: Source, findings: readonly Finding[]) {
   const patched = withPlaceholders(body.files[path] ?? "", model, path, findings);
   if (!patched) return undefined;
-  const answers = Object.entries(body.answers ?? {}).filter(([step]) => !patched.isReplaced(step));
+  const kept = <Value>(byStep?: Record<string, Value> | null) =>
+    Object.fromEntries(Object.entries(byStep ?? {}).filter(([step]) => !patched.isReplaced(step)));
+  const pins = {
+    answers: kept(body.answers),
+    ...(body.answer_types && { answer_types: kept(body.answer_types) }),
+  };
   const files = { ...body.files, [path]: patched.text };
   const isAfter = (step: string) =>
     !patched.isReplaced(step) && patched.first.range[0] > (model.byPath.get(step)?.range[0] ?? 0);
-  return { ...patched, isAfter, body: { ...body, files, answers: Object.fromEntries(answers) } };
+  return { ...patched, isAfter, body: { ...body, files, ...pins } };
 }
 
 export async function runDraft(body: RunBody, source: Source, until?: string): Promise<Outcome> {
@@ -67,7 +73,10 @@ export async function runStep(full: RunBody, source: Source, step: string) {
   const first = await post(full);
   const part = finishedPart(full, source, first.findings);
   const [body, result] = part?.isAfter(step) ? [part.body, await post(part.body)] : [full, first];
-  return { step, result, body: { ...body, step, answers: { ...body.answers, ...result.answers } } };
+  const answers = { ...body.answers, ...result.answers };
+  const types = { ...body.answer_types, ...result.answer_types };
+  const answer_types = Object.keys(types).length ? types : undefined;
+  return { step, result, body: { ...body, step, answers, answer_types } };
 }
 
 export type LiveRun = Awaited<ReturnType<typeof runStep>>;
@@ -88,10 +97,11 @@ export const SAMPLED_TRIGGERS: Record<string, string> = {
   "sql.watch": "table",
 };
 
-export function sampleOf({ source, documents, notes, trigger }: Schema<"TriggerSample">): Sample {
+export function sampleOf(result: Schema<"TriggerSample">): Sample {
+  const { source, documents, input_types, notes, trigger } = result;
   return {
     origin: source,
-    documents: documents.map((value) => ({ value })),
+    documents: typedDocuments(documents, input_types),
     warnings: notes,
     trigger: trigger as Record<string, unknown>,
   };

@@ -6,12 +6,11 @@ import { useCan } from "@/app/session";
 import { useSettled } from "@/designer/forms/useSettled";
 import type { Sample } from "@/designer/samples/SampleProvider";
 import { withholds } from "@/designer/site/withheld";
-import type { Fields } from "@/process/document";
 import type { Process } from "@/process/model";
 import { toast, useUrlState } from "@/ui";
 import type { Workspace } from "../draft/workspace";
 import type { SampleData } from "../sampleData";
-import { takesResponse, usableAnswers, withAnswers } from "./outcome";
+import { pinnedInput, takesResponse, usableAnswers, withPins } from "./outcome";
 import type { Outcome } from "./outcome";
 import { readTrigger, runDraft, runStep, sendStep, traceSteps } from "./requests";
 import type { LiveRun, RunBody, Source } from "./requests";
@@ -54,7 +53,7 @@ export function useRunner(
   const [run, setRun] = useState<Run>();
   const [traced, setTraced] = useState<{ sample?: Sample; steps: Outcome["steps"] }>();
 
-  function bodyOf({ answers, context } = data): RunBody {
+  function bodyOf({ context, ...pins } = data): RunBody {
     // A process that is started by hand and fetches its own data needs no sample.
     const isManual = (model.trigger?.type ?? "manual") === "manual";
     const fallback = isManual && model.steps.some(takesResponse) ? [{}] : undefined;
@@ -64,7 +63,7 @@ export function useRunner(
       ...{ environment, files },
       process: model.name || process,
       documents: sample?.documents.length ? sample.documents.map(({ value }) => value) : fallback,
-      answers: usableAnswers(model, answers),
+      ...pinnedInput(model, pins, sample),
     };
   }
 
@@ -114,7 +113,7 @@ export function useRunner(
     onSuccess({ result }, { until }) {
       if (withholds(result, "payloads")) return;
       const hasAnswers = Object.keys(result.answers).length > 0;
-      const next = hasAnswers ? pin(result.answers) : data;
+      const next = hasAnswers ? remember(withPins(model, data, result)) : data;
       if (result.state === "DONE") start.mutate({ until, data: next, isFollowUp: true });
     },
   });
@@ -134,10 +133,6 @@ export function useRunner(
       edit(({ sample_data }) => ({ sample_data: { ...sample_data, ...change } }));
     }
     return { ...data, ...change };
-  }
-
-  function pin(byPath: Fields): SampleData {
-    return remember({ answers: withAnswers(model, data.answers, byPath) });
   }
 
   // Calling a real system needs the permissions of a deployment, and returns payloads.
