@@ -202,10 +202,12 @@ class NewField(NamedTuple):
 
 def rules_of(owner: str, path: str) -> int:
     """Return the rules version that added a field, or 0 if every supported release has it."""
+    # A wildcard in a field's name must not match its value, such as the host `crm.test`.
+    has_value = "=" in path
     matches = (
         rules
         for (owners, paths), rules in FIELDS.items()
-        if fnmatchcase(owner, owners) and fnmatchcase(path, paths)
+        if has_value == ("=" in paths) and fnmatchcase(owner, owners) and fnmatchcase(path, paths)
     )
     return max(matches, default=0)
 

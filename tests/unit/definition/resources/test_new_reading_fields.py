@@ -23,3 +23,12 @@ def test_a_layout(settings, names):
 def test_a_token_url(url, count):
     files = {"environments/e.yaml": f"connections: {{crm: {{token_url: '{url}'}}}}".encode()}
     assert len(list(new_fields.find(files, Limits(), newer_than=11))) == count
+
+
+@pytest.mark.parametrize(
+    ("setting", "count"),
+    [("base_url: 'https://crm.test'", 0), ("user: api.query", 0), ("test: /me", 1)],
+)
+def test_a_value_that_ends_like_a_new_field_is_not_new(setting, count):
+    files = {"environments/e.yaml": f"connections: {{crm: {{{setting}}}}}".encode()}
+    assert len(list(new_fields.find(files, Limits(), newer_than=11))) == count
