@@ -60,7 +60,7 @@ async def test_an_environment_has_the_operations_of_all_its_versions(api):
 
 
 async def test_a_confirmed_proposal_names_its_steps_and_survives_an_export(api):
-    text = shop.SHOP.replace("name: limit", "name: page")
+    text = shop.SHOP.replace("name: limit", "name: page").replace("maximum: 100", "minimum: 1")
     files = {path: one.decode() for path, one in shop.repository("type: shop.listOrders").items()}
     body = {"name": "shop", "base64": base64.b64encode(text.encode()).decode(), "processes": files}
     (proposal,) = (await api("POST connectors/import", body, model=ImportedConnector))["proposals"]
