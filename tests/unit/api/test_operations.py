@@ -31,6 +31,7 @@ SAMPLES: dict[str, Any] = {
     "expires": "",
     "base64": "",
     "uploads": {},
+    "processes": {},
     "content": b"",
 }
 """Values for the body fields that a route inspects before it calls the node."""

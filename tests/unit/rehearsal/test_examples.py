@@ -56,6 +56,8 @@ LANGUAGE = "".join(
     (ROOT / f"docs/reference/{page}.md").read_text(encoding="utf-8")
     for page in ("language", "errors", "effects")
 )
+RUN_ON_A_NODE = ("Setting a whole record aside", "Choosing an effect key")
+"""The sections whose snippet `test_recommended_forms.py` reads from the manual and runs."""
 MANUAL = "".join(page.read_text(encoding="utf-8") for page in sorted(ROOT.glob("docs/**/*.md")))
 LATER = {
     word
@@ -172,6 +174,7 @@ def contains_block(block: str, text: str) -> bool:
 
 def test_every_snippet_of_the_language_page_is_part_of_an_example() -> None:
     texts = [content.decode() for files in REPOSITORIES.values() for content in files.values()]
+    texts += [blocks(LANGUAGE.partition(f"# {heading}\n")[2])[0] for heading in RUN_ON_A_NODE]
     shown_there = blocks(LANGUAGE)
     assert len(shown_there) > 8
     lost = [

@@ -18,6 +18,7 @@ RESPONSE = {
 }
 """The fields that some detail views compute with, and one that no command knows."""
 TABLES = {"queue show", "table show", "retention show", "site show", "site policy show"}
+TABLES |= {"site table show"}
 """The `show` commands that print tables with chosen columns."""
 LOCAL = {"schema show"}
 """The `show` commands that read files instead of a response."""
