@@ -129,7 +129,7 @@ def process_header(process: str, *, options: str = "", trigger: str = "{type: ma
     """Return the YAML header of a process definition."""
     options_line = f"options: {options}\n" if options else ""
     return (
-        f"molecule: 1\nprocess: {process}\nowner: chaos@example.com\n"
+        f"molecule: 2\nprocess: {process}\nowner: chaos@example.com\n"
         f"trigger: {trigger}\n{options_line}"
     )
 

@@ -69,7 +69,7 @@ for (const [figure, { id, documents }] of Object.entries(job.executions)) {
 
 test("edits of a 200-step draft", async ({ page, open, api }) => {
   const steps = Array.from({ length: 50 }, (_, index) => fourSteps(index)).join("");
-  const text = `molecule: 1\nprocess: large\ntrigger: {type: manual}\nsteps:${steps}\n`;
+  const text = `molecule: 2\nprocess: large\ntrigger: {type: manual}\nsteps:${steps}\n`;
   const files = { "processes/large.yaml": text };
   const { id } = await api("POST", "/drafts", { environment: "dev", process: "large", files });
   await open("admin", `/drafts/${id}`);
@@ -105,7 +105,7 @@ test("the mapper between two schemas of 5,000 fields", async ({ page, open, api 
   const fields = numbered("part", 100, (at) => ({ fields: numbered(`p${at}f`, 50, () => "text") }));
   const files = {
     "schemas/wide.yaml": JSON.stringify({ fields }),
-    "processes/wide.yaml": `molecule: 1
+    "processes/wide.yaml": `molecule: 2
 process: wide
 steps:
   - {id: read, type: split, format: json, schema: wide}

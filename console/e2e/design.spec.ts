@@ -116,7 +116,7 @@ test("neither an outage nor another editor costs a draft its text", async ({
   const process = unique("shared");
   const path = `processes/${process}.yaml`;
   const text = (message: string) =>
-    `molecule: 1\nprocess: ${process}\ntrigger: {type: manual}\nsteps:\n  - {id: note, type: log, message: ${message}}\n`;
+    `molecule: 2\nprocess: ${process}\ntrigger: {type: manual}\nsteps:\n  - {id: note, type: log, message: ${message}}\n`;
   const files = { [path]: text("original") };
   const { id } = await api("POST", "/drafts", { environment: "dev", process, files });
   const stored = async (draft: string) => (await api("GET", `/drafts/${draft}`)).files[path];

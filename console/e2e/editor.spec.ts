@@ -17,7 +17,7 @@ const editorTest = test.extend<{ saved: () => Promise<string> }>({
     async ({ api, open, page }, use) => {
       const process = unique("edit");
       const path = `processes/${process}.yaml`;
-      const head = `\ufeffmolecule: 1\r\nprocess: ${process}\r\nowner: shop\r\ntrigger: {type: manual}\r\n`;
+      const head = `\ufeffmolecule: 2\r\nprocess: ${process}\r\nowner: shop\r\ntrigger: {type: manual}\r\n`;
       const files = { [path]: head + STEPS.replaceAll("\n", "\r\n") };
       const { id } = await api("POST", "/drafts", { environment: "dev", process, files });
       await open("designer", `/drafts/${id}`);

@@ -26,7 +26,7 @@ test("a second user approves a promotion, which is audited and can be rolled bac
   for (const environment of [source, target]) {
     const files = {
       [`environments/${environment}.yaml`]: `environment: ${environment}\n`,
-      [`processes/${process}.yaml`]: `molecule: 1
+      [`processes/${process}.yaml`]: `molecule: 2
 process: ${process}
 trigger: {type: manual}
 steps:

@@ -22,7 +22,7 @@ test("an OpenAPI file becomes a deployed, mapped call", async ({ page, open, api
   const button = (name: string) => page.getByRole("button", { name, exact: true }).last();
   const field = (name: string) => page.getByRole("textbox", { name, exact: true });
   const [name, environment] = [unique("carrier"), "sandbox"];
-  const text = `molecule: 1\nprocess: ${name}\nsteps:\n  - {id: request, type: map}\n`;
+  const text = `molecule: 2\nprocess: ${name}\nsteps:\n  - {id: request, type: map}\n`;
   const sample = { origin: "order.json", documents: [{ value: { order: "A-1" } }] };
   const files = { [`processes/${name}.yaml`]: text };
   const draft = await api("POST", "/drafts", {
@@ -85,7 +85,7 @@ test("a proposal names the steps that it changes, and applies once confirmed", a
   const button = (name: string) => page.getByRole("button", { name, exact: true }).last();
   const name = unique("carrier");
   const step = `{id: read, type: ${name}.listShipments, connection: ${name}}`;
-  const files = { [`processes/${name}.yaml`]: `molecule: 1\nprocess: ${name}\nsteps: [${step}]\n` };
+  const files = { [`processes/${name}.yaml`]: `molecule: 2\nprocess: ${name}\nsteps: [${step}]\n` };
   const draft = await api("POST", "/drafts", { environment: "sandbox", process: name, files });
   const list = `  /shipments:
     get:

@@ -35,7 +35,7 @@ const draftTest = test.extend<{ draft: void }>({
   draft: [
     async ({ api, open, page }, use) => {
       const process = unique("map");
-      const files = { [`processes/${process}.yaml`]: `molecule: 1\nprocess: ${process}\n${STEPS}` };
+      const files = { [`processes/${process}.yaml`]: `molecule: 2\nprocess: ${process}\n${STEPS}` };
       const { id } = await api("POST", "/drafts", { environment: "dev", process, files });
       await open("designer", `/drafts/${id}`);
       await use();
@@ -196,7 +196,7 @@ test("groups rows into a schema's lists, and flattens them again", async ({ api,
     { id: 1, order_id: 11, sku: null, price: null },
   ];
   const files = {
-    [`processes/${process}.yaml`]: `molecule: 1\nprocess: ${process}\nsteps:
+    [`processes/${process}.yaml`]: `molecule: 2\nprocess: ${process}\nsteps:
   - {id: nest, type: map}
   - {id: flat, type: map}`,
     "schemas/buyer.yaml": `fields: {id: integer, orders: {items: Order}}

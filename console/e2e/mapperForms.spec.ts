@@ -12,7 +12,7 @@ test("maps with typed fields, a date format, a lookup and a condition, across a 
   page,
 }) => {
   const process = unique("forms");
-  const text = `molecule: 1\nprocess: ${process}\nsteps: [{id: order, type: map}]\n`;
+  const text = `molecule: 2\nprocess: ${process}\nsteps: [{id: order, type: map}]\n`;
   const { id } = await api("POST", "/drafts", {
     environment: "dev",
     process,

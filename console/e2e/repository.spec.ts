@@ -8,7 +8,7 @@ test("a failure links to its table, and an import shows the fix as drift", async
   const environment = unique("git");
   const process = unique("enrich");
   const files = {
-    [`processes/${process}.yaml`]: `molecule: 1\nprocess: ${process}\nsteps:\n  - {id: find, type: map, to: {name: '$table("lands", "XX", "name")'}}\n`,
+    [`processes/${process}.yaml`]: `molecule: 2\nprocess: ${process}\nsteps:\n  - {id: find, type: map, to: {name: '$table("lands", "XX", "name")'}}\n`,
     "tables/lands.csv": "code,name\nDE,Germany\n",
   };
   const settings = { [`environments/${environment}.yaml`]: `environment: ${environment}\n` };

@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, expectAccessible, test, unique } from "./fixtures";
 
-const PROCESS = `molecule: 1
+const PROCESS = `molecule: 2
 process: copy
 steps:
   - { id: list, type: http.paginate, connection: shop, path: /items, by: page }

@@ -6,7 +6,7 @@ test("a sample becomes an edited, deployed schema", async ({ page, open, api }) 
   const button = (name: string) => page.getByRole("button", { name, exact: true }).last();
   const fields = page.getByRole("region", { name: "Schema fields" });
   const name = unique("order");
-  const text = `molecule: 1\nprocess: ${name}\nsteps:\n  - {id: check, type: validate}\n`;
+  const text = `molecule: 2\nprocess: ${name}\nsteps:\n  - {id: check, type: validate}\n`;
   const files = { [`processes/${name}.yaml`]: text };
   const draft = await api("POST", "/drafts", { environment: "sandbox", process: name, files });
   await open("admin", `/drafts/${draft.id}`);

@@ -180,7 +180,7 @@ test("a site's refusal names the setting, and its opt-in lets the hub operate it
   const environment = "prod-depots";
   const files = {
     "processes/count-stock.yaml": `
-molecule: 1
+molecule: 2
 process: count-stock
 trigger: {type: schedule, cron: "0 0 29 2 *"}
 steps:

@@ -25,7 +25,7 @@ test("a designer finds a webhook, captures a test call and calls it with a new t
   const process = unique("intake");
   const path = `processes/${process}.yaml`;
   const steps = "steps:\n  - {id: map, type: map, to: {number: order}}\n";
-  const files = { [path]: `molecule: 1\nprocess: ${process}\nowner: shop\n${steps}` };
+  const files = { [path]: `molecule: 2\nprocess: ${process}\nowner: shop\n${steps}` };
   const { id } = await api("POST", "/drafts", { environment: "dev", process, files });
   const draft = () => api("GET", `/drafts/${id}`);
   await open("designer", `/drafts/${id}`);

@@ -16,7 +16,7 @@ def files_without_effects() -> dict[str, str]:
     """Return the files of a process that calls no target."""
     return {
         f"processes/{PROCESS}.yaml": (
-            f"molecule: 1\nprocess: {PROCESS}\ntrigger: {{type: manual}}\n"
+            f"molecule: 2\nprocess: {PROCESS}\ntrigger: {{type: manual}}\n"
             "steps:\n  - {id: answer, type: map, to: {asked: $}}\n"
         ),
         f"environments/{ENVIRONMENT}.yaml": f"environment: {ENVIRONMENT}\n",

@@ -4,7 +4,7 @@ import json
 
 from tests.cluster import processes
 
-HANDS = """molecule: 1
+HANDS = """molecule: 2
 process: hands
 owner: tests@example.com
 trigger: {type: manual}
@@ -15,7 +15,7 @@ steps:
 TAKES = processes.ONCE.replace("process: once", "process: takes").replace(
     "{type: manual}", "{type: queue, queue: handed, every: 200ms}"
 )
-GATHERS = """molecule: 1
+GATHERS = """molecule: 2
 process: gathers
 owner: tests@example.com
 trigger: {type: manual}
@@ -23,7 +23,7 @@ steps:
   - {id: gather, type: collect, by: of, max: 2, timeout: 1h}
   - {id: whole, type: aggregate, by: {name: of}, count: n, list: {names: name}}
 """
-COMPARES = """molecule: 1
+COMPARES = """molecule: 2
 process: compares
 owner: tests@example.com
 trigger: {type: manual}
@@ -51,7 +51,7 @@ def queued(*, target: str) -> dict[str, str]:
     }
 
 
-DECIDES = """molecule: 1
+DECIDES = """molecule: 2
 process: decides
 owner: tests@example.com
 trigger: {type: manual}

@@ -8,7 +8,7 @@ from typing import Final
 ENVIRONMENT: Final = "test"
 NOWHERE: Final = "http://127.0.0.1:9"
 
-_HEAD: Final = """molecule: 1
+_HEAD: Final = """molecule: 2
 process: {process}
 owner: tests@example.com
 trigger: {{type: manual}}
@@ -246,7 +246,7 @@ ASKED: Final = (
 """
 )
 
-FILES: Final = """molecule: 1
+FILES: Final = """molecule: 2
 process: files
 owner: tests@example.com
 trigger:
@@ -260,7 +260,7 @@ steps:
 """ + (_TELL + _VERIFY).format(id="tell", suffix="")
 
 
-TICKS: Final = """molecule: 1
+TICKS: Final = """molecule: 2
 process: ticks
 owner: tests@example.com
 trigger: {type: schedule, every: 1s, missed: all}

@@ -58,7 +58,7 @@ async def deploy(
         },
     }
     for name, trigger in {"orders": {"type": "manual"}, **triggers}.items():
-        head = {"molecule": 1, "process": name, "owner": "team@example.com"}
+        head = {"molecule": 2, "process": name, "owner": "team@example.com"}
         files[f"processes/{name}"] = {**head, "trigger": trigger, "steps": [MAP]}
     if "partner" in triggers:
         files["processes/partner"]["options"] = {"deadline": {"every": "5s"}}

@@ -11,7 +11,7 @@ from tests.cluster.test_credentials import forms, holding
 from tests.fakes import token_server
 
 BOOKS = {
-    "processes/invoices.yaml": """molecule: 1
+    "processes/invoices.yaml": """molecule: 2
 process: invoices
 trigger: {type: manual}
 steps:
@@ -23,7 +23,7 @@ auth: {type: oauth2.refresh_token, client: shop}
 """,
 }
 STRIPE = {
-    "processes/payments.yaml": """molecule: 1
+    "processes/payments.yaml": """molecule: 2
 process: payments
 trigger: {type: http.listen, path: /stripe, auth: hmac, preset: stripe, connection: key, body: both}
 steps:

@@ -88,13 +88,13 @@ async def test_a_request_without_a_valid_api_token_gets_401(cluster: Cluster) ->
 @pytest.mark.parametrize(
     ("text", "words"),
     [
-        ("molecule: 1\nprocess: bad\ncolour: blue\nsteps: []\n", ["bad.yaml:3:", "colour"]),
-        ("molecule: 1\nprocess: bad\nprocess: worse\n", ["bad.yaml:3:", "duplicate key"]),
+        ("molecule: 2\nprocess: bad\ncolour: blue\nsteps: []\n", ["bad.yaml:3:", "colour"]),
+        ("molecule: 2\nprocess: bad\nprocess: worse\n", ["bad.yaml:3:", "duplicate key"]),
         ("a: &a [1]\nb: *a\n", ["bad.yaml:1:", "anchor"]),
         ("steps: " + "[" * 50_000, ["bad.yaml:1:", "deep"]),
-        ("molecule: 1\nprocess: bad\ntrigger: {type: manual}\nsteps: 7\n", ["bad.yaml:4:"]),
+        ("molecule: 2\nprocess: bad\ntrigger: {type: manual}\nsteps: 7\n", ["bad.yaml:4:"]),
         (
-            "molecule: 1\nprocess: bad\ntrigger: {type: manual}\nsteps: [{id: a, type: fly}]\n",
+            "molecule: 2\nprocess: bad\ntrigger: {type: manual}\nsteps: [{id: a, type: fly}]\n",
             ["bad.yaml:4:", "fly"],
         ),
     ],
@@ -113,7 +113,7 @@ async def test_a_faulty_process_is_refused_with_its_places(
 
 
 async def test_all_faults_of_a_process_are_told_at_once(cluster: Cluster) -> None:
-    text = "molecule: 1\nprocess: bad\ncolour: blue\nsteps: [{id: a, type: fly}, {type: log}]\n"
+    text = "molecule: 2\nprocess: bad\ncolour: blue\nsteps: [{id: a, type: fly}, {type: log}]\n"
     files = processes.repository(target=cluster.recorder.url, inbox=cluster.inbox)
     files["processes/bad.yaml"] = text
     answer = await cluster.post("/api/v1/apply", {"files": files}, environment="test")

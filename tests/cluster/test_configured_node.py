@@ -34,7 +34,7 @@ class ConfiguredCluster(Cluster):
 @pytest_asyncio.fixture(scope="module", loop_scope="session")
 async def node(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Cluster]:
     files = {
-        f"processes/{name}.yaml": f"molecule: 1\nprocess: {name}\nsteps: [{{id: s, {step}}}]\n"
+        f"processes/{name}.yaml": f"molecule: 2\nprocess: {name}\nsteps: [{{id: s, {step}}}]\n"
         for name, step in STEPS.items()
     }
     async with ConfiguredCluster(tmp_path_factory.mktemp("configured"), nodes=1) as cluster:

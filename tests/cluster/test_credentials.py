@@ -20,7 +20,7 @@ from tests.cluster.polling import retry_until_success
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
 ENVIRONMENT = "sealed"
-PROCESS = """molecule: 1
+PROCESS = """molecule: 2
 process: shows
 trigger: {type: manual}
 steps:

@@ -21,7 +21,7 @@ from tests.cluster.polling import wait_for
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
 CANARY = "canary-7f3a"
-QUOTES = """molecule: 1
+QUOTES = """molecule: 2
 process: quotes
 owner: tests@example.com
 trigger: {type: manual}
@@ -29,7 +29,7 @@ steps:
   - {id: said, type: log, message: "got ${name}"}
   - {id: bad, type: raise, code: BAD, message: "wrong: ${name}"}
 """
-LOST = """molecule: 1
+LOST = """molecule: 2
 process: lost
 owner: tests@example.com
 trigger:

@@ -15,7 +15,7 @@ from tests.cluster.processes import ONCE
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
 ROUNDS = 6
-SPREAD = """molecule: 1
+SPREAD = """molecule: 2
 process: spread
 options: {concurrency: {by: name, limit: 1}}
 steps:

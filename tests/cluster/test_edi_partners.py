@@ -33,7 +33,7 @@ steps: [{id: send, type: as2.send, connection: as2-idle, more_connections: as2-*
 
 def files(port, urls, trigger):
     result = {
-        f"processes/{name}.yaml": f"molecule: 1\nprocess: {name}\nowner: tests{text}"
+        f"processes/{name}.yaml": f"molecule: 2\nprocess: {name}\nowner: tests{text}"
         for name, text in PROCESSES.items()
     }
     addresses = {}

@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.asyncio(loop_scope="session"), pytest.mark.server]
 
 MARKER = "marker-9d2b61c07ae84f35"
 KV_SECRET = "token-5e0a7c31f6b94d28"
-PROCESS = """molecule: 1
+PROCESS = """molecule: 2
 process: private
 trigger: {type: manual}
 options: {track: {customer: name}}

@@ -47,7 +47,7 @@ steps:
 
 class ClinicCluster(Cluster):
     async def apply(self):
-        head = "molecule: 1\ntrigger: {type: manual}\n"
+        head = "molecule: 2\ntrigger: {type: manual}\n"
         files = {
             f"processes/{name}.yaml": f"{head}process: {name}\noptions: {OPTIONS}\nsteps: {steps}\n"
             for name, steps in PROCESSES.items()

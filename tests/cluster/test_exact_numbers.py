@@ -12,7 +12,7 @@ NUMBERS = (
     '"id":7615900000000000123,"id_str":"7615900000000000123","wei":1.000000000000000001}'
 )
 ENVIRONMENT = "environment: exact\nvalues: {huge: 123456789012345678901234567890}\n"
-PROCESS = """molecule: 1
+PROCESS = """molecule: 2
 process: exact-numbers
 owner: tests@example.com
 trigger: {type: manual}

@@ -7,7 +7,7 @@ from tests.cluster.polling import retry_until_success
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
-PROCESS = """molecule: 1
+PROCESS = """molecule: 2
 process: %s
 options: {durability: %s}
 variables: {total: {initial: 0, persist: %s}}

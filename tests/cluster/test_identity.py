@@ -13,7 +13,7 @@ from tests.cluster.polling import retry_until_final, retry_until_success
 PASSWORD = "correct horse"
 REVOCATION_DELAY_S = 2.0
 ECHO = {
-    "processes/echo.yaml": """molecule: 1
+    "processes/echo.yaml": """molecule: 2
 process: echo
 trigger: {type: http.listen, path: /echo, auth: token}
 steps:

@@ -80,7 +80,7 @@ async def billing(cluster: Cluster) -> AsyncIterator[Billing]:
             },
         }
         for name, step in STEPS.items():
-            header = {"molecule": 1, "process": name, "owner": "tests@example.com"}
+            header = {"molecule": 2, "process": name, "owner": "tests@example.com"}
             files[f"processes/{name}"] = {**header, "trigger": {"type": "manual"}, "steps": [step]}
         texts = {f"{name}.yaml": json.dumps(one, indent=1) for name, one in files.items()}
         await cluster.deployed(texts, ENVIRONMENT)

@@ -16,7 +16,7 @@ from tests.cluster.test_restore import archived, backed_up
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
-CALLER = """molecule: 1
+CALLER = """molecule: 2
 process: {name}
 trigger: {{type: schedule, every: 1h}}
 steps: [{{id: call, type: http.request, connection: {name}, path: /}}]

@@ -16,7 +16,7 @@ TRIGGER = (
     "{type: object, properties: {name: {type: string}}, required: [name]}}"
 )
 TOOL = processes.ONCE.replace("{type: manual}", TRIGGER)
-APPROVED = f"molecule: 1\nprocess: tool-asks\ntrigger: {TRIGGER}\nsteps:\n"
+APPROVED = f"molecule: 2\nprocess: tool-asks\ntrigger: {TRIGGER}\nsteps:\n"
 APPROVED += "  - {id: release, type: approval, show: {asks: name}}\n"
 
 

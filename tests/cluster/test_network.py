@@ -16,7 +16,7 @@ from tests.fakes.probe_targets import PrivateCa, closed_port, serving
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
 ORDERS = """
-molecule: 1
+molecule: 2
 process: orders
 owner: sales
 steps:

@@ -12,7 +12,7 @@ from tests.cluster.polling import retry_until_success
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
 CHOICE = {"choice": "approve"}
-SAYS = """molecule: 1
+SAYS = """molecule: 2
 process: says
 owner: tests@example.com
 trigger: {type: manual}

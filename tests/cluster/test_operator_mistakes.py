@@ -14,7 +14,7 @@ from tests.cluster.cluster import Cluster
 from tests.cluster.polling import retry_until_success, wait_for
 from tests.ports import free_ports
 
-HEAD = "molecule: 1\nprocess: "
+HEAD = "molecule: 2\nprocess: "
 LOG = "steps: [{id: note, type: log, message: ran}]\n"
 HIDE_REDIS = "import sys\nsys.modules['redis'] = None\n"
 

@@ -25,7 +25,7 @@ PROCESSES = {
     "outage-default": {"options": {"concurrency": {"by": "key"}}, "steps": [PAY]},
     "outage-limit": {"options": {"outage_wait": "3s"}, "steps": [PAY]},
     "outage-retry": {"steps": [PAY | {"retry": {"max": 1}}]},
-    "outage-version-1": {"molecule": 1, "steps": [PAY]},
+    "outage-version-1": {"molecule": 2, "steps": [PAY]},
 }
 
 

@@ -17,7 +17,7 @@ PAGES, PAGE_SIZE, KILLED_AT = 24, 50, 15
 FILES = {
     "connections/list.yaml": "connection: list\nconnector: http\nrate: {limit: 10, per: 1s}\n",
     "processes/export.yaml": """
-molecule: 1
+molecule: 2
 process: export
 steps:
   - {id: all, type: http.paginate, connection: list, by: page, timeout: 120s}

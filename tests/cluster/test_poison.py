@@ -17,7 +17,7 @@ from tests.cluster.polling import retry_until_success
 
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
-_HEAD = "molecule: 1\nprocess: {name}\nowner: tests@example.com\ntrigger: {{type: manual}}\n"
+_HEAD = "molecule: 2\nprocess: {name}\nowner: tests@example.com\ntrigger: {{type: manual}}\n"
 _FILES = {
     "processes/trouble.yaml": _HEAD.format(name="trouble")
     + "steps: [{id: work, type: test.trouble}]\n",

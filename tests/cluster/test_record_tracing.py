@@ -39,7 +39,7 @@ trigger: {{type: file.watch, connection: inbox, pattern: "*.csv", after: {AFTER}
 
 async def test_every_way_of_a_record_ends_in_its_outcome(cluster: Cluster, tmp_path) -> None:
     files = {
-        f"processes/{name}.yaml": f"molecule: 1\nprocess: {name}\n{text}"
+        f"processes/{name}.yaml": f"molecule: 2\nprocess: {name}\n{text}"
         for name, text in PROCESSES.items()
     }
     files["environments/parcels.yaml"] = (

@@ -12,7 +12,7 @@ from tests.ports import free_port
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
 ENVIRONMENT = "rerun"
-LOAD = """molecule: 1
+LOAD = """molecule: 2
 process: reload
 owner: tests@example.com
 trigger:
@@ -24,7 +24,7 @@ trigger:
   after: {completed: {move: done/}, failed: {move: failed/}}
 steps: [{id: convert, type: map, to: {n: EXPRESSION}, on_error: fail_document}]
 """
-CALL = """molecule: 1
+CALL = """molecule: 2
 process: unreachable
 owner: tests@example.com
 trigger: {type: manual}

@@ -15,7 +15,7 @@ PAYLOAD, SECRET = "payload-marker-4711", "secret-marker-0815"
 ENVIRONMENT = "redacted"
 FILES = {
     f"environments/{ENVIRONMENT}.yaml": f"environment: {ENVIRONMENT}\n",
-    "processes/marked.yaml": """molecule: 1
+    "processes/marked.yaml": """molecule: 2
 process: marked
 trigger: {type: manual}
 options: {track: {name: name}, concurrency: {by: name}, on_dead_letter: hold_key}
@@ -25,17 +25,17 @@ steps:
   - {id: enqueue, type: queue.put, queue: marked, key: name}
   - {id: bad, type: raise, code: BAD, message: "wrong: ${name}", on_error: dead_letter}
 """,
-    "processes/failing.yaml": """molecule: 1
+    "processes/failing.yaml": """molecule: 2
 process: failing
 trigger: {type: manual}
 steps: [{id: bad, type: raise, code: BAD, message: "wrong: ${name}"}]
 """,
-    "processes/echoing.yaml": """molecule: 1
+    "processes/echoing.yaml": """molecule: 2
 process: echoing
 trigger: {type: manual}
 steps: [{id: note, type: log, message: ran}]
 """,
-    "processes/reviewed.yaml": """molecule: 1
+    "processes/reviewed.yaml": """molecule: 2
 process: reviewed
 trigger: {type: manual}
 steps:
@@ -47,7 +47,7 @@ steps:
 
 def quoting_files(environment, inbox):
     """Return two volatile processes, and a file trigger that rejects what is in `inbox`."""
-    volatile = "molecule: 1\ntrigger: {type: manual}\noptions: {durability: volatile}\n"
+    volatile = "molecule: 2\ntrigger: {type: manual}\noptions: {durability: volatile}\n"
     return {
         f"environments/{environment}.yaml": (
             f"environment: {environment}\nconnections: {{inbox: {{root: '{inbox}'}}}}\n"
@@ -58,7 +58,7 @@ def quoting_files(environment, inbox):
         + 'process: quick-echo\nsteps: [{id: note, type: log, message: "got ${name}"}]\n',
         "processes/quick-fail.yaml": volatile
         + 'process: quick-fail\nsteps: [{id: bad, type: raise, code: BAD, message: "${name}"}]\n',
-        "processes/watching.yaml": """molecule: 1
+        "processes/watching.yaml": """molecule: 2
 process: watching
 trigger: {type: file.watch, connection: inbox, pattern: "*.jsonl", format: json_lines, every: 1s,
           stable_for: 0s, after: {completed: {move: done/}, failed: {move: failed/}}}

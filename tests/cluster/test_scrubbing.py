@@ -13,7 +13,7 @@ from tests.cluster.test_credentials import holding
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
 PURGED, KEPT = "purged-61c07ae84f35", "kept-5e0a7c31f6b9"
-PROCESS = """molecule: 1
+PROCESS = """molecule: 2
 process: enrol
 trigger: {type: manual}
 options: {track: {mail: mail}}

@@ -23,7 +23,7 @@ from tests.connectors import oidc_server
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="session")]
 
 PARTNER_CA = certificates.create_authority("partners")
-LISTENER = """molecule: 1
+LISTENER = """molecule: 2
 process: {name}
 trigger: {{type: http.listen, path: /{name}, auth: {auth}}}
 steps:

@@ -8,7 +8,7 @@ from tests.components import postgresql_server
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="session")]
 
 PROCESS = """
-molecule: 1
+molecule: 2
 process: captured
 trigger:
   {type: sql.cdc, connection: shop, publication: shop, slot: shop, rows_max: 5, every: 100ms}

@@ -215,7 +215,7 @@ async def test_a_worker_node_gets_each_credential_with_the_work_that_uses_it(pai
         files["environments/keyed.yaml"] += f"  {name}: {{credential: {name}-key}}\n"
         files[f"connections/{name}.yaml"] = f"connection: {name}\nconnector: data\n"
         files[f"processes/{name}.yaml"] = (
-            f"molecule: 1\nprocess: {name}\n"
+            f"molecule: 2\nprocess: {name}\n"
             f"steps: [{{id: sign, type: data.sign, connection: {name}, from: iban}}]\n"
         )
     await pair.deployed(files, "keyed")

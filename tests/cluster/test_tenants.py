@@ -6,7 +6,7 @@ from tests.cluster.polling import retry_until_success
 from tests.cluster.test_roles import token
 
 PROCESS = """\
-molecule: 1
+molecule: 2
 process: gated
 owner: tests@example.com
 steps:

@@ -25,7 +25,7 @@ def files():
     for name, step in steps.items():
         check = {"id": "check", "type": "assert", "that": '$properties.control_number = "1"'}
         result[f"processes/{name}.yaml"] = {
-            "molecule": 1,
+            "molecule": 2,
             "process": name,
             "trigger": {"type": "manual"},
             "steps": [*([] if name == "edi-order" else [check]), {"id": "edi", **step}],

@@ -10,7 +10,7 @@ from tests.cluster.polling import retry_until_success
 pytestmark = pytest.mark.asyncio(loop_scope="session")
 
 GREETS = """\
-molecule: 1
+molecule: 2
 process: greets
 owner: tests@example.com
 steps:

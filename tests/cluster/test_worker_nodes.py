@@ -197,7 +197,7 @@ async def test_a_worker_node_dies_and_its_work_goes_on_elsewhere(mixed: Cluster)
     await mixed.conserved()
 
 
-HEAD = "molecule: 1\nowner: tests@example.com\ntrigger: {type: manual}\n"
+HEAD = "molecule: 2\nowner: tests@example.com\ntrigger: {type: manual}\n"
 STARTING = {
     "processes/starts.yaml": f"{HEAD}process: starts\n"
     "steps: [{id: start, type: dispatch, process: started, wait: true}]\n",

@@ -12,6 +12,6 @@ def faults_of(step: str, connections: Mapping[str, str] | None = None) -> list[s
 
     `connections` maps connection names to connector types. If it is None, they are not checked.
     """
-    text = f"molecule: 1\nprocess: p\nsteps: [{step}]\n"
+    text = f"molecule: 2\nprocess: p\nsteps: [{step}]\n"
     parsed = parse_process(text.encode(), "p.yaml", REGISTRY, Limits(), connections=connections)
     return [str(finding) for finding in parsed.findings]

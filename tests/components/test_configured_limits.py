@@ -16,7 +16,7 @@ MIB = 1024 * 1024
 
 
 def process(*, step: str = "type: stop", trigger: str = "type: manual") -> str:
-    return f"molecule: 1\nprocess: p\ntrigger: {{{trigger}}}\nsteps: [{{id: s, {step}}}]\n"
+    return f"molecule: 2\nprocess: p\ntrigger: {{{trigger}}}\nsteps: [{{id: s, {step}}}]\n"
 
 
 def run(step: str, value: Any, **limits: int) -> Any:

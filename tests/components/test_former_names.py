@@ -40,7 +40,7 @@ SCHEMA = jsonschema.Draft7Validator(process_schema(REGISTRY))
 
 
 def fits_editor_schema(step: str = "type: stop", trigger: str = "type: manual") -> bool:
-    text = f"{{molecule: 1, process: p, trigger: {{{trigger}}}, steps: [{{id: it, {step}}}]}}"
+    text = f"{{molecule: 2, process: p, trigger: {{{trigger}}}, steps: [{{id: it, {step}}}]}}"
     return bool(SCHEMA.is_valid(yaml.safe_load(text)))
 
 
@@ -118,7 +118,7 @@ def test_a_503_is_definite(name: str) -> None:
 def repository(connection: str, override: str = "") -> dict[str, bytes]:
     step = "{id: it, type: data.sign, connection: k}"
     files = {
-        "processes/p.yaml": f"{{molecule: 1, process: p, steps: [{step}]}}",
+        "processes/p.yaml": f"{{molecule: 2, process: p, steps: [{step}]}}",
         "connections/k.yaml": f"{{connection: k, connector: data, {connection}}}",
         "environments/dev.yaml": (
             f"{{environment: dev, connections: {{k: {{credential: 'env:K', {override}}}}}}}"

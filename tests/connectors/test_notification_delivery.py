@@ -109,7 +109,7 @@ async def deliver(
     url: str, route: str, *notices: Notification, post: str = "{smtp: 'smtp://127.0.0.1:9'}"
 ) -> w.ConnectionTested:
     files = {
-        "processes/p.yaml": "molecule: 1\nprocess: p\nsteps: [{id: a, type: stop}]\n",
+        "processes/p.yaml": "molecule: 2\nprocess: p\nsteps: [{id: a, type: stop}]\n",
         "connections/web.yaml": "connection: web\nconnector: http\n",
         "connections/post.yaml": "connection: post\nconnector: mail\n",
         "environments/dev.yaml": (

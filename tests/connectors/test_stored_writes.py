@@ -40,7 +40,7 @@ async def fetch_all_but_last(part):
 
 async def write(client, kind, more="", **changes):
     step = f"{{id: w, type: {kind}, connection: c, path: large, format: bytes{more}}}"
-    text = f"molecule: 1\nprocess: p\ntrigger: {{type: manual}}\nsteps: [{step}]"
+    text = f"molecule: 2\nprocess: p\ntrigger: {{type: manual}}\nsteps: [{step}]"
     parsed = parse_process(text.encode(), "p.yaml", REGISTRY, Limits())
     operation = parsed.definition.steps[0].component
     # The deadline has passed, as it does during a long write.

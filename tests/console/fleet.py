@@ -16,7 +16,7 @@ from tests.console import showcase
 
 CLINICS = [f"clinic-{number:02}" for number in range(1, 51)]
 _PROCESS = """\
-molecule: 1
+molecule: 2
 process: pay
 trigger: {type: manual}
 steps:

@@ -23,7 +23,7 @@ triggers: {{{", ".join(f"p{number}: on" for number in range(count))}}}
 """
     for number in range(count):
         files[f"processes/p{number}.yaml"] = f"""
-molecule: 1
+molecule: 2
 process: p{number}
 trigger: {{type: schedule, cron: "0 0 1 6 *"}}
 steps:

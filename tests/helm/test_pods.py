@@ -24,7 +24,7 @@ VALUES: Final = {
     "workers": {"replicas": 1},
     "settings": {"timing_profile": "relaxed"},
 }
-SLOW: Final = """molecule: 1
+SLOW: Final = """molecule: 2
 process: slow
 trigger: {type: manual}
 steps:

@@ -10,7 +10,7 @@ from molecule.definition import package
 from molecule.definition.resources import environment_export
 from tests.unit.definition.builders import REGISTRY
 
-PROCESS = b"molecule: 1\nprocess: p\nsteps:\n  - {id: see, type: log, message: hello}\n"
+PROCESS = b"molecule: 2\nprocess: p\nsteps:\n  - {id: see, type: log, message: hello}\n"
 
 TEXTS = st.text(max_size=8) | st.sampled_from(
     [

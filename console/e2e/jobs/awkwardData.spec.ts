@@ -8,7 +8,7 @@ import { enterDatabase, field } from "./systems";
 
 const PRICES =
   "id;name;price\n1;Müller;1.234,50\n2;Ely;\n3;Kew;n/a\n4;too;many;cells\n5;Rye;0,99\n";
-const ISSUES = `molecule: 1
+const ISSUES = `molecule: 2
 process: issues
 steps:
   - {id: row, type: map, to: {id: id, erp_number: custom_fields.value}}

@@ -144,7 +144,7 @@ def _columns(
         for path in repository_files.files_under(folder, name)
         if path.name == f"{stem}.yaml"
     ]
-    text = json.dumps({"molecule": 1, "process": process, "steps": [step]})
+    text = json.dumps({"molecule": 2, "process": process, "steps": [step]})
     files = repository_files.encode(folder, paths) | {f"processes/{process}.yaml": text}
     body = {"environment": environment, "process": process, "files": files, "step": "describe"}
     call = routes.RUN_DRAFT_STEP.request(f"describe {table}", body=body | {"documents": [{}]})

@@ -184,12 +184,11 @@ def parse_definition(
     """Parse the YAML of a process, from after its name."""
     called = {f"processes/{name}.yaml": cleandoc(text).encode() for name, text in processes.items()}
     parsed = parse_process(
-        f"molecule: 1\nprocess: p\n{body}".encode(),
+        f"molecule: 2\nprocess: p\n{body}".encode(),
         "p.yaml",
         registry or installed_components(),
         Limits(),
         processes=ProcessIndex(called, Limits()),
-        is_pinned=True,  # A snippet names no language version, so it keeps its released defaults.
     )
     if parsed.definition is None:
         raise _invalid(parsed.findings)

@@ -337,7 +337,7 @@ def _outputs(
 
 
 def _findings(component: Component, field: str, registry: Registry) -> Sequence[Finding]:
-    text = f"molecule: 1\nprocess: p\nsteps: [{{id: it, type: {component.type}, {field}}}]\n"
+    text = f"molecule: 2\nprocess: p\nsteps: [{{id: it, type: {component.type}, {field}}}]\n"
     return parse_process(text.encode(), "p.yaml", registry, Limits()).findings
 
 

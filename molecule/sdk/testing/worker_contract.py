@@ -108,7 +108,7 @@ class _ExampleRunner:
             f"  '{name}':\n{builders.indented(self.settings)}\n" for name in self.connections
         )
         files = {
-            f"processes/{process}.yaml": f"molecule: 1\nprocess: {process}\n{body}",
+            f"processes/{process}.yaml": f"molecule: 2\nprocess: {process}\n{body}",
             **{
                 f"connections/{name}.yaml": f"connection: '{name}'\nconnector: {self.connector}\n"
                 for name in self.connections

@@ -48,7 +48,7 @@ async def collector() -> AsyncIterator[Collector]:
 
 def a_process() -> RunnableProcess:
     parsed = parse_process(
-        f"molecule: 1\nprocess: orders\ntrigger: {{type: manual}}\nsteps:{STEPS}".encode(),
+        f"molecule: 2\nprocess: orders\ntrigger: {{type: manual}}\nsteps:{STEPS}".encode(),
         "processes/orders.yaml",
         discover(),
         Limits(),

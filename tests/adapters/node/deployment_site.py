@@ -25,14 +25,14 @@ from tests.adapters.node.one_node import WITHIN_S, OneNode
 REGISTRY = discover(extensions=False)
 
 ORDERS = """\
-molecule: 1
+molecule: 2
 process: orders
 trigger: {type: http.listen, path: /orders, reply: accepted}
 steps:
   - {id: tell, type: http.request, connection: desk, method: POST, path: /orders, timeout: 5s}
 """
 GREET = """\
-molecule: 1
+molecule: 2
 process: greet
 steps:
   - {id: greet, type: map, to: {greeting: '"Hello " & name'}}

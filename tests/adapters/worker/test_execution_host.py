@@ -27,7 +27,7 @@ from tests.fakes.executions import documents
 
 FILES = {
     "processes/story.yaml": b"""
-molecule: 1
+molecule: 2
 process: story
 trigger: {type: target.never}
 options: {concurrency: {by: $string(n), limit: 1}}
@@ -286,7 +286,7 @@ async def test_admission_returns_a_separate_result_for_each_input() -> None:
 
 async def test_faults_of_a_repository_are_answered_all_at_once() -> None:
     async with Working() as node:
-        files = {**FILES, "processes/bad.yaml": b"molecule: 1\nprocess: bad\nstepz: []\n"}
+        files = {**FILES, "processes/bad.yaml": b"molecule: 2\nprocess: bad\nstepz: []\n"}
         asked = w.BuildPackage(environment="test", files=files)
         node.order(request=w.WorkerRequest(number=3, build=asked))
         reply = (await node.heard(lambda message: message.reply.number == 3)).reply

@@ -23,7 +23,7 @@ def _repository(site: Member) -> dict[str, str]:
     for name in environment["connections"]:
         files[f"connections/{name}.yaml"] = f"connection: {name}\nconnector: {name}\n"
     files["processes/price.yaml"] = (
-        "{molecule: 1, process: price, trigger: {type: called}, steps: [{id: end, type: return}]}"
+        "{molecule: 2, process: price, trigger: {type: called}, steps: [{id: end, type: return}]}"
     )
     for process, marked in FIELDS.items():
         spec, step = marked.component.spec, {"id": "marked", **marked.config()}
@@ -32,7 +32,7 @@ def _repository(site: Member) -> dict[str, str]:
         if spec.second:
             step["to_connection"] = spec.second
         steps = [step, {"id": "last", "type": "log", "message": "done"}]
-        definition = {"molecule": 1, "process": process, "steps": steps}
+        definition = {"molecule": 2, "process": process, "steps": steps}
         files[f"processes/{process}.yaml"] = json.dumps(definition)
         files |= {f"tables/{name}.csv": rows for name, rows in spec.example.tables.items()}
     return files

@@ -46,7 +46,7 @@ _TRIGGERS = {
     "imports": """{type: file.watch, connection: inbox, pattern: "*.csv", format: csv,
     per: document, after: {completed: {move: done/}, failed: {move: failed/}}}"""
 }
-_PROCESS = """molecule: 1
+_PROCESS = """molecule: 2
 process: %s
 owner: tests@example.com
 trigger: %s
@@ -55,7 +55,7 @@ steps: [%s]
 """
 HUB_FILES = {
     "environments/central.yaml": 'environment: central\ntriggers: {counts: "on"}\n',
-    "processes/counts.yaml": """molecule: 1
+    "processes/counts.yaml": """molecule: 2
 process: counts
 owner: tests@example.com
 trigger: {type: site, from: ["*"]}

@@ -10,7 +10,7 @@ from tests.cluster.hybrid.test_requests import ENVIRONMENT
 
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="session")]
 
-_LOOKUP = """molecule: 1
+_LOOKUP = """molecule: 2
 process: open-api-NAME
 options: {durability: NAME, timeout: 20s}
 trigger:
@@ -24,13 +24,13 @@ steps:
   - {id: exists, type: filter, if: $trigger.path.id > 0}
   - {id: build, type: map, to: {client: $trigger.caller.client, orders: "[1..$trigger.path.id]"}}
 """
-_ECHO = """molecule: 1
+_ECHO = """molecule: 2
 process: open-api-xml
 trigger: {type: http.listen, path: /xml, schema: customer, responses: {201: customer},
   response_format: xml, via_hub: true}
 steps: [{id: add, type: map, to: {orders: $sum(orders)}}]
 """
-_BROKEN = """molecule: 1
+_BROKEN = """molecule: 2
 process: open-api-broken
 trigger: {type: http.listen, method: GET, path: /broken, result: one, via_hub: true}
 steps: [{id: build, type: map, to: {n: $number("x")}, on_error: dead_letter}]

@@ -11,7 +11,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="session")]
 
 API = "/api/v1"
 ECHO = """\
-molecule: 1
+molecule: 2
 process: {name}
 trigger: {{type: http.listen, path: /{name}, reply: result}}
 steps:
@@ -147,7 +147,7 @@ async def test_the_outbound_list_of_a_site_binds_the_hub(hybrid):
     lists = [f"{API}/environments/{name}/outbound" for name in ("other", "bound")]
     files = {
         "processes/push.yaml": (
-            "molecule: 1\nprocess: push\ntrigger: {type: manual}\n"
+            "molecule: 2\nprocess: push\ntrigger: {type: manual}\n"
             "steps: [{id: send, type: http.request, method: GET, connection: crm, path: /}]"
         ),
         "connections/crm.yaml": "connection: crm\nconnector: http",
@@ -199,7 +199,7 @@ async def test_credentials_reach_sites_unless_they_are_set_locally(hybrid):
         url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
         files = {
             "processes/call.yaml": (
-                "molecule: 1\nprocess: call\ntrigger: {type: manual}\n"
+                "molecule: 2\nprocess: call\ntrigger: {type: manual}\n"
                 "steps: [{id: get, type: http.request, method: GET, connection: crm, path: /}]"
             ),
             "connections/crm.yaml": "connection: crm\nconnector: http\nauth: {type: bearer}",

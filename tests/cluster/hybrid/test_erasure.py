@@ -12,7 +12,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="session")]
 
 PERSON = "relayed-4e7b19c0"
 FILES = {
-    "processes/registers.yaml": "molecule: 1\nprocess: registers\ntrigger: {type: manual}\n"
+    "processes/registers.yaml": "molecule: 2\nprocess: registers\ntrigger: {type: manual}\n"
     "options: {track: {patient: name}}\nsteps: [{id: keep, type: table.put, table: t, key: name}]",
     "environments/erasing.yaml": "environment: erasing\n",
 }

@@ -11,19 +11,19 @@ ENVIRONMENT = "events"
 WITHIN_S = 60
 FILES = {
     "processes/send.yaml": """
-molecule: 1
+molecule: 2
 process: send
 steps:
   - {id: send, type: site.send, site: "${to}", process: "${process}", key: key}
 """,
     "processes/report.yaml": """
-molecule: 1
+molecule: 2
 process: report
 steps:
   - {id: send, type: site.send, site: hub, process: receive}
 """,
     "processes/receive.yaml": """
-molecule: 1
+molecule: 2
 process: receive
 trigger: {type: site, from: [ea*, hub/events]}
 steps:
@@ -164,14 +164,14 @@ async def test_a_queue_trigger_processes_the_events_that_a_process_could_not_acc
     hub = clusters["hub"]
     files = {
         "processes/picky.yaml": """
-molecule: 1
+molecule: 2
 process: picky
 trigger: {type: site, from: [east]}
 options: {concurrency: {by: absent, limit: 1}}
 steps: [{id: note, type: log, message: accepted}]
 """,
         "processes/rescue.yaml": """
-molecule: 1
+molecule: 2
 process: rescue
 trigger: {type: queue, queue: inbox/picky.failed}
 steps:

@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="session")]
 SECRET = "patient-4711"
 FILES = {
     "processes/admit.yaml": """
-molecule: 1
+molecule: 2
 process: admit
 steps:
   - {id: refuse, type: raise, code: NO_BED, message: "no bed for ${name}"}

@@ -84,7 +84,7 @@ async def test_labels_and_added_sites_are_planned(hybrid, tmp_path, run):  # noq
     await run("site label east role=pays")
     files = Erp(tmp_path).repository("labelled", pay={})
     files["processes/without-trigger.yaml"] = (
-        "molecule: 1\nprocess: without-trigger\nsteps: [{id: note, type: log, message: hello}]"
+        "molecule: 2\nprocess: without-trigger\nsteps: [{id: note, type: log, message: hello}]"
     )
     await hybrid.hub.deployed(files, "labelled")
     await rollout(hybrid, "labelled", "complete")

@@ -48,7 +48,7 @@ class Bank:
         step = {"id": "get", "type": "http.request", "method": "GET", "connection": "bank"}
         files = {
             "processes/pay": {
-                "molecule": 1,
+                "molecule": 2,
                 "process": "pay",
                 "steps": [step | {"path": f"/{account}"}],
             },
@@ -179,7 +179,7 @@ async def test_a_hub_from_a_copied_folder_changes_nothing_until_a_person_decides
 
 def echo(environment, expression):
     process = {
-        "molecule": 1,
+        "molecule": 2,
         "process": "echo",
         "steps": [{"id": "a", "type": "map", "to": expression}],
     }

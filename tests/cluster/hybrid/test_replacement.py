@@ -49,7 +49,7 @@ class Erp:
         }
         for name, own in options.items():
             files[f"processes/{name}"] = {
-                "molecule": 1,
+                "molecule": 2,
                 "process": name,
                 "options": own,
                 "trigger": {**WATCH, "watermark": "id", "every": "200ms"},

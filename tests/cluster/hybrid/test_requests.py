@@ -33,7 +33,7 @@ _FAIL = '{id: fail, type: raise, code: NO_BED, message: "no bed for ${text}"}'
 def listener(name, fields="auth: none, via_hub: true", step=_ECHO, options="{}"):
     trigger = f"{{type: http.listen, path: /{name.removeprefix('open-')}, {fields}}}"
     text = f"process: {name}\noptions: {options}\ntrigger: {trigger}\nsteps: [{step}]\n"
-    return {f"processes/{name}.yaml": f"molecule: 1\nowner: tests@example.com\n{text}"}
+    return {f"processes/{name}.yaml": f"molecule: 2\nowner: tests@example.com\n{text}"}
 
 
 def repository(site):

@@ -68,7 +68,7 @@ async def test_a_new_site_inherits_nothing_from_a_removed_one(hybrid, run):
 
     hub, credential = hybrid.hub, "/api/v1/credentials/reuse/key/sites/annex"
     files = {
-        "processes/a.yaml": "molecule: 1\nprocess: a\nsteps: [{id: a, type: log, message: b}]",
+        "processes/a.yaml": "molecule: 2\nprocess: a\nsteps: [{id: a, type: log, message: b}]",
         "environments/reuse.yaml": "environment: reuse\nsites: {annex: {values: {a: 1}}}",
     }
     await add()

@@ -14,7 +14,7 @@ PROBING = {"MOLECULE_NETWORK__AUTOMATIC_PROBES": "true"}
 SITES = {"east": Spec(site={"send_to": ["hub"]}, environ=PROBING)}
 FILES = {
     "processes/push.yaml": """
-molecule: 1
+molecule: 2
 process: push
 trigger: {type: http.listen, path: /push, via_hub: true}
 steps:
@@ -22,12 +22,12 @@ steps:
   - {id: send, type: site.send, site: west, process: count}
 """,
     "processes/report.yaml": """
-molecule: 1
+molecule: 2
 process: report
 steps: [{id: send, type: site.send, site: hub, process: count}]
 """,
     "processes/count.yaml": """
-molecule: 1
+molecule: 2
 process: count
 trigger: {type: site, from: [east]}
 steps: [{id: note, type: log, message: arrived}]

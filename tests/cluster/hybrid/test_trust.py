@@ -18,7 +18,7 @@ from tests.patterns.hybrid.deployment import MOLECULE
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="session")]
 
 EXPORT = """\
-molecule: 1
+molecule: 2
 process: export
 steps:
   - {id: read, type: file.read, connection: folder, path: record.json}

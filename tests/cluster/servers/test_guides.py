@@ -23,7 +23,7 @@ from tests.tidy.source import ROOT
 pytestmark = [pytest.mark.server, pytest.mark.cluster]
 
 PROCESS = """\
-molecule: 1
+molecule: 2
 process: count
 owner: you@example.com
 trigger: {type: manual}

@@ -11,14 +11,14 @@ from molecule.definition.process.parser import parse_process
 from molecule.definition.process.subprocess_calls import ProcessIndex
 from tests.components.builders import REGISTRY, a_context, a_document, a_step
 
-HEAD = "molecule: 1\nprocess: {name}\n"
+HEAD = "molecule: 2\nprocess: {name}\n"
 CALLED = HEAD + "trigger: {{type: called}}\nsteps: [{{id: s, type: stop}}]\n"
 ENVIRONMENT = b"environment: test\n"
 
 
 def calling(name: str, *others: str, trigger: str = "called") -> str:
     steps = ", ".join(f"{{id: c{at}, type: call, process: {o}}}" for at, o in enumerate(others))
-    return f"molecule: 1\nprocess: {name}\ntrigger: {{type: {trigger}}}\nsteps: [{steps}]\n"
+    return f"molecule: 2\nprocess: {name}\ntrigger: {{type: {trigger}}}\nsteps: [{steps}]\n"
 
 
 def faults_of(text: str, processes: Mapping[str, str] | None = None) -> list[str]:
@@ -40,7 +40,7 @@ def test_steps_of_the_called_process_stand_below_the_call() -> None:
         "{type: call, process: price}",
         processes={
             "price": """
-                molecule: 1
+                molecule: 2
                 process: price
                 trigger: {type: called, input: {type: object}, returns: {required: [total]}}
                 steps: [{id: it, type: map, to: {total: n}}]
@@ -77,7 +77,7 @@ REFUSED: tuple[tuple[str, dict[str, str], str], ...] = (
         {"q": called("q").replace("stop", "stpo")},
         "the called process q has errors (first error: processes/q.yaml:4:23",
     ),
-    ("molecule: 1\nprocess: p\nsteps: [{id: c, type: call}]\n", {}, "process is missing"),
+    ("molecule: 2\nprocess: p\nsteps: [{id: c, type: call}]\n", {}, "process is missing"),
     (called("p") + "options: {timeout: 5s}\n", {}, "a called process cannot have options"),
 )
 
@@ -117,13 +117,13 @@ def test_steps_of_called_processes_count() -> None:
 )
 def test_return_is_refused_where_the_documents_go_on_elsewhere(path: str) -> None:
     step = f"{{id: a, type: parallel, paths: {{x: {path}}}}}"
-    found = faults_of(f"molecule: 1\nprocess: p\nsteps: [{step}]\n")
+    found = faults_of(f"molecule: 2\nprocess: p\nsteps: [{step}]\n")
     assert any("inside a path of branch or parallel" in fault for fault in found), found
 
 
 def test_a_called_process_may_return_inside_a_branch_of_its_caller() -> None:
     text = """
-molecule: 1
+molecule: 2
 process: p
 steps: [{id: a, type: branch, paths: {x: [{id: c, type: call, process: q}]}}]
 """

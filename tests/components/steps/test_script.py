@@ -87,7 +87,7 @@ def test_texts_of_several_lines_stay_as_they_are() -> None:
 )
 def test_bad_code_is_told_with_its_line_in_the_file(code: str, line: int, told: str) -> None:
     lines = "\n".join(f"      {line}" for line in code.split("\n"))
-    text = f"molecule: 1\nprocess: p\nsteps:\n  - id: a\n    type: script\n    code: |\n{lines}\n"
+    text = f"molecule: 2\nprocess: p\nsteps:\n  - id: a\n    type: script\n    code: |\n{lines}\n"
     parsed = parse_process(text.encode(), "p.yaml", REGISTRY, Limits())
     assert [finding.where for finding in parsed.findings] == ["steps[0].code"]
     assert parsed.findings[0].line == 6 + line

@@ -8,7 +8,7 @@ from tests.components.builders import REGISTRY, a_context, a_document
 
 
 def build(step, **files):
-    process = f"molecule: 1\nprocess: p\ntrigger: {{type: manual}}\nsteps: [{{id: it, {step}}}]\n"
+    process = f"molecule: 2\nprocess: p\ntrigger: {{type: manual}}\nsteps: [{{id: it, {step}}}]\n"
     files |= {"processes/p.yaml": process, "environments/dev.yaml": "environment: dev"}
     return package.build({name: text.encode() for name, text in files.items()}, "dev", REGISTRY)
 

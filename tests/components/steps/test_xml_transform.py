@@ -30,7 +30,7 @@ def transform(xslt, xml="<a><b>1</b><b>2</b></a>", **fields):
 
 def build(files):
     process = (
-        "molecule: 1\nprocess: p\ntrigger: {type: manual}\n"
+        "molecule: 2\nprocess: p\ntrigger: {type: manual}\n"
         "steps: [{id: t, type: xml.transform, xslt: schemas/t.xslt}]"
     )
     files |= {"processes/p.yaml": process.encode(), "environments/dev.yaml": b"environment: dev"}

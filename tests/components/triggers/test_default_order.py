@@ -24,7 +24,7 @@ PUT = "{id: a, type: http.request, connection: api, method: PUT, path: /a}"
     ],
 )
 def test_the_default_order(options, steps, by_key, by_source):
-    process = "molecule: 1\nprocess: p\nowner: a@example.com\ntrigger: {type: manual}\n"
+    process = "molecule: 2\nprocess: p\nowner: a@example.com\ntrigger: {type: manual}\n"
     files = {
         "processes/p.yaml": f"{process}options: {{{options}}}\nsteps: [{steps}]".encode(),
         "connections/api.yaml": b"{connection: api, connector: http}",

@@ -26,7 +26,7 @@ KINDS = {
 
 def a_process(steps=UPSERT, options="", fields=""):
     process = (
-        "molecule: 1\nprocess: p\nowner: a@example.com\n"
+        "molecule: 2\nprocess: p\nowner: a@example.com\n"
         f"trigger: {{type: nats, connection: bus, subject: s, per: batch, {fields}}}\n"
         f"options: {{{options}}}\nsteps: [{steps}]"
     )

@@ -55,7 +55,7 @@ async def take(cluster: Cluster, *messages: Message, dies_at: int = -1, **fields
         lines.append(f"options: {{concurrency: {{by: {fields['by']}}}}}")
     text = "\n".join(
         [
-            "molecule: 1",
+            "molecule: 2",
             "process: late",
             "trigger:",
             "  type: broker",

@@ -23,7 +23,7 @@ END = {
 
 
 def a_process(trigger: str) -> Any:
-    head = f"molecule: 1\nprocess: tell\ntrigger: {{type: process, {trigger}}}\n"
+    head = f"molecule: 2\nprocess: tell\ntrigger: {{type: process, {trigger}}}\n"
     return parse(f"{head}steps: [{{id: s, type: stop}}]\n")
 
 

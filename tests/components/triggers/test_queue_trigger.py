@@ -18,7 +18,7 @@ from tests.components.trigger_fakes import Cluster, Context, Died, Idle, OpenDoo
 def parsed(**fields: str) -> Any:
     body = "\n".join(f"  {name}: {value}" for name, value in fields.items())
     text = (
-        f"molecule: 1\nprocess: late\ntrigger:\n  type: queue\n{body}\n"
+        f"molecule: 2\nprocess: late\ntrigger:\n  type: queue\n{body}\n"
         "steps: [{id: a, type: stop}]\n"
     )
     return parse_process(text.encode(), "p.yaml", REGISTRY, Limits())

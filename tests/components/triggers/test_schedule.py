@@ -31,7 +31,7 @@ def at(text: str) -> int:
 def parsed(**fields: str) -> Any:
     body = "\n".join(f"  {name}: {value}" for name, value in fields.items())
     text = (
-        f"molecule: 1\nprocess: late\ntrigger:\n  type: schedule\n{body}\n"
+        f"molecule: 2\nprocess: late\ntrigger:\n  type: schedule\n{body}\n"
         "steps: [{id: a, type: stop}]\n"
     )
     return parse_process(text.encode(), "p.yaml", REGISTRY, Limits())

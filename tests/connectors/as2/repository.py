@@ -5,7 +5,7 @@ import json
 from tests.connectors.as2.identities import make_identity
 
 ENVIRONMENT = "trading"
-_STEPS = """molecule: 1
+_STEPS = """molecule: 2
 process: as2-send
 owner: tests@example.com
 trigger: {type: manual}
@@ -19,7 +19,7 @@ steps:
     timeout: 5m
     retry: {max: 30}
 """
-_LISTENER = """molecule: 1
+_LISTENER = """molecule: 2
 process: as2-NAME
 owner: tests@example.com
 trigger: {type: as2.listen, connection: as-NAME}

@@ -155,6 +155,6 @@ def linted(more, options, reply=""):
     }
     files["environments/dev.yaml"] = "environment: dev"
     files["processes/p.yaml"] = (
-        f"molecule: 1\nprocess: p\ntrigger: {{type: manual}}\nsteps: [{{{step}}}, {reply}]"
+        f"molecule: 2\nprocess: p\ntrigger: {{type: manual}}\nsteps: [{{{step}}}, {reply}]"
     )
     return lint({path: text.encode() for path, text in files.items()}, REGISTRY, Limits())

@@ -17,7 +17,7 @@ from tests.unit.definition.builders import assert_valid, format_findings, parse
 
 
 def a_process(trigger: str) -> str:
-    head = f"molecule: 1\nprocess: p\ntrigger: {{type: http.listen, {trigger}}}\n"
+    head = f"molecule: 2\nprocess: p\ntrigger: {{type: http.listen, {trigger}}}\n"
     return f"{head}steps: [{{id: s, type: stop}}]\n"
 
 

@@ -11,7 +11,7 @@ READ = "type: file.read, connection: files, path: '${$trigger.path.id}', format:
 
 
 def build(settings, step=MAP):
-    head = "molecule: 1\nowner: a@example.com\nprocess: "
+    head = "molecule: 2\nowner: a@example.com\nprocess: "
     files = {
         "processes/p.yaml": f"{head}p\nsteps: [{{id: s, {step}}}]\n"
         f"trigger: {{type: http.listen, path: '/a/{{id}}', {settings}}}",

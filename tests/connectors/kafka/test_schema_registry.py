@@ -57,7 +57,7 @@ VALUE, KEY = SerializationContext("t", "value"), SerializationContext("t", "key"
 
 
 def process(trigger: str = "type: manual", step: str = "type: stop") -> Any:
-    text = f"molecule: 1\nprocess: p\ntrigger: {{{trigger}}}\nsteps: [{{id: a, {step}}}]"
+    text = f"molecule: 2\nprocess: p\ntrigger: {{{trigger}}}\nsteps: [{{id: a, {step}}}]"
     parsed = parse_process(text.encode(), "p.yaml", REGISTRY, Limits(), files=FILES)
     assert parsed.definition, list(map(str, parsed.findings))
     return parsed.definition

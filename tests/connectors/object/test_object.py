@@ -271,7 +271,7 @@ async def test_a_connection_tests_its_bucket(client: ObjectClient, server: Serve
 
 def a_watch() -> Trigger:
     text = """
-        molecule: 1
+        molecule: 2
         process: late
         trigger:
           type: object.watch

@@ -76,7 +76,7 @@ def imported(text=SHOP, **options):
 
 
 def process(step, name="p"):
-    return f"molecule: 1\nprocess: {name}\nsteps:\n  - {{id: it, connection: shop, {step}}}\n"
+    return f"molecule: 2\nprocess: {name}\nsteps:\n  - {{id: it, connection: shop, {step}}}\n"
 
 
 def repository(step, file=None):

@@ -54,7 +54,7 @@ def read():
 def test_the_printed_step_lints_with_the_starter_connection(run):
     step = run("--operation", "getOrder").partition("as a step:\n")[2]
     Path("processes").mkdir()
-    Path("processes/p.yaml").write_text(f"molecule: 1\nprocess: p\nsteps:{step}")
+    Path("processes/p.yaml").write_text(f"molecule: 2\nprocess: p\nsteps:{step}")
 
     assert main.main(["process", "lint"]) == 0
     assert main.main(["process", "graph", "p"]) == 0

@@ -190,7 +190,7 @@ async def test_in_version_1_the_state_of_a_query_reaches_a_later_write(
         "DROP TABLE IF EXISTS notes",
         "CREATE TABLE notes (n int, had_lock bool DEFAULT pg_advisory_unlock(9))",
     )
-    inner = f"molecule: 1\nprocess: inner\ntrigger: {{type: called}}\nsteps: [{LOCK}]"
+    inner = f"molecule: 2\nprocess: inner\ntrigger: {{type: called}}\nsteps: [{LOCK}]"
     load = Load(
         f"""steps: [{first}, {{id: row, type: map, to: {{n: "1"}}}},
         {{id: write, type: sql.insert, connection: db, table: notes}}]""",

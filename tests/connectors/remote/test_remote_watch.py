@@ -52,7 +52,7 @@ def a_trigger(connector: str, **fields: str) -> Trigger:
     }
     body = "\n".join(f"  {name}: {value}" for name, value in wanted.items())
     text = (
-        f"molecule: 1\nprocess: late\ntrigger:\n  type: {connector}.watch\n"
+        f"molecule: 2\nprocess: late\ntrigger:\n  type: {connector}.watch\n"
         f"  connection: inbox\n{body}\nsteps: [{{id: a, type: stop}}]\n"
     )
     parsed = parse_process(text.encode(), "p.yaml", REGISTRY, Limits())

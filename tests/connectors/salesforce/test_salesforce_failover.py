@@ -46,7 +46,7 @@ def org():
 
 class SalesforceExecution(Execution):
     def __init__(self, fake, step, **options):
-        text = f"molecule: 1\nprocess: story\nsteps: [{{id: write, {step}}}]"
+        text = f"molecule: 2\nprocess: story\nsteps: [{{id: write, {step}}}]"
         parsed = parse_process(text.encode(), "p.yaml", testing.installed_components(), LIMITS)
         process = a_process("steps: [{id: a, type: stop}]")
         process = replace(process, definition=parsed.definition)

@@ -16,7 +16,7 @@ TRY = "{id: t, type: try, body: [%s], catch: [{steps: [{id: l, type: log, messag
 
 
 def parsed(steps, trigger="{type: manual}"):
-    text = f"molecule: 1\nprocess: p\ntrigger: {trigger}\nsteps: [{steps}]"
+    text = f"molecule: 2\nprocess: p\ntrigger: {trigger}\nsteps: [{steps}]"
     return parse_process(text.encode(), "p.yaml", memory.registry(), Limits())
 
 

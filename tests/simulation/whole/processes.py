@@ -11,7 +11,7 @@ from molecule.worker.services import node_requests
 from tests.simulation.whole import long_loads, target
 
 ENVIRONMENT = "sim"
-_HEAD = "molecule: 1\nprocess: {name}\ntrigger: {{type: manual}}\n"
+_HEAD = "molecule: 2\nprocess: {name}\ntrigger: {{type: manual}}\n"
 _RETRY = "    retry: {max: 4, first: 100ms, cap: 400ms}\n"
 
 
@@ -46,7 +46,7 @@ POISON = "poison"
 TICKS = "ticks"
 TICK_MS = 1000
 _SCHEDULED = (
-    f"molecule: 1\nprocess: {TICKS}\n"
+    f"molecule: 2\nprocess: {TICKS}\n"
     f"trigger: {{type: schedule, every: {TICK_MS}ms, missed: all}}\n"
     f"steps:\n{_put('tick')}"
 )

@@ -46,8 +46,8 @@ def write_process(steps):
         write({f"connections/{name}.yaml": f"{{connection: {name}, connector: {name}}}"})
     write(
         {
-            "processes/main.yaml": f"molecule: 1\nprocess: main\nsteps:\n{steps}",
-            "processes/b.yaml": "{molecule: 1, process: b, steps: [{id: a, type: untranslated}]}",
+            "processes/main.yaml": f"molecule: 2\nprocess: main\nsteps:\n{steps}",
+            "processes/b.yaml": "{molecule: 2, process: b, steps: [{id: a, type: untranslated}]}",
             "environments/dev.yaml": "{environment: dev, values: {plant: K1}}",
         }
     )

@@ -98,7 +98,7 @@ JS, GROOVY, TEXT = "javascript", "groovy2", "character"
 def test_a_map_script_sets_its_outputs(language, type_, code, given, expected):
     values = new_values()
     step = {"id": "s", "type": "map", "to": call(values, code, language, type_)}
-    process = {"molecule": 1, "process": "p", "trigger": {"type": "manual"}, "steps": [step]}
+    process = {"molecule": 2, "process": "p", "trigger": {"type": "manual"}, "steps": [step]}
     files = values.translation.files | {
         "functions/as_text.jsonata": FUNCTIONS["as_text"],
         "processes/p.yaml": json.dumps(process),

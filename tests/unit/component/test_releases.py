@@ -112,7 +112,7 @@ def test_a_new_component_has_the_latest_defaults_in_language_version_1(since, ex
     insert = registry.step("sql.insert")
     registry.steps[insert.type] = replace(insert, spec=replace(insert.spec, since=since))
     files = {
-        "processes/p.yaml": b"molecule: 1\nprocess: p\n"
+        "processes/p.yaml": b"molecule: 2\nprocess: p\n"
         b"steps: [{id: keep, type: sql.insert, connection: erp, table: t}]",
         "connections/erp.yaml": b"connection: erp\nconnector: sql\n",
     }

@@ -24,7 +24,7 @@ def parse(text: str, limits: Limits | None = None) -> ParseResult:
 
 def with_steps(steps: str, options: str = "{}") -> ParseResult:
     """Parse a process with these steps, which start on line 5."""
-    return parse(f"molecule: 1\nprocess: p\noptions: {options}\nsteps:\n{steps}\n")
+    return parse(f"molecule: 2\nprocess: p\noptions: {options}\nsteps:\n{steps}\n")
 
 
 def assert_valid(parsed: ParseResult) -> ProcessDefinition:

@@ -2,7 +2,7 @@
 """The late-flights repository, as a user writes it."""
 
 PROCESS = """\
-molecule: 1                        # language version
+molecule: 2                        # language version
 process: late-flights
 description: Keep a table of late departures and tell each airline once.
 owner: ops@example.com

@@ -123,13 +123,13 @@ def test_an_environment_without_an_address_is_told_by_its_findings() -> None:
 def test_an_effect_is_told_by_its_path_through_a_process_that_is_called() -> None:
     files = {
         "processes/outer.yaml": b"""\
-molecule: 1
+molecule: 2
 process: outer
 steps:
   - {id: inner, type: call, process: inner}
 """,
         "processes/inner.yaml": b"""\
-molecule: 1
+molecule: 2
 process: inner
 trigger: {type: called}
 steps:

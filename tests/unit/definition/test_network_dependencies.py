@@ -23,7 +23,7 @@ STEPS = {
 
 def build(connector, trigger="{type: manual}", **settings):
     files = {
-        "processes/orders.yaml": "molecule: 1\nprocess: orders\nowner: sales\n"
+        "processes/orders.yaml": "molecule: 2\nprocess: orders\nowner: sales\n"
         f"trigger: {trigger}\n"
         f"steps: [{{id: use, connection: erp, {STEPS[connector]}}}]",
         "connections/erp.yaml": f"connection: erp\nconnector: {connector}\n",

@@ -85,7 +85,7 @@ def test_faults_of_all_files_are_found_at_once() -> None:
         ),
         tables__airlines=b"carrier,name\nUA\nAA,x\nAA,y\n,z\n",
         environments__dev=an_environment(warehouse="{url: 'mysql://x'}") + b"require: {}\n",
-        processes__late_flights=b"molecule: 1\n",
+        processes__late_flights=b"molecule: 2\n",
     )
     assert built.versions == ()
     assert built.environment_settings == b""
@@ -177,7 +177,7 @@ def test_a_name_that_two_files_have_is_refused() -> None:
 
 def test_every_table_that_a_step_names_in_a_list_travels_with_the_version() -> None:
     process = (
-        b"molecule: 1\nprocess: p\nsteps: [{id: a, type: sql.transform, statement: FROM documents,"
+        b"molecule: 2\nprocess: p\nsteps: [{id: a, type: sql.transform, statement: FROM documents,"
         b" tables: [one, two]}]\n"
     )
     files = {
@@ -277,7 +277,7 @@ def test_a_trigger_on_a_process_outside_the_repository_gets_a_warning(
     process: str, doubts: int
 ) -> None:
     text = f"trigger: {{type: process, process: {process}}}\nsteps: [{{id: s, type: stop}}]\n"
-    built = with_files(processes__tell=f"molecule: 1\nprocess: tell\n{text}".encode())
+    built = with_files(processes__tell=f"molecule: 2\nprocess: tell\n{text}".encode())
     assert built.findings == ()
     assert [one.what for one in built.warnings if not one.code] == [
         (

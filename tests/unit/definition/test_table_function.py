@@ -24,7 +24,7 @@ FILES = {
 
 def build(source: str, files: dict[str, bytes] | None = None) -> BuildResult:
     step = json.dumps({"id": "a", "type": "map", "to": {"out": source}})
-    process = f"molecule: 1\nprocess: p\nsteps: [{step}]\n".encode()
+    process = f"molecule: 2\nprocess: p\nsteps: [{step}]\n".encode()
     return package.build({**FILES, **(files or {}), "processes/p.yaml": process}, "dev", REGISTRY)
 
 

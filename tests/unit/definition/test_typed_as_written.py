@@ -11,7 +11,7 @@ from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import load
 
 REGISTRY = discover(extensions=False)
-PROCESS = "molecule: 1\nprocess: p\nsteps: [{id: a, type: log, message: hello}]\n"
+PROCESS = "molecule: 2\nprocess: p\nsteps: [{id: a, type: log, message: hello}]\n"
 
 
 def build(environment="", process=PROCESS, others=()):
@@ -42,7 +42,7 @@ def test_codes_in_environment_values_stay_as_written():
 
 def test_a_literal_in_a_process_that_loses_characters_gets_a_warning():
     step = "{id: a, type: respond, body: {zip: 01067, price: 19.90, rate: 1.000000000000000001}}"
-    built = build(process=f"molecule: 1\nprocess: p\nsteps: [{step}]\n")
+    built = build(process=f"molecule: 2\nprocess: p\nsteps: [{step}]\n")
     assert [warning.what for warning in built.warnings if "is read as" in warning.what] == [
         "01067 is read as the number 1067",
         "1.000000000000000001 is read as the number 1.0",

@@ -1,7 +1,7 @@
 """A process with effects inside every kind of block, and its test case."""
 
 SUB = """\
-molecule: 1
+molecule: 2
 process: sub
 owner: me
 trigger: {type: called, input: {type: object, required: [line]}}
@@ -24,7 +24,7 @@ steps:
   - {id: back, type: return}
 """
 BIG = """\
-molecule: 1
+molecule: 2
 process: big
 owner: me
 steps:

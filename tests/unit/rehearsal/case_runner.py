@@ -24,7 +24,7 @@ def report(
     files: Mapping[str, str] | None = None,
 ) -> suite.Report:
     """Run one test case against a process `orders`. The steps and the case are YAML."""
-    process = f"molecule: 1\nprocess: orders\n{dedent(head)}steps:\n{indent(dedent(steps), '  ')}"
+    process = f"molecule: 2\nprocess: orders\n{dedent(head)}steps:\n{indent(dedent(steps), '  ')}"
     cases = f"process: orders\ncases:\n  - name: it\n{indent(dedent(case), '    ')}"
     extra_files = {path: text.encode() for path, text in (files or {}).items()}
     repository = {

@@ -62,7 +62,7 @@ def test_loops_retries_chosen_calls_lookups_and_scripts_survive_a_crash_together
         - {id: sum, type: running_total, of: n + $variables.runs, into: sum}
         - {id: m, type: map, to: '[sum, $count($cached("c")), $properties.row.name]'}
     """
-    called = """{molecule: 1, process: next, trigger: {type: called}, steps: [
+    called = """{molecule: 2, process: next, trigger: {type: called}, steps: [
         {id: js, type: map, to: '$next(n, $variables.runs)'},
         {id: add, type: cache.add, cache: c},
         {id: put, type: http.request, connection: desk, method: PUT, output: keep}]}"""

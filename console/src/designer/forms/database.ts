@@ -69,7 +69,7 @@ function description<Value>(
   const shared = connectionFiles(files, connection);
   async function read({ signal }: { signal: AbortSignal }) {
     const step = { id: STEP, ...operation, connection };
-    const text = stringify({ molecule: 1, process, steps: [step] });
+    const text = stringify({ molecule: 2, process, steps: [step] });
     const all = { ...Object.fromEntries(shared), [`processes/${process}.yaml`]: text };
     const result = await request("post", "/draft-runs/step", {
       body: { environment, process, files: all, step: STEP, documents: [{}] },

@@ -10,7 +10,7 @@ from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.deployment_site import DEV, FILES
 
 ORDERS = """\
-molecule: 1
+molecule: 2
 process: orders
 steps:
   - {id: rate, type: http.request, connection: desk, method: GET, path: /rate, output: {into: rate}}
@@ -46,7 +46,7 @@ async def test_a_run_lists_effects_and_samples_each_step(api):
 
 
 TRANSACTION = """\
-molecule: 1
+molecule: 2
 process: a
 steps:
   - id: all
@@ -85,7 +85,7 @@ async def test_a_run_lists_the_errors_that_a_try_catches(api):
         body = "[{id: convert, type: map, to: {n: $number(n)}}]"
         block = f"id: rows, type: try, each: {each}, body: {body}"
         step = f"{{{block}, catch: [{{steps: [{{id: skip, type: stop}}]}}]}}"
-        files = {"processes/a.yaml": f"molecule: 1\nprocess: a\nsteps: [{step}]\n"}
+        files = {"processes/a.yaml": f"molecule: 2\nprocess: a\nsteps: [{step}]\n"}
         result = await run(api, files=files, documents=[{"n": "1"}, {"n": ""}, {"n": "3"}])
         assert result["state"] == "COMPLETED"
         assert "Unable to cast" in result["caught"][0]["message"]
@@ -129,7 +129,7 @@ async def test_a_statement_gets_no_more_time_than_its_run(api, monkeypatch):
         sql_subprocess, "stream", lambda *_, time_ms, **__: limits_ms.append(time_ms) or []
     )
     step = "{id: sum, type: sql.transform, statement: SELECT 1, time_max: 10m}"
-    files = {"processes/a.yaml": f"molecule: 1\nprocess: a\nsteps:\n  - {step}\n"}
+    files = {"processes/a.yaml": f"molecule: 2\nprocess: a\nsteps:\n  - {step}\n"}
 
     await run(api, files=files)
 
@@ -139,7 +139,7 @@ async def test_a_statement_gets_no_more_time_than_its_run(api, monkeypatch):
 
 async def test_a_step_stops_between_documents_when_the_time_is_up(api, monkeypatch):
     monkeypatch.setattr(simulation, "TIME_S_MAX", 0)
-    files = {"processes/a.yaml": "molecule: 1\nprocess: a\nsteps: [{id: a, type: map, to: $}]\n"}
+    files = {"processes/a.yaml": "molecule: 2\nprocess: a\nsteps: [{id: a, type: map, to: $}]\n"}
 
     result = await run(api, files=files, documents=[1, 2])
 
@@ -194,7 +194,7 @@ steps:
 
 async def test_a_sample_has_the_variables_that_a_preview_needs(api):
     await api.site.apply_files(DEPLOYED)
-    process = """molecule: 1
+    process = """molecule: 2
 process: orders
 variables: {n: {initial: 1, persist: true}}
 steps: [{id: count, type: variable.set, set: {n: $variables.n + 1}}]

@@ -15,7 +15,7 @@ from tests.adapters.node.access.callers import user
 from tests.adapters.node.deployment_site import DEV, FILES, GREET, ORDERS, REGISTRY
 
 PRICES = """\
-molecule: 1
+molecule: 2
 process: prices
 steps:
   - {id: find, type: lookup, table: prices, by: sku, set: {net: net}}

@@ -3,7 +3,7 @@
 from tests.connectors.openapi import shop
 
 PROCESS = """\
-molecule: 1
+molecule: 2
 process: q
 steps:
   - {id: read, type: shop.listOrders, connection: shop, %s}

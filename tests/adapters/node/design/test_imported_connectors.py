@@ -32,7 +32,7 @@ async def test_a_draft_can_use_an_import_before_it_is_deployed(api):
 async def test_an_export_keeps_the_version_of_a_process_with_several_operations(api):
     files = {path: text.decode() for path, text in shop.repository("type: shop.refund").items()}
     files["processes/q.yaml"] = """\
-molecule: 1
+molecule: 2
 process: q
 steps:
   - {id: read, type: shop.listOrders, connection: shop}

@@ -1,6 +1,6 @@
 """The designer lints, evaluates and runs JavaScript, and runs XSLT."""
 
-PROCESS = """molecule: 1
+PROCESS = """molecule: 2
 process: twice
 trigger: {type: manual}
 steps:
@@ -37,7 +37,7 @@ async def test_a_draft_uses_xslt(api):
     expected = ['<?xml version="1.0" encoding="UTF-8"?><b/>']
     case = {"name": "a", "input": ["<a/>"], "expect": {"documents": expected}}
     files = {
-        "processes/p.yaml": f"molecule: 1\nprocess: p\nsteps: {steps}",
+        "processes/p.yaml": f"molecule: 2\nprocess: p\nsteps: {steps}",
         "tests/p.yaml": f"process: p\ncases: [{case}]",
     }
     run = await api("POST draft-runs/tests", {"files": files})

@@ -81,7 +81,7 @@ async def shop(services):
 
 
 def draft(files, *steps, trigger="{type: manual}", documents=({"id": 1},)):
-    text = f"molecule: 1\nprocess: p\ntrigger: {trigger}\nsteps: [{', '.join(steps)}]\n"
+    text = f"molecule: 2\nprocess: p\ntrigger: {trigger}\nsteps: [{', '.join(steps)}]\n"
     files = files | {"processes/p.yaml": text}
     return {"environment": "dev", "process": "p", "files": files, "documents": list(documents)}
 

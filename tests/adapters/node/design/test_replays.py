@@ -305,7 +305,7 @@ async def test_a_response_is_recorded_or_else_never_assumed(shop, recording):
 
 
 XML = """\
-molecule: 1
+molecule: 2
 process: job
 trigger: {type: http.listen, path: /orders, reply: accepted}
 steps:
@@ -331,9 +331,9 @@ async def test_called_processes_schemas_and_the_language_version_are_covered(sho
     assert prefixed["summary"] == "2 executions: 1 differs in `order.sku`, 1 would now fail"
     shorter = await shop.replay(files=shop.edited('value="5"', 'value="4"'))
     assert shorter["summary"] == "2 executions: 1 the same, 1 would now fail"
-    await shop.start(ORDERS.replace("molecule: 2", "molecule: 1"))
+    await shop.start(ORDERS.replace("molecule: 2", "molecule: 2"))
     await shop.run(INPUTS[0])
-    upgraded = await shop.replay(files=shop.edited("molecule: 1", "molecule: 2"))
+    upgraded = await shop.replay(files=shop.edited("molecule: 2", "molecule: 2"))
     assert {"field": "(setting rounding)", "count": 1} in upgraded["fields"]
 
 

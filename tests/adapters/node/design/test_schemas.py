@@ -6,7 +6,7 @@ from molecule.api.design.schema_models import ImportedSchema, SchemaDetails
 from molecule.model.schemas.versions import DependencyList
 from molecule.node.tenants.deployment_reviews import DeploymentReviews
 
-PROCESS = "molecule: 1\nprocess: %s\nsteps: [{id: check, type: validate, schema: order}]\n"
+PROCESS = "molecule: 2\nprocess: %s\nsteps: [{id: check, type: validate, schema: order}]\n"
 
 
 async def test_an_import_asks_for_a_choice_and_its_result_can_be_described(api):

@@ -3,7 +3,7 @@
 from molecule.api.design.step_shape_models import StepShapesResult
 
 PROCESS = """\
-molecule: 1
+molecule: 2
 process: p
 trigger: {type: http.listen, path: /p, schema: order}
 steps:

@@ -19,7 +19,7 @@ from tests.adapters.node.hybrid.test_moves import hub  # noqa: F401
 )
 async def test_an_attachment_names_the_sites_without_a_value(hub, shared, runs_at, expected):  # noqa: F811
     step = {"id": "note", "type": "log", "message": "at ${$environment.values.dock}"}
-    process = {"molecule": 1, "process": "ship", "steps": [step]}
+    process = {"molecule": 2, "process": "ship", "steps": [step]}
     process |= {"options": {"runs_at": runs_at}} if runs_at else {}
     settings = {"environment": "dev", "values": shared, "sites": {"north": {"values": {"dock": 1}}}}
     await hub.attach("north")

@@ -25,7 +25,7 @@ PAY = {"id": "pay", "type": "http.request", "connection": "bank", "method": "POS
 
 
 def files(url=REMOTE, *, sites=None, runs_at=(), trigger=WATCH, is_on=True):
-    process = {"molecule": 1, "process": "pay", "trigger": trigger, "steps": [PAY]}
+    process = {"molecule": 2, "process": "pay", "trigger": trigger, "steps": [PAY]}
     content = {
         "connections/erp": {"connection": "erp", "connector": "sql"},
         "connections/bank": {"connection": "bank", "connector": "http"},

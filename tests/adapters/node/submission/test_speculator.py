@@ -49,7 +49,7 @@ from tests.unit.node.agent.test_core import an_agent
 MAP = "steps: [{id: a, type: map, to: {n: n + 1, id: $execution.id, at: $execution.started}}]"
 FAILS_ON_ZERO = "steps: [{id: a, type: decision, if: n = 0, then: [{id: b, type: raise, code: X}]}]"
 LISTENER = "trigger: {type: http.listen, method: POST, path: /p, auth: none}\n"
-SUBSCRIBER = f"molecule: 1\nprocess: next\ntrigger: {{type: process, process: p}}\n{MAP}"
+SUBSCRIBER = f"molecule: 2\nprocess: next\ntrigger: {{type: process, process: p}}\n{MAP}"
 TIMINGS = re.compile(rb'"(duration_us|started_at_ms|index|number|log_index)":\d+')
 
 
@@ -106,7 +106,7 @@ class Node:
         trigger = "" if "trigger:" in text else "trigger: {type: manual}\n"
         files = {
             **self.files,
-            "processes/p.yaml": f"molecule: 1\nprocess: p\n{trigger}{text}".encode(),
+            "processes/p.yaml": f"molecule: 2\nprocess: p\n{trigger}{text}".encode(),
             "processes/next.yaml": SUBSCRIBER.encode(),
             "environments/test.yaml": f"environment: test\n{settings}".encode(),
         }

@@ -20,7 +20,7 @@ REPORT = """{id: rows, type: try, each: true,
     {id: describe, type: error.describe}, {id: join, type: combine, format: csv},
     {id: write, type: file.write, connection: files, path: bad.csv, format: bytes, timeout: 9s},
     {id: end, type: stop}]}]}"""
-WATCH = """molecule: 1
+WATCH = """molecule: 2
 process: load
 trigger: {type: file.watch, connection: files, pattern: in.csv, schema: item,
   after: {completed: {move: done/}, failed: {move: failed/}}}

@@ -33,7 +33,7 @@ from tests.fakes.node_side import HeldLease
 ENDS_S = 1_900_000_000
 TOKEN = f"e30.{base64.urlsafe_b64encode(orjson.dumps({'exp': ENDS_S})).decode().rstrip('=')}.x"
 PROCESS = """
-molecule: 1
+molecule: 2
 process: orders
 steps:
   - id: read
@@ -43,7 +43,7 @@ steps:
   - {id: shape, type: map, to: {one: one}}
 """
 ASKING = """
-molecule: 1
+molecule: 2
 process: asking
 steps:
   - id: ask
@@ -55,7 +55,7 @@ steps:
     on_error: dead_letter
 """
 ENDLESS = """
-molecule: 1
+molecule: 2
 process: endless
 steps:
   - {id: spin, type: map, to: {n: "($f := function($n) { $f($n + 1) }; $f(1))"}}

@@ -16,7 +16,7 @@ DEDUP = READ + ", {id: first, type: dedup, key: id}"
 WRITE = "{id: keep, type: sql.upsert, connection: db, table: copies, match: id}"
 REJECT = "{id: aside, type: sql.insert, connection: db, table: rejects}"
 LOG = "{id: note, type: log, message: failed}"
-CALLED = f"molecule: 1\nprocess: inner\ntrigger: {{type: called}}\nsteps: [{WRITE}]"
+CALLED = f"molecule: 2\nprocess: inner\ntrigger: {{type: called}}\nsteps: [{WRITE}]"
 
 
 def caught(*body, each=False, catch=LOG):
@@ -115,7 +115,7 @@ async def test_a_variable_that_selects_the_rows_is_held_back_but_a_counter_is_no
 
 async def test_a_skipped_row_of_a_watch_becomes_a_dead_letter(shop):
     process = (
-        "molecule: 1\nprocess: load\n"
+        "molecule: 2\nprocess: load\n"
         "trigger: {type: sql.watch, connection: db, table: orders, key: id}\n"
         f"steps: [{caught(WRITE, each=True)}]"
     )

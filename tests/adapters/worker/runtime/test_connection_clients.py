@@ -16,7 +16,7 @@ from tests.components.builders import let_pass
 
 registry = cache(lambda: discover(extensions=False))
 PROCESS = """
-molecule: 1
+molecule: 2
 process: {}
 trigger: {{type: manual}}
 steps:

@@ -40,7 +40,7 @@ FETCH = (
 def packages(steps: str) -> ProcessCache:
     """With one version, called v1."""
     files = {
-        "processes/p.yaml": f"molecule: 1\nprocess: p\nsteps:\n{steps}",
+        "processes/p.yaml": f"molecule: 2\nprocess: p\nsteps:\n{steps}",
         "connections/key.yaml": "connection: key\nconnector: data\n",
         "connections/desk.yaml": "connection: desk\nconnector: http\n",
         "connections/box.yaml": "connection: box\nconnector: file\n",

@@ -18,7 +18,7 @@ BODY = b'{"a": 1}'
 def packages(trigger: str) -> ProcessCache:
     """With one version, called v1."""
     files = {
-        "processes/p.yaml": f"molecule: 1\nprocess: p\ntrigger: {{{trigger}}}\n"
+        "processes/p.yaml": f"molecule: 2\nprocess: p\ntrigger: {{{trigger}}}\n"
         "steps: [{id: s, type: stop}]\n",
         "connections/key.yaml": "connection: key\nconnector: data\n",
         "environments/test.yaml": "environment: test\nconnections:\n"

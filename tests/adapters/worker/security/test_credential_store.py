@@ -21,7 +21,7 @@ from tests.fakes.node_side import NodeSide, Owners
 
 FILES = {
     "processes/p.yaml": """
-molecule: 1
+molecule: 2
 process: p
 steps:
   - {id: hide, type: data.sign, connection: key, from: iban, retry: {max: 1, first: 1ms}}

@@ -59,7 +59,7 @@ async def test_steps_and_triggers_try_each_version_of_a_password_once(
         raise StepError("login failed", error_class=ErrorClass.PERMANENT, error_code="credential")
 
     files = {
-        "processes/p.yaml": b"molecule: 1\nprocess: p\n"
+        "processes/p.yaml": b"molecule: 2\nprocess: p\n"
         b"trigger: {type: redis, connection: r, stream: a}\n"
         b"steps: [{id: a, type: redis.publish, connection: r, stream: b}]",
         "connections/r.yaml": b"{connection: r, connector: redis}",

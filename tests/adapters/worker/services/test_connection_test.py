@@ -14,7 +14,7 @@ from molecule.worker.services import node_requests
 
 REGISTRY = discover(extensions=False)
 PROCESS = """
-molecule: 1
+molecule: 2
 process: desk
 steps:
   - {id: list, type: file.list, connection: inbox}

@@ -82,7 +82,7 @@ def test_built_in_triggers_keep_their_backpressure() -> None:
 
 def test_a_parsed_trigger_carries_its_declaration() -> None:
     files = {
-        "processes/p.yaml": b"molecule: 1\nprocess: p\nsteps: [{id: a, type: log, message: x}]\n"
+        "processes/p.yaml": b"molecule: 2\nprocess: p\nsteps: [{id: a, type: log, message: x}]\n"
         b"trigger: {type: file.watch, connection: inbox, pattern: a.csv, format: csv,"
         b" after: {completed: {move: done/}, failed: {move: failed/}}}",
         "connections/inbox.yaml": b"connection: inbox\nconnector: file\n",

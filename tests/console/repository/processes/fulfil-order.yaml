@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: fulfil-order
 description: Charge an order exactly once, book its shipment and record it.
 owner: shop@example.com

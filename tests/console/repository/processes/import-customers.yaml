@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: import-customers
 description: Clean customer records and send them to the CRM. Invalid records become dead letters.
 owner: sales@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: pay-invoice
 description: Pay a supplier's invoice exactly once.
 owner: finance@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: receive-return
 description: Accept a return from the web shop and queue it for inspection.
 owner: shop@example.com

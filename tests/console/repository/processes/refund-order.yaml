@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: refund-order
 description: Refund an order. Large refunds need an approval.
 owner: finance@example.com

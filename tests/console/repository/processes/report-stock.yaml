@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: report-stock
 description: Log the total stock every night.
 owner: shop@example.com

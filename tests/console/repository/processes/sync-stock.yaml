@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: sync-stock
 description: Copy the warehouse's stock levels to the CRM every five minutes.
 owner: shop@example.com

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: dispatch-pallet
 description: Book a carrier for a pallet, and announce it to the depot.
 owner: logistics@example.com

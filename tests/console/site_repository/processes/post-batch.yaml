@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: post-batch
 description: Post the cost of a production batch exactly once.
 owner: finance@example.com

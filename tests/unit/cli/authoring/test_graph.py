@@ -8,7 +8,7 @@ import pytest
 from molecule.cli import main
 
 PROCESS = """
-molecule: 1
+molecule: 2
 process: orders
 trigger: {type: manual}
 steps:

@@ -44,7 +44,7 @@ def test_a_bad_name_is_wrong_usage() -> None:
 def test_lint_tells_places_as_compilers_do(capsys: pytest.CaptureFixture[str]) -> None:
     Path("here/processes").mkdir(parents=True)
     Path("here/processes/p.yaml").write_text(
-        "molecule: 1\nprocess: p\nsteps: [{id: a, type: mop}]\n"
+        "molecule: 2\nprocess: p\nsteps: [{id: a, type: mop}]\n"
     )
     assert main.main(["process", "lint", "-f", "here"]) == 1
     result = capsys.readouterr()

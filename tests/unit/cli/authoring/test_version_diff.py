@@ -12,7 +12,7 @@ from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
 OLD, NEW = "ab" * 32, "cd" * 32
-LOOKS = "molecule: 1\nprocess: orders\nsteps:\n  - {id: see, type: log, message: hello}\n"
+LOOKS = "molecule: 2\nprocess: orders\nsteps:\n  - {id: see, type: log, message: hello}\n"
 KEEPS = LOOKS + "  - {id: keep, type: table.put, table: t, key: k, value: v}\n"
 
 

@@ -12,7 +12,7 @@ CSV = "{id: c, type: combine, format: csv}"
 
 
 def warnings(steps: str, trigger: str = "manual") -> str:
-    text = f"molecule: 1\nprocess: p\nowner: me\ntrigger: {{type: {trigger}}}\nsteps: [{steps}]"
+    text = f"molecule: 2\nprocess: p\nowner: me\ntrigger: {{type: {trigger}}}\nsteps: [{steps}]"
     files = {"connections/f.yaml": "connection: f\nconnector: file\n", "processes/p.yaml": text}
     if "connection: h," in steps:
         files["connections/h.yaml"] = "connection: h\nconnector: http\n"

@@ -8,7 +8,7 @@ from molecule.definition.authoring.lint import LintResult, lint
 from tests.tidy.source import ROOT
 
 REGISTRY = discover(extensions=False)
-HEAD = "molecule: 1\nprocess: p\nowner: me\n"
+HEAD = "molecule: 2\nprocess: p\nowner: me\n"
 DESK = "connection: desk\nconnector: http\n"
 CASES = "process: p\ncases: [{name: a, input: [{order-id: 1, amount: 2}], expect: {}}]\n"
 

@@ -27,7 +27,7 @@ WATCH = """trigger:
 
 
 def is_warned_about(steps: str, trigger: str = "trigger: {type: manual}\n") -> bool:
-    text = f"molecule: 1\nprocess: p\nowner: me\n{trigger}steps:\n{steps}"
+    text = f"molecule: 2\nprocess: p\nowner: me\n{trigger}steps:\n{steps}"
     found = lint({**FILES, "processes/p.yaml": text.encode()}, REGISTRY, Limits())
     assert found.faults == ()
     assert all("the same file" in one.what for one in found.warnings)
@@ -117,7 +117,7 @@ def test_blocks_hand_on_one_or_many() -> None:
 def test_an_execution_per_file_needs_a_path_per_file(pattern: str, path: str, count: int) -> None:
     watch = (WATCH % "event").replace("a-*.csv", pattern)
     steps = "- {id: c, type: combine, format: csv}\n" + WRITE.replace("'%s'", path)
-    text = f"molecule: 1\nprocess: p\nowner: me\n{watch}steps:\n{steps}"
+    text = f"molecule: 2\nprocess: p\nowner: me\n{watch}steps:\n{steps}"
     found = lint({**FILES, "processes/p.yaml": text.encode()}, REGISTRY, Limits())
     assert not found.faults
     assert not any("the same file" in one.what for one in found.warnings)

@@ -44,8 +44,8 @@ def value_of(text: str) -> Any:
 def a_process(component: Component, config: Any) -> dict[str, Any]:
     if component.kind == "trigger":
         steps = [{"id": "a", "type": "stop"}]
-        return {"molecule": 1, "process": "p", "trigger": config, "steps": steps}
-    return {"molecule": 1, "process": "p", "steps": [{"id": "a", **config}]}
+        return {"molecule": 2, "process": "p", "trigger": config, "steps": steps}
+    return {"molecule": 2, "process": "p", "steps": [{"id": "a", **config}]}
 
 
 def examples() -> list[Component]:
@@ -102,14 +102,14 @@ def test_wrong_missing_and_unknown_fields_are_found(component: Component) -> Non
     "text",
     [
         "{process: p, steps: [{id: a, type: stop}]}",
-        "{molecule: 1, process: p, steps: []}",
-        "{molecule: 1, process: P!, steps: [{id: a, type: stop}]}",
-        "{molecule: 1, process: p, steps: [{id: a, type: mop}]}",
-        "{molecule: 1, process: p, steps: [{type: stop}]}",
-        "{molecule: 1, process: p, option: {}, steps: [{id: a, type: stop}]}",
-        "{molecule: 1, process: p, options: {failover: no}, steps: [{id: a, type: stop}]}",
-        "{molecule: 1, process: p, steps: [{id: a, type: log, message: x, effect: once}]}",
-        "{molecule: 1, process: p, steps: [{id: a, type: foreach, steps: [{id: b, type: x}]}]}",
+        "{molecule: 2, process: p, steps: []}",
+        "{molecule: 2, process: P!, steps: [{id: a, type: stop}]}",
+        "{molecule: 2, process: p, steps: [{id: a, type: mop}]}",
+        "{molecule: 2, process: p, steps: [{type: stop}]}",
+        "{molecule: 2, process: p, option: {}, steps: [{id: a, type: stop}]}",
+        "{molecule: 2, process: p, options: {failover: no}, steps: [{id: a, type: stop}]}",
+        "{molecule: 2, process: p, steps: [{id: a, type: log, message: x, effect: once}]}",
+        "{molecule: 2, process: p, steps: [{id: a, type: foreach, steps: [{id: b, type: x}]}]}",
     ],
 )
 def test_faults_of_form_are_found(text: str) -> None:
@@ -117,7 +117,7 @@ def test_faults_of_form_are_found(text: str) -> None:
 
 
 def test_a_deadline_has_all_of_its_fields() -> None:
-    text = "molecule: 1\nprocess: p\noptions: {deadline: {at: '03:00', notify: night}}\n"
+    text = "molecule: 2\nprocess: p\noptions: {deadline: {at: '03:00', notify: night}}\n"
     assert SCHEMA.validation_errors(value_of(f"{text}steps: [{{id: a, type: stop}}]")) == []
     known = process_schema(REGISTRY)["properties"]["options"]["properties"]["deadline"][
         "properties"

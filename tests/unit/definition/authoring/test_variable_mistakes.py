@@ -19,7 +19,7 @@ PERSIST = "variables: {total: {persist: true}}\n"
 
 
 def check(head, steps):
-    top = "molecule: 1\nowner: team\nprocess:"
+    top = "molecule: 2\nowner: team\nprocess:"
     files = {
         "processes/top.yaml": f"{top} top\n{head}\nsteps: [{', '.join(steps)}]",
         "processes/sub.yaml": f"{top} sub\ntrigger: {{type: called}}\nsteps: [{READ}, {ADD}]\n"

@@ -10,7 +10,7 @@ REGISTRY = discover(extensions=False)
 
 
 def validation_errors(step: str) -> list[str]:
-    text = f"molecule: 1\nprocess: p\nsteps: [{{id: it, {step}}}]\n"
+    text = f"molecule: 2\nprocess: p\nsteps: [{{id: it, {step}}}]\n"
     return [str(one) for one in parse_process(text.encode(), "p.yaml", REGISTRY, Limits()).findings]
 
 

@@ -10,11 +10,11 @@ from molecule.definition.process.subprocess_calls import ProcessIndex
 from tests.components.builders import REGISTRY
 
 COLLECT = "{id: gather, type: collect, by: id, timeout: 2h}"
-CALLED = f"molecule: 1\nprocess: inner\ntrigger: {{type: called}}\nsteps: [{COLLECT}]\n"
+CALLED = f"molecule: 2\nprocess: inner\ntrigger: {{type: called}}\nsteps: [{COLLECT}]\n"
 
 
 def parsed(steps: str, options: str = "{}") -> Any:
-    text = f"molecule: 1\nprocess: p\noptions: {options}\nsteps: [{steps}]\n"
+    text = f"molecule: 2\nprocess: p\noptions: {options}\nsteps: [{steps}]\n"
     called = ProcessIndex({"processes/inner.yaml": CALLED.encode()}, Limits())
     return parse_process(text.encode(), "p.yaml", REGISTRY, Limits(), processes=called)
 

@@ -18,9 +18,9 @@ def guard(body: str = ASK, gate: str = "rate: {limit: 5, per: 1s}", name: str = 
 def built(steps: str, gate: str = "", options: str = "{}") -> tuple[list[str], list[GatePolicy]]:
     """Faults of a process with these steps, and the gates that the cluster hears of."""
     files = {
-        "processes/a.yaml": f"molecule: 1\nprocess: a\noptions: {options}\nsteps: [{steps}]\n",
+        "processes/a.yaml": f"molecule: 2\nprocess: a\noptions: {options}\nsteps: [{steps}]\n",
         "processes/c.yaml": (
-            f"molecule: 1\nprocess: c\ntrigger: {{type: called}}\nsteps: [{ASK}]\n"
+            f"molecule: 2\nprocess: c\ntrigger: {{type: called}}\nsteps: [{ASK}]\n"
         ),
         "connections/d.yaml": f"connection: d\nconnector: http\n{gate}\n",
         "environments/dev.yaml": "environment: dev\nconnections: {d: {base_url: 'http://d'}}\n",

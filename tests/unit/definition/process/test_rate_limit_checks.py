@@ -18,7 +18,7 @@ STEP = "{id: all, type: http.paginate, connection: d, effect: once}"
 )
 def test_pages_in_one_call_are_refused_behind_a_rate(steps: str, gate: str, faults: int) -> None:
     files = {
-        "processes/a.yaml": f"molecule: 1\nprocess: a\nsteps: [{steps}]\n",
+        "processes/a.yaml": f"molecule: 2\nprocess: a\nsteps: [{steps}]\n",
         "connections/d.yaml": f"connection: d\nconnector: http\n{gate}\n",
         "environments/dev.yaml": "environment: dev\nconnections: {d: {base_url: 'http://d'}}\n",
     }

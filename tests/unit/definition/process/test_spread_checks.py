@@ -54,9 +54,9 @@ def test_a_step_of_the_whole_execution_is_refused_however_deep(step: str, why: s
 
 def test_an_await_under_spread_is_refused_in_a_called_process_too() -> None:
     files = {
-        "processes/p.yaml": "molecule: 1\nprocess: p\nsteps:\n"
+        "processes/p.yaml": "molecule: 2\nprocess: p\nsteps:\n"
         f"  - {EACH % '{id: c, type: call, process: q}'}\n",
-        "processes/q.yaml": "molecule: 1\nprocess: q\ntrigger: {type: called}\nsteps:\n"
+        "processes/q.yaml": "molecule: 2\nprocess: q\ntrigger: {type: called}\nsteps:\n"
         "  - {id: x, type: await, signal: a}\n",
         "environments/dev.yaml": "environment: dev\n",
     }
@@ -90,7 +90,7 @@ def test_a_try_with_each_is_allowed_inside_spread_but_not_around_it() -> None:
 
 
 def test_a_failover_that_ends_executions_is_refused() -> None:
-    text = f"molecule: 1\nprocess: p\noptions: {{failover: fail}}\nsteps: [{EACH % LOG}]\n"
+    text = f"molecule: 2\nprocess: p\noptions: {{failover: fail}}\nsteps: [{EACH % LOG}]\n"
     assert (
         "fail cannot be used with `spread`: the execution would end"
         in format_findings(parse(text).findings)[0]

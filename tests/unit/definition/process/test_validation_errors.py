@@ -232,7 +232,7 @@ def test_a_once_step_without_verify_is_neither_a_warning_nor_a_fault() -> None:
 
 def test_too_many_steps_are_refused() -> None:
     many = "\n".join(f"  - {{id: s{n}, type: stop}}" for n in range(6))
-    text = f"molecule: 1\nprocess: p\nsteps:\n{many}\n"
+    text = f"molecule: 2\nprocess: p\nsteps:\n{many}\n"
     findings = parse(text, Limits(steps_per_process_max=5)).findings
     assert [finding.what for finding in findings] == [
         "the process has more than the limit of 5 steps (steps_per_process_max)"

@@ -75,11 +75,11 @@ def test_a_step_is_refused_however_deep_it_stands(block: str) -> None:
 def test_a_step_of_a_called_process_is_told_where_the_option_stands() -> None:
     files = {
         "processes/a.yaml": (
-            "molecule: 1\nprocess: a\noptions: {durability: volatile}\n"
+            "molecule: 2\nprocess: a\noptions: {durability: volatile}\n"
             "steps: [{id: c, type: call, process: b}]\n"
         ),
         "processes/b.yaml": (
-            "molecule: 1\nprocess: b\ntrigger: {type: called}\n"
+            "molecule: 2\nprocess: b\ntrigger: {type: called}\n"
             "steps: [{id: ask, type: http.request, connection: d, method: POST, path: /a}]\n"
         ),
         "connections/d.yaml": "connection: d\nconnector: http\n",
@@ -126,7 +126,7 @@ def test_an_option_that_needs_a_record_is_refused(option: str) -> None:
     ],
 )
 def test_a_trigger_whose_caller_does_not_wait_is_refused(trigger: str, fault: str) -> None:
-    text = f"molecule: 1\nprocess: p\ntrigger: {trigger}\noptions: {OPTIONS}\nsteps: {READS}\n"
+    text = f"molecule: 2\nprocess: p\ntrigger: {trigger}\noptions: {OPTIONS}\nsteps: {READS}\n"
     found = format_findings(parse(text).findings)
     assert any(fault in each for each in found), found
 
@@ -134,7 +134,7 @@ def test_a_trigger_whose_caller_does_not_wait_is_refused(trigger: str, fault: st
 def test_a_connection_with_a_breaker_is_refused() -> None:
     files = {
         "processes/a.yaml": (
-            "molecule: 1\nprocess: a\noptions: {durability: volatile}\n"
+            "molecule: 2\nprocess: a\noptions: {durability: volatile}\n"
             "steps: [{id: ask, type: http.request, connection: d, path: /a}]\n"
         ),
         "connections/d.yaml": (

@@ -15,7 +15,7 @@ HTTP = "{id: s, type: http.request, connection: c, path: /a}"
 def build_warnings(connector: str, step: str, settings: str, options: str = "{}") -> list[str]:
     """The warnings of an apply with these settings; what was deployed with them still opens."""
     files = {
-        "processes/p.yaml": f"molecule: 1\nprocess: p\nsteps: [{step}]\n",
+        "processes/p.yaml": f"molecule: 2\nprocess: p\nsteps: [{step}]\n",
         "connections/c.yaml": f"connection: c\nconnector: {connector}\noptions: {options}\n",
         "environments/dev.yaml": f"environment: dev\nconnections:\n  c: {settings}\n",
     }

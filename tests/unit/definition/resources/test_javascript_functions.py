@@ -13,7 +13,7 @@ SHOUT = "const mark = '!';\nfunction shout(text) {\n  return text.toUpperCase() 
 
 def built(step, **functions):
     files = {f"functions/{name}.js": text for name, text in functions.items()} | {
-        "processes/p.yaml": "molecule: 1\nprocess: p\ntrigger: {type: manual}\n"
+        "processes/p.yaml": "molecule: 2\nprocess: p\ntrigger: {type: manual}\n"
         f"steps: [{{id: s, {step}}}]",
         "environments/dev.yaml": "environment: dev",
     }

@@ -13,7 +13,7 @@ from tests.unit.definition.resources.test_user_functions import mapped
 
 def repository(fields, functions=None):
     files = {f"functions/{name}": text for name, text in (functions or {}).items()} | {
-        "processes/p.yaml": f"molecule: 1\nprocess: p\nowner: a\nsteps: [{{id: s, {fields}}}]",
+        "processes/p.yaml": f"molecule: 2\nprocess: p\nowner: a\nsteps: [{{id: s, {fields}}}]",
         "environments/dev.yaml": "environment: dev",
     }
     return {path: text.encode() for path, text in files.items()}

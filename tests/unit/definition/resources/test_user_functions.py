@@ -26,7 +26,7 @@ TAX = b'function($country) { $country = "DE" ? "1.19" : "1.20" }'
 
 def built(to: str, registry=REGISTRY, **functions: bytes) -> BuildResult:
     process = f"""
-molecule: 1
+molecule: 2
 process: prices
 owner: ops
 trigger: {{type: manual}}
@@ -134,9 +134,9 @@ def test_a_function_that_only_a_called_process_uses_travels_too() -> None:
         "functions/gross.jsonata": GROSS,
         "functions/tax.jsonata": TAX,
         "environments/dev.yaml": b"environment: dev\n",
-        "processes/inner.yaml": b"molecule: 1\nprocess: inner\nowner: ops\n"
+        "processes/inner.yaml": b"molecule: 2\nprocess: inner\nowner: ops\n"
         b"trigger: {type: called}\nsteps: [{id: a, type: map, to: '$gross(price, country)'}]\n",
-        "processes/outer.yaml": b"molecule: 1\nprocess: outer\nowner: ops\n"
+        "processes/outer.yaml": b"molecule: 2\nprocess: outer\nowner: ops\n"
         b"trigger: {type: manual}\nsteps: [{id: a, type: call, process: inner}]\n",
     }
     made = build(files, "dev", REGISTRY)

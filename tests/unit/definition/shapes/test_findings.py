@@ -34,7 +34,7 @@ FILES = {
     "connections/web.yaml": "connection: web\nconnector: http\n",
     "connections/bus.yaml": "connection: bus\nconnector: kafka\n",
     "processes/price.yaml": """
-        molecule: 1
+        molecule: 2
         process: price
         trigger: {type: called, input: item}
         steps: [{id: total, type: map, to: {total: qty * price}}]
@@ -50,7 +50,7 @@ TO_ITEM = "type: map, schema: item, "
 
 def process(steps, trigger=CALLED):
     lines = (f"  - {{id: s{at}, {step}}}\n" for at, step in enumerate(steps.split(" | ")))
-    return f"molecule: 1\nprocess: p\nowner: me\ntrigger: {trigger}\nsteps:\n{''.join(lines)}"
+    return f"molecule: 2\nprocess: p\nowner: me\ntrigger: {trigger}\nsteps:\n{''.join(lines)}"
 
 
 def repository(text, more=()):

@@ -10,7 +10,7 @@ REGISTRY = discover(extensions=False)
 
 def test_type_names_of_other_tools_get_our_name_as_a_hint() -> None:
     text = """\
-molecule: 1
+molecule: 2
 process: p
 owner: me
 trigger: {type: Cron}

@@ -100,7 +100,7 @@ def test_a_listener_waits_only_if_its_caller_does_not(reply, hours):
 
 @pytest.mark.parametrize(("options", "is_suggested"), [("{}", True), ("{outage_wait: 1h}", False)])
 def test_lint_suggests_the_setting_for_version_1(options, is_suggested):
-    process = f"molecule: 1\nprocess: p\noptions: {options}\nsteps: [{{{POST}}}]"
+    process = f"molecule: 2\nprocess: p\noptions: {options}\nsteps: [{{{POST}}}]"
     files = {
         "processes/p.yaml": process.encode(),
         "connections/bank.yaml": b"connection: bank\nconnector: http",

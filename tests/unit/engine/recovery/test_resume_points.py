@@ -177,7 +177,7 @@ def test_new_keys_need_consent_for_idempotent_steps_that_had_an_effect() -> None
 )
 def test_a_step_whose_result_the_failure_releases_is_known(step: str, *, is_released: bool) -> None:
     """Another execution gets the same items or rows, so a resume would process them twice."""
-    text = f"molecule: 1\nprocess: p\ntrigger: {{type: manual}}\nsteps: [{{id: a, {step}}}]\n"
+    text = f"molecule: 2\nprocess: p\ntrigger: {{type: manual}}\nsteps: [{{id: a, {step}}}]\n"
     files = {
         "processes/p.yaml": text.encode(),
         "connections/db.yaml": b"connection: db\nconnector: sql\n",

@@ -22,7 +22,7 @@ fields:
 types:
   Part: {fields: {name: varchar(9), parts: {items: Part}}}
 """
-PROCESS = "{molecule: 1, process: %s, trigger: {%s}, steps: [{id: a, %s}]}"
+PROCESS = "{molecule: 2, process: %s, trigger: {%s}, steps: [{id: a, %s}]}"
 
 
 def load(text, source="{}"):

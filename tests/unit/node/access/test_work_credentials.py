@@ -35,11 +35,11 @@ routes:
   team: {{by: slack, connection: hook, credential: hook-path}}
 """
 FILES = {
-    "processes/orders.yaml": "molecule: 1\nprocess: orders\n"
+    "processes/orders.yaml": "molecule: 2\nprocess: orders\n"
     f"steps: [{SIGN('own')}, {{id: call, type: call, process: child}}]",
-    "processes/child.yaml": "molecule: 1\nprocess: child\ntrigger: {type: called}\n"
+    "processes/child.yaml": "molecule: 2\nprocess: child\ntrigger: {type: called}\n"
     f"steps: [{SIGN('child')}]",
-    "processes/other.yaml": f"molecule: 1\nprocess: other\nsteps: [{SIGN('other')}]",
+    "processes/other.yaml": f"molecule: 2\nprocess: other\nsteps: [{SIGN('other')}]",
     "connections/own.yaml": "connection: own\nconnector: data",
     "connections/child.yaml": "connection: child\nconnector: data",
     "connections/other.yaml": "connection: other\nconnector: data",

@@ -21,7 +21,7 @@ MOVED = edited(FOUR, SETTINGS, "odd.test", "new.test")
 
 
 def process(name, trigger, step):
-    text = f"molecule: 1\nprocess: {name}\ntrigger: {{{trigger}}}\nsteps: [{{id: a, {step}}}]\n"
+    text = f"molecule: 2\nprocess: {name}\ntrigger: {{{trigger}}}\nsteps: [{{id: a, {step}}}]\n"
     return {f"processes/{name}.yaml": text}
 
 
@@ -201,8 +201,8 @@ async def test_a_default_limit_refuses_only_language_version_2(node, monkeypatch
     monkeypatch.setattr(cluster_capacity, default, 2)
     site, path = Site(node), "processes/p1.yaml"
     with pytest.raises(LimitExceeded, match=limit):
-        await site.apply_files(edited(FOUR, path, "molecule: 1", "molecule: 2"))
-    files = edited(FOUR, path, "molecule: 1", "molecule: 1  # Not molecule: 2")
+        await site.apply_files(edited(FOUR, path, "molecule: 2", "molecule: 2"))
+    files = edited(FOUR, path, "molecule: 2", "molecule: 2  # Not molecule: 2")
     result = await site.deploy.apply(ADMIN, "dev", encoded(files), within_s=WITHIN_S)
     assert sum(limit in warning for warning in result["warnings"]) == 1
     assert len(node.state.deployed_in("dev")) == 4

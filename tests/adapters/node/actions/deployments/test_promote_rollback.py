@@ -115,7 +115,7 @@ async def test_a_rollback_to_where_nothing_leads_any_more_is_refused(node: OneNo
     site = Acting(node)
     await site.apply()
     gone = DEV.replace("desk:", "shop:").replace("triggers: {orders: on}\n", "")
-    calm = "molecule: 1\nprocess: orders\nsteps:\n  - {id: see, type: log, message: hello}\n"
+    calm = "molecule: 2\nprocess: orders\nsteps:\n  - {id: see, type: log, message: hello}\n"
     await site.apply(orders=calm, settings=gone)
     with pytest.raises(InvalidProcess, match=r"connections\.desk: base_url is missing"):
         await site.roll_back("orders")
@@ -203,7 +203,7 @@ async def test_settings_alone_prepare_an_environment_for_what_is_promoted(node: 
 async def test_settings_that_an_active_version_cannot_run_with_are_refused(node: OneNode) -> None:
     site = Acting(node)
     await site.apply()
-    calm = "molecule: 1\nprocess: orders\nsteps:\n  - {id: see, type: log, message: hello}\n"
+    calm = "molecule: 2\nprocess: orders\nsteps:\n  - {id: see, type: log, message: hello}\n"
     with pytest.raises(InvalidProcess, match=r"connections\.desk: base_url is missing"):
         await site.apply(orders=calm, settings="environment: dev\n", settings_only=True)
 
