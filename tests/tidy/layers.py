@@ -12,6 +12,8 @@ from tests.tidy.source import Source, imports
 PAGE = "tests/tidy/layers.md"
 TEST_KIT = "sdk.testing"
 """The only sub-package that has a layer of its own."""
+MIGRATIONS = "migrations"
+"""The only package without a layer. test_migrations.py gives each module that of its importers."""
 
 
 @dataclass(frozen=True)
@@ -90,7 +92,7 @@ def violations(rules: Rules, files: Iterable[Source]) -> list[str]:
     for source in files:
         place = rules.place(source.module)
         if place is None:
-            if source.module != "molecule":
+            if source.module.split(".")[1:2] not in ([], [MIGRATIONS]):
                 found.append(f"{source.path}: not in any layer of {PAGE}")
             continue
         if connector := rules.sdk_only_connector(source.module):

@@ -52,7 +52,7 @@ def test_the_page_places_exactly_the_packages_that_exist() -> None:
     existing = {
         source.module.split(".")[1] for source in sources("molecule") if "." in source.module
     }
-    assert existing | {"wire", layers.TEST_KIT} == set(rules().places)
+    assert existing | {"wire", layers.TEST_KIT} == {*rules().places, layers.MIGRATIONS}
 
 
 def test_the_picture_shows_each_package_in_its_layer() -> None:

@@ -1,0 +1,44 @@
+"""Knowledge of earlier releases stays in molecule/migrations, which few modules import."""
+
+from tests.tidy import layers
+from tests.tidy.source import ROOT, Source, assert_none, imports, sources
+
+PACKAGE = "molecule.migrations"
+
+# Each module that may import a migration, by its reason, in alphabetical order.
+START_UP = """
+"""
+RESTORE = """
+"""
+DECODERS = """
+"""
+
+
+def imported_migrations():
+    """Return each module outside the package with a module of the package that it imports."""
+    migrations = {one.module: one for one in sources("molecule/migrations")}
+    del migrations[PACKAGE]
+    return {
+        (source, migrations[name])
+        for source in sources("molecule")
+        if not source.module.startswith(PACKAGE)
+        for item in imports(source)
+        for name in item.candidates
+        if name in migrations
+    }
+
+
+def test_only_start_up_restore_and_decoders_import_migrations():
+    importers = {source.module.removeprefix("molecule.") for source, _ in imported_migrations()}
+    assert importers == set((START_UP + RESTORE + DECODERS).split())
+
+
+def test_a_migration_imports_only_what_its_importers_may():
+    rules = layers.read((ROOT / layers.PAGE).read_text(encoding="utf-8"))
+    assert_none(
+        [
+            f"{migration.path}, as part of {violation}"
+            for importer, migration in imported_migrations()
+            for violation in layers.violations(rules, [Source(importer.path, migration.text)])
+        ]
+    )
