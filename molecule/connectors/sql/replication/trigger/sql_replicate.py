@@ -50,7 +50,7 @@ from molecule.model.runtime.replicated_tables import SQL_REPLICATE
                 "What the steps see of a change: the current `rows`, as in a load, or the `events` "
                 "of `sql.cdc`. `auto` chooses events for steps that may need them.",
                 ("rows", "events", "auto"),
-                default="auto",
+                default="rows",
             ).added_in("0.6.0"),
             "generated_columns": Field.choice(
                 "Whether `cdc` should `include` or `skip` the generated columns of PostgreSQL, "
