@@ -27,6 +27,7 @@ _OPTIONS_WITH_DEFAULTS: Final = (
     "share",
     "crash_budget",
     "on_dead_letter",
+    "missing_fields",
     "durability",
 )
 

@@ -285,8 +285,8 @@ _OPTIONS: Final[dict[str, Schema]] = {
         "tables keep no types.",
     ),
     "missing_fields": _enum_schema(
-        "warn",
         "fail",
+        "warn",
         "allow",
         doc="How to treat a load whose records all lack a field that the process reads.",
     ),

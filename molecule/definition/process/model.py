@@ -351,7 +351,7 @@ class Options:
     pool_scope: str = field(default="connection", kw_only=True)
     """With `process`, other processes take neither its concurrency nor its session state."""
     keep_types: str = field(default="by_name", kw_only=True)
-    missing_fields: str = field(default="warn", kw_only=True)
+    missing_fields: str = field(default="fail", kw_only=True)
     """How to treat a load whose records all lack a field that the process reads."""
     runs_at: tuple[str, ...] = field(default=(), kw_only=True)
     optional_fields: tuple[str, ...] = field(default=(), kw_only=True)

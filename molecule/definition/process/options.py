@@ -1,12 +1,12 @@
 """Parse and validate the `options` of a process, filling in defaults."""
 
 import re
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import Final
 
 from molecule.definition.process import deadline_option
-from molecule.definition.process.model import MaxFailed, Options
+from molecule.definition.process.model import MaxFailed, Options, StepNode, TriggerNode
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
 from molecule.expression.expression import Expression, Expressions, together
@@ -17,7 +17,7 @@ _SITE_PATTERN: Final = re.compile(r"[a-z0-9*?-]{1,63}")
 _DURABILITY: Final = ("durable", "volatile")
 _ISOLATION: Final = ("shared", "process")
 _POOL_SCOPE: Final = ("connection", "process")
-_MISSING_FIELDS: Final = ("warn", "fail", "allow")
+_MISSING_FIELDS: Final = ("fail", "warn", "allow")
 OPTION_NAMES: Final = (
     "failover",
     "hold_for",
@@ -52,6 +52,7 @@ _OVERLAP: Final = ("allow", "queue", "skip", "replace")
 _ON_PARK: Final = ("block", "pass")
 _ON_DEAD_LETTER: Final = ("continue", "hold_key")
 _SPREAD: Final = ("node", "zone")
+_OUTAGE_WAIT_MS: Final = 24 * 3_600_000
 _PRIORITY_MAX: Final = 9
 _SHARE_MAX: Final = 100
 _CRASH_BUDGET_MAX: Final = 100
@@ -74,6 +75,23 @@ def read_options(node: YamlNode | None, reader: ValueReader) -> Options:
         hint = "remove it; stream large files with `large: true`, split and foreach"
         reader.findings.add(node.keys[_SPILL], f"options.{_SPILL}", what, hint)
     return _OptionsParser(reader, node.items).options()
+
+
+def with_default_outage_wait(
+    options: Options, node: YamlNode | None, trigger: TriggerNode, steps: Sequence[StepNode]
+) -> Options:
+    """Let a process wait for an unreachable target, unless a caller always waits for its result."""
+    is_stated = node is not None and "outage_wait" in node.items
+    if is_stated or trigger.capabilities.is_called or options.durability == "volatile":
+        return options
+    listening = trigger.listening
+    has_caller = trigger.capabilities.serves_tool or (
+        listening is not None and listening.reply == "result"
+    )
+    responds = any(step.capabilities.responds for top in steps for step in top.all_steps())
+    if has_caller and not responds:
+        return options
+    return replace(options, outage_wait_ms=_OUTAGE_WAIT_MS)
 
 
 @dataclass(frozen=True, slots=True)

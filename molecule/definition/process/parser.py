@@ -56,7 +56,7 @@ from molecule.definition.process.model import (
     StepNode,
     TriggerNode,
 )
-from molecule.definition.process.options import OPTION_NAMES, read_options
+from molecule.definition.process.options import OPTION_NAMES, read_options, with_default_outage_wait
 from molecule.definition.process.replication import checks as replication_checks
 from molecule.definition.process.replication import row_shape
 from molecule.definition.process.step_parser import StepParser
@@ -220,6 +220,7 @@ class _ProcessParser:
         )
         if trigger is None:
             return None
+        options = with_default_outage_wait(options, filled.items.get("options"), trigger, steps)
         steps, shape = row_shape.apply(trigger, steps, self.steps)
         row_reports.connect(trigger, steps)
         later_writes.connect(steps)
@@ -340,8 +341,11 @@ class _ProcessParser:
         node = self.steps.defaults.fill(node, "trigger", type_, spec.fields, since=component.since)
         has_messages = spec.fields.get("per") is PER_MESSAGE
         if self.auto_batches:
-            per = replace(node.items["per"], value="batch", text="batch")
-            node = replace(node, items=node.items | {"per": per})
+            position = (node.line, node.column)
+            per = YamlNode("scalar", *position, "batch", "batch")
+            node = replace(
+                node, items=node.items | {"per": per}, keys={"per": position} | node.keys
+            )
         connection = None
         if spec.connection or spec.may_name:
             connection = self.steps.connection(node, component, "trigger", spec.may_name)
