@@ -11,8 +11,7 @@ from collections.abc import Iterator, Mapping
 from functools import cache
 from typing import Any, Final
 
-from molecule.cluster.rules.feature_gates import FIRST_RELEASE
-from molecule.cluster.state.cluster_state import RULES_VERSION
+from molecule.cluster.state.cluster_state import OLDEST_LIVE_RULES, RULES_VERSION
 from molecule.component.registry import Component, Registry, built_in_components
 from molecule.component.spec import ConnectorSpec, Field
 from molecule.model.settings.optional_extras import CORE_EXTRAS
@@ -26,14 +25,6 @@ _HEAD: Final = '''"""The releases and extras that the built-in components declar
 
 from typing import Final
 '''
-_UNGATED_IN_ENVIRONMENTS: Final = frozenset(
-    {
-        *("allow_legacy", "authorization", "authorization_qualifier", "characters", "login"),
-        *("local_routing", "overrides", "partner_routing", "password_qualifier"),
-        *("transport_connection", "wss_timestamp"),
-    }
-)
-"""Connection fields that their release checked only in connection files. This list never grows."""
 
 
 def files() -> dict[str, str]:
@@ -60,16 +51,16 @@ def source(registry: Registry) -> str:
 
 
 def current_release() -> str:
-    """Return the release that is being developed, such as `0.8.0`."""
+    """Return the release that is being developed, such as `0.9.0`."""
     return ".".join(_project()["version"].split(".")[:3])
 
 
 def component_rules(registry: Registry) -> dict[str, int]:
-    """Return the rules version of each step, operation and trigger that 0.1.0 lacks."""
+    """Return the rules version of each step, operation and trigger that the last release lacks."""
     return {
         one.type: _rules(one.since)
         for one in registry.components()
-        if one.kind != "connector" and _rules(one.since) > FIRST_RELEASE
+        if one.kind != "connector" and _rules(one.since) > OLDEST_LIVE_RULES
     }
 
 
@@ -102,7 +93,7 @@ def _newer_fields(registry: Registry) -> Iterator[tuple[Component, str, int]]:
 
 def _is_new_to_all(path: str, rules: int, registry: Registry) -> bool:
     """Return whether no connector had the field before: an environment names no connector."""
-    return path not in _UNGATED_IN_ENVIRONMENTS and all(
+    return all(
         max(_rules(spec.since), _rules(spec.fields[path].since)) >= rules
         for _, spec in _connectors(registry)
         if path in spec.fields
@@ -164,12 +155,12 @@ def problems(registry: Registry | None = None) -> list[str]:
 def _release_problems(component: Component, registry: Registry) -> Iterator[str]:
     current = current_release()
     named = {component.since, *(release for _, release in _field_releases(component.spec.fields))}
-    for release in sorted(named - {"", *_releases()}):
-        yield f'"{release}" is not a release of Molecule; the next one is "{current}"'
+    for release in sorted(named - {"", current}):
+        yield f'"{release}" is not the next release, "{current}"; remove it if it is released'
     # The fix for the members of a new connector is in the connector's spec.
     connector = registry.connectors.get(component.connector, component)
     is_covered = connector is not component and _is_new(connector) and not component.spec.since
-    if _is_new(component) and component.since != current and not is_covered:
+    if _is_new(component) and not component.since and not is_covered:
         yield f'no release has it yet, so set since="{current}" in its spec'
 
 
@@ -202,15 +193,8 @@ def _is_new(component: Component) -> bool:
 
 
 def _rules(release: str) -> int:
-    """Return a release's rules version. An unknown one, which `problems` reports, is the newest."""
-    return _releases().get(release, RULES_VERSION) if release else FIRST_RELEASE
-
-
-@cache
-def _releases() -> dict[str, int]:
-    return {current_release(): RULES_VERSION} | {
-        name: release["rules"] for name, release in _recorded("releases.json").items()
-    }
+    """Return the rules version for a `since`, which can only name the next release."""
+    return RULES_VERSION if release else OLDEST_LIVE_RULES
 
 
 @cache

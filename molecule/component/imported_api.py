@@ -23,7 +23,7 @@ WEBHOOK: Final = Field.text(
     "Webhook of an [application](../applications/README.md), such as `shopify.orders`, whose "
     "settings apply unless the trigger has its own.",
     required=False,
-).added_in("0.8.0")
+)
 """The field of a listener that the parser expands."""
 SHIPPED_PROFILES: Final = resources.files("molecule") / "applications"
 """The folder with the file `NAME.yaml` of each application that Molecule ships."""

@@ -45,8 +45,10 @@ _REPLACEABLE: Final = frozenset(
     }
 )
 """Built-in types that yield to an extension, which may have had the name first."""
-_REPLACEABLE_CONNECTORS_SINCE: Final = "0.4.0"
-"""The release from which every new connector yields in the same way, together with its members."""
+_REPLACEABLE_CONNECTORS: Final = frozenset(
+    {"amqp1", "as2", "delta", "edi", "iceberg", "singer", "smb", "snowflake"}
+)
+"""Connectors that yield in the same way, with their members. So does each that declares `since`."""
 
 Kind = Literal["step", "connector", "operation", "trigger"]
 _MARK = "__molecule_component__"
@@ -259,10 +261,9 @@ class Registry:
 
 
 def _is_replaceable(component: Component) -> bool:
-    is_listed = component.type in _REPLACEABLE or is_release_from(
-        component.connector_since, _REPLACEABLE_CONNECTORS_SINCE
-    )
-    return is_listed and component.build.__module__.startswith(BUILT_IN)
+    is_listed = component.type in _REPLACEABLE or component.connector in _REPLACEABLE_CONNECTORS
+    is_new = bool(component.connector_since)
+    return (is_listed or is_new) and component.build.__module__.startswith(BUILT_IN)
 
 
 def _look_up(table: Mapping[str, Component], type_: str, kind: str) -> Component:

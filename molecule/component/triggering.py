@@ -31,7 +31,7 @@ PER_MESSAGE = Field.choice(
     "the messages that are waiting. `auto` batches if the result is certain to be the same.",
     ("message", "batch", "auto"),
     default="auto",
-).added_in("0.5.0")
+)
 """The field `per` of a message trigger."""
 REPEATED_KEYS = Field.choice(
     "With `per: batch` and SQL writes that [could be reordered](message-batches.md#ordering): "

@@ -53,7 +53,6 @@ _PRIVATE: Final = "PRIVATE KEY-----"
         network=Network(not_destinations=("public_url",)),
         maturity="local",
         example=Example(config='{credential: "env:PARTNER_KEY", encoding: base64}'),
-        since="0.1.0",
     ),
 )
 class Data:

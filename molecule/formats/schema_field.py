@@ -11,7 +11,7 @@ from molecule.model.types.shapes import UNKNOWN, Shape
 SCHEMA: Final = Field.schema(
     "Schema of one record, which gives its fields their types and order. A record that does not "
     "fit fails alone. See [formats](formats.md#schemas)."
-).added_in("0.5.0")
+)
 
 
 def schema_of(config: Config) -> Schema | None:

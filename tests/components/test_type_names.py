@@ -1,14 +1,11 @@
 """Every type name is accepted in every place, and has the same meaning there."""
 
-import json
 from io import BytesIO
 
 import pyarrow.parquet as pq
 import pytest
 
-from molecule.config import Limits
 from molecule.connectors.http.listener._parameters import read_parameters
-from molecule.definition.resources import new_fields
 from molecule.formats.layouts import read_layout
 from molecule.formats.reading import read
 from molecule.formats.records import BadRecord, ReadOptions
@@ -197,35 +194,3 @@ def test_every_place_lists_the_names_for_an_unknown_one():
             InvalidConfig, match=r"decmal; did you mean decimal\? The types are text,"
         ):
             place("decmal")
-
-
-@pytest.mark.parametrize(
-    ("step", "released", "new"),
-    [
-        ("split, layout: {kinds: {id: text, type: NAME}}", "number", "decimal"),
-        ("split, layout: {columns: [{name: a, kind: NAME}]}", "number", "date"),
-        ("split, layout: {records: {H: [{name: a, kind: NAME}]}}", "text", "integer"),
-        ("combine, layout: {columns: {a: NAME}}", "DATE", "date"),
-        ("sql.transform, columns: {a: NAME}", "DECIMAL(9,2)", "decimal(9,2)"),
-        ("delta.write, columns: {a: NAME}", "decimal", "binary"),
-        ("map, types: {a: NAME}", "timestamp", "date_time"),
-        ("validate, fields: {a: {items: {type: NAME}}}", "number", "date_time"),
-        ("http.listen, parameters: {a: NAME}", "string", "date_time"),
-        ("""map, to: '$records(a, "csv", {"kinds": {"b": NAME}})'""", "date", "uuid"),
-        (
-            """map, to: '$records(a, b, {"columns": [{"kind": NAME, "name": "date"}]})'""",
-            "text",
-            "date",
-        ),
-        ("", "timestamp", "date_time"),
-    ],
-)
-def test_a_newly_accepted_name_needs_a_finalized_upgrade(step, released, new):
-    def found(name, rules=9):
-        text = f"steps: [{{id: it, type: {step}}}]" if step else "fields: {a: NAME}"
-        content = text.replace("NAME", json.dumps(name)).encode()
-        files = {f"{'processes' if step else 'schemas'}/a.yaml": content}
-        return [one.name for one in new_fields.find(files, Limits(), newer_than=rules)]
-
-    assert found(new) == [f"the type name {new}"]
-    assert found(released) == found(new, rules=10) == []

@@ -13,8 +13,6 @@ TABLES = (
     # What earlier releases and language versions had
     "process/language_versions.py",
     "resources/changed_behavior.py",
-    "resources/new_fields.py",
-    "resources/new_type_names.py",
     "authoring/new_warnings.py",
     # Words of the syntax, and hints about mistyped ones
     "syntax/keywords.py",

@@ -79,11 +79,16 @@ from molecule.model.runtime.retention_classes import DOCUMENT_CLASSES, Retention
 from molecule.model.runtime.versions import process_sites
 from molecule.model.settings.connection_gate_policy import GatePolicy
 
-RULES_VERSION: Final = 12
+RULES_VERSION: Final = 13
 """The newest rules version that this software supports.
 
 When a rule changes, the code for its old behaviour is kept. A state follows the rules version
 recorded in its log, so that older journals replay unchanged.
+"""
+OLDEST_LIVE_RULES: Final = 12
+"""The rules version of the last release, which is the oldest one under which a cluster works.
+
+A node only replays a log of older rules, and activates this version before it starts its services.
 """
 _FIRST_RULES: Final = 1
 TOTALS: Final = ("accepted", "moved", "late_words", "quarantined", "dead_letters", "in_doubt")

@@ -15,7 +15,7 @@ from molecule.model.errors import InvalidConfig
 
 MORE_CONNECTIONS: Final = Field.texts(
     "Further connections to serve, as names or as patterns such as `partner-*`.", required=False
-).added_in("0.5.0")
+)
 """The declaration of the field `more_connections`."""
 
 

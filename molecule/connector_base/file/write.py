@@ -43,7 +43,7 @@ FIELDS: Final[Mapping[str, Field]] = {
         "file, and the rest as JSON.",
         (*FORMATS, "auto"),
         default="json",
-    ).added_in("0.4.0", values=("auto",)),
+    ),
     "charset": Field.choice(
         "Character encoding of the file. Ignored for JSON.", CHARSETS, default="utf-8"
     ),

@@ -37,32 +37,32 @@ FIELDS: Final = {
     "query": Field.text_map(
         "Query parameters sent with every request to `base_url`, unless the request has a "
         "parameter of that name. Do not put secrets here."
-    ).added_in("0.8.0"),
+    ),
     "test": Field.group(
         "Path or request that only reads, with which a "
         "[connection test](../connectors/http.md#testing-the-credential) checks the credential.",
         _TEST_FIELDS,
-    ).added_in("0.8.0"),
+    ),
     "failed_login_headers": Field.text_map(
         "Response headers, each with its values separated by commas, that [report a rejected "
         "credential](../connectors/http.md#failed-logins-without-status-401) with any status."
-    ).added_in("0.8.0"),
+    ),
     "confirm_login": Field.choice(
         "After which responses the `test` call must [confirm the credential]"
         "(../connectors/http.md#failed-logins-without-status-401): `errors` are the statuses 400, "
         "403, 404 and 422, and `reads` adds each successful GET.",
         ("errors", "reads"),
         required=False,
-    ).added_in("0.8.0"),
+    ),
     "idempotency_key_lifetime": Field.duration(
         "How long the service [remembers an idempotency key]"
         "(../connectors/http.md#idempotency-keys-that-expire). After that time, a request that may "
         "have arrived is in doubt instead of being sent again."
-    ).added_in("0.8.0"),
+    ),
     "application": Field.text(
         "Name of the application profile from which the connection was made. It is only displayed.",
         required=False,
-    ).added_in("0.8.0"),
+    ),
 }
 _ANONYMOUS_ERRORS: Final = (400, 403, 404, 422)
 _NO_RESPONSE: Final = ("connection_failed", "timed_out")

@@ -32,13 +32,13 @@ FIELDS: Final = {
         "Field of an item that grows with every change, such as `updated_at`. The step then "
         "outputs only the changes since the last completed execution. Dots separate nested fields.",
         required=False,
-    ).added_in("0.6.0"),
+    ),
     "cursor_parameter": Field.text(
         "Name of the parameter that asks the API for changes, such as `updated_since`. Without "
         "it, the step fetches all pages and leaves out the unchanged items.",
         required=False,
-    ).added_in("0.6.0"),
-    **{name: field.added_in("0.6.0") for name, field in saved_cursors.FIELDS.items()},
+    ),
+    **saved_cursors.FIELDS,
 }
 _MISSING: Final = object()
 _NAMES_SHOWN: Final = 30

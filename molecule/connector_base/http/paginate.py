@@ -119,7 +119,7 @@ PAGING_FIELDS: Final = {
         "error. `false` ignores the totals that the pages state.",
         required=False,
         of_answer=True,
-    ).added_in("0.8.0"),
+    ),
     "items": Field.expression(
         "Expression on the page body that returns the page's items. Defaults to the body itself.",
         required=False,
@@ -140,7 +140,7 @@ PAGING_FIELDS: Final = {
         "For a position inside a query language: the text that precedes it in the value of "
         "`parameter`, such as `OFFSET`. The number after its last occurrence is replaced.",
         required=False,
-    ).added_in("0.8.0"),
+    ),
     "first": replace(
         Field.integer(
             "First page number (default 1) or first offset (default 0).", maximum=_FIRST_MAX
@@ -165,15 +165,12 @@ FIELDS: Final = {
         default=100,
         minimum=1,
         maximum=_PAGES_MAX,
-    ).added_in(
-        "0.4.0",
-        values=("??????*", "[2-9]????", "1[1-9]???", "10[1-9]??", "100[1-9]?", "1000[1-9]"),
     ),
     **incremental.FIELDS,
     "schema": Field.schema(
         "Schema of one item, which gives its fields their types and order. An item that "
         "does not fit fails alone. See [formats](formats.md#schemas)."
-    ).added_in("0.5.0"),
+    ),
     **body_errors.FIELDS,
 }
 """The fields that `BasePaginate` reads."""

@@ -36,9 +36,8 @@ CHANGES: Final = {
         incremental.FIELDS["cursor"],
         doc=f"{incremental.FIELDS['cursor'].doc} A record that is deleted, or that no longer "
         "matches the step's filters, is not output, so its copy keeps the former values.",
-        since="",
     ),
-    "lookback": replace(incremental.FIELDS["lookback"], since=""),
+    "lookback": incremental.FIELDS["lookback"],
 }
 """The settings with which a `list` step outputs only the changed records."""
 OPTIONAL: Final = Field.boolean("Output null instead of failing if there is no such record.")

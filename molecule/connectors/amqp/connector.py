@@ -64,7 +64,6 @@ class Route:
         ),
         maturity="real",
         example=sdk.Example(config='{url: "amqps://desk@broker.example.com/orders", pool: 10}'),
-        since="0.1.0",
         extra="amqp",
     ),
 )

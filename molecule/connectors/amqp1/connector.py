@@ -52,7 +52,6 @@ _PORTS: Final = {"amqp": 5672, "amqps": 5671}
         maturity="independent",
         untested=("Azure Service Bus", "ActiveMQ Artemis"),
         example=Example(config='{url: "amqps://desk@broker.example.com"}'),
-        since="0.4.0",
     ),
 )
 class Amqp1:

@@ -92,7 +92,6 @@ _URL: Final = re.compile(r"(?P<origin>https?://[\w.:\[\]-]+)(?P<path>/[!\"$-~]{0
         ),
         maturity="independent",
         example=_EXAMPLE,
-        since="0.4.0",
         extra="as2",
     ),
 )

@@ -39,7 +39,7 @@ _HEADER_LENGTH_MAX: Final = 255
                 "With `more_connections`, the partner's connection. Default: the document's "
                 "property `connection`, which is a partner file's `transport_connection`.",
                 required=False,
-            ).added_in("0.5.0"),
+            ),
         },
         connection=True,
         errors=(

@@ -39,7 +39,6 @@ _REWRITE_S_MAX: Final = 3_600
         maturity="independent",
         untested=("Amazon S3", "Google Cloud Storage", "Azure Blob Storage"),
         example=sdk.Example("{url: s3://lake/raw, region: eu-central-1}"),
-        since="0.5.0",
         extra="delta",
     ),
 )

@@ -60,28 +60,18 @@ def _optional(doc: str) -> Field:
             ),
             "transport_connection": _optional(
                 "The partner's AS2 connection, if a listener or transport serves several partners."
-            ).added_in("0.5.0"),
+            ),
             "name": _optional("Name in the console and in alerts. Default: `partner_id`."),
             "local_qualifier": _optional("Qualifier of `local_id`. Default for X12: `ZZ`."),
             "partner_qualifier": _optional("Qualifier of `partner_id`. Default for X12: `ZZ`."),
             "local_application": _optional("Your code in X12's `GS`. Default: `local_id`."),
             "partner_application": _optional("The partner's code in `GS`. Default: `partner_id`."),
-            "local_routing": _optional(
-                "Your address for reverse routing in EDIFACT's `UNB`."
-            ).added_in("0.5.0"),
-            "partner_routing": _optional("The partner's routing address in `UNB`.").added_in(
-                "0.5.0"
-            ),
-            "authorization": Field.credential(
-                "Authorization information to send in `ISA02`."
-            ).added_in("0.5.0"),
-            "authorization_qualifier": _optional("Its qualifier, `ISA01`. Default: `03`.").added_in(
-                "0.5.0"
-            ),
-            "password": Field.credential("Password to send in `ISA04` or `UNB`.").added_in("0.5.0"),
-            "password_qualifier": _optional(
-                "Its qualifier. Default for X12's `ISA03`: `01`."
-            ).added_in("0.5.0"),
+            "local_routing": _optional("Your address for reverse routing in EDIFACT's `UNB`."),
+            "partner_routing": _optional("The partner's routing address in `UNB`."),
+            "authorization": Field.credential("Authorization information to send in `ISA02`."),
+            "authorization_qualifier": _optional("Its qualifier, `ISA01`. Default: `03`."),
+            "password": Field.credential("Password to send in `ISA04` or `UNB`."),
+            "password_qualifier": _optional("Its qualifier. Default for X12's `ISA03`: `01`."),
             "version": _optional(
                 "X12 version (`GS08`) or EDIFACT syntax to send. Default: `005010` or `UNOC:3`."
             ),
@@ -127,11 +117,11 @@ def _optional(doc: str) -> Field:
                 "the step's `invalid_characters` decides.",
                 ("standard", "any"),
                 required=False,
-            ).added_in("0.5.0"),
+            ),
             "overrides": Field.any(
                 "The partner's [changes to message schemas](edi-schemas.md#partner-overrides), by "
                 "message type."
-            ).added_in("0.5.0"),
+            ),
             "layout": Field.any(
                 "Delimiters and loops, as for the [format](formats.md#x12-and-edifact)."
             ),
@@ -142,7 +132,6 @@ def _optional(doc: str) -> Field:
         example=Example(
             config="{standard: x12, local_id: SHOP, partner_id: ACME, transport: deliver-to-acme}"
         ),
-        since="0.4.0",
     ),
 )
 class Partner:

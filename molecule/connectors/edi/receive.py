@@ -74,10 +74,8 @@ class _Progress:
             "schema": Field.schema(
                 "[Message schema](edi-schemas.md), such as `x12-850`. Messages are output as its "
                 "fields, and those that do not fit it are rejected."
-            ).added_in("0.5.0"),
-            "schemas": Field.schemas(
-                "One schema for each type of message, instead of `schema`."
-            ).added_in("0.5.0"),
+            ),
+            "schemas": Field.schemas("One schema for each type of message, instead of `schema`."),
             "more_connections": MORE_CONNECTIONS,
         },
         effect=None,

@@ -36,9 +36,7 @@ _EXAMPLE: Final = {"message": {"e1": "810"}, "segments": [{"tag": "BIG", "e2": "
                 "of messages of one type. Default: the document.",
                 required=False,
             ),
-            "schema": Field.schema("[Message schema](edi-schemas.md), such as `x12-810`.").added_in(
-                "0.5.0"
-            ),
+            "schema": Field.schema("[Message schema](edi-schemas.md), such as `x12-810`."),
             "functional_id": Field.text(
                 "X12's `GS01`, which common transaction sets do not need, or EDIFACT's application "
                 "reference.",
@@ -48,24 +46,24 @@ _EXAMPLE: Final = {"message": {"e1": "810"}, "segments": [{"tag": "BIG", "e2": "
                 "X12's `GS08`. Default: the implementation guide in the messages' `ST03`, or else "
                 "the partner's `version`.",
                 required=False,
-            ).added_in("0.5.0"),
+            ),
             "more_connections": MORE_CONNECTIONS,
             "use_connection": Field.template(
                 "With `more_connections`, the partner's connection. Default: `${edi.connection}`.",
                 required=False,
-            ).added_in("0.5.0"),
+            ),
             "version_from": Field.choice(
                 "Source of `GS08` if the step has no `version`: the guide that a `message` names "
                 "in `ST03`, or always the `partner`, with a warning if the two differ.",
                 ("message", "partner"),
                 default="message",
-            ).added_in("0.6.0"),
+            ),
             "invalid_characters": Field.choice(
                 "Whether to `fail` or `warn` if a message has a character outside the partner's "
                 "set. The partner's `characters` takes precedence.",
                 ("fail", "warn"),
                 default="fail",
-            ).added_in("0.6.0"),
+            ),
         },
         effect=None,
         connection=True,

@@ -44,7 +44,6 @@ class Response:
             example=Example(config='{base_url: "https://ehr.example.com/fhir/R4"}'),
         ),
         is_shared=True,
-        since="0.3.0",
         network=sdk.Network(urls=("base_url",), counts_only_content=True),
         maturity="independent",
     ),

@@ -45,7 +45,7 @@ _ISSUES_MAX: Final = 20
                 "to the step's detail. `output` makes it a document, like the matches.",
                 ("check", "report", "output"),
                 default="check",
-            ).added_in("0.4.0"),
+            ),
         },
         connection=True,
         reads_outside=True,

@@ -37,7 +37,6 @@ from molecule.model.settings.outbound_list import Destination
         network=Network(find=lambda settings: [Destination("file", settings.text("root"))]),
         maturity="local",
         example=Example(config="{root: /srv/inbox}"),
-        since="0.1.0",
     ),
 )
 class File(RootFolder):

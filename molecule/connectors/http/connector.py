@@ -19,7 +19,6 @@ from molecule.connectors.http.sync.side import RestSide
         search_terms=("rest", "web service", "url"),
         fields={**SPEC.fields, **FIELDS},
         is_shared=True,
-        since="0.1.0",
         extra_modules={
             "http": ("aiohttp",),
             "ntlm": ("spnego",),

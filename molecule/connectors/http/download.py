@@ -64,7 +64,7 @@ _OK, _PARTIAL_CONTENT, _RANGE_NOT_SATISFIABLE = 200, 206, 416
                 "URL that an API returned, to request unchanged instead of `path` and `query`. A "
                 "URL outside `base_url` gets none of the connection's credentials.",
                 required=False,
-            ).added_in("0.5.0"),
+            ),
             "to_connection": Field.text("Name of the `file` connection to write to."),
             "to": Field.template("Path of the file, relative to the root of `to_connection`."),
             "sha256": Field.template(

@@ -61,7 +61,7 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
                 "If false, the values in `path` keep `/`, `?`, `&` and `%`, so they must be "
                 "trusted, and an empty `path` is `base_url` itself.",
                 default=True,
-            ).added_in("0.4.0"),
+            ),
             "body": Field.template(
                 "Request body to send instead of the document. It is encoded as the `Content-Type` "
                 "header says: JSON (the default), form, multipart, XML, CSV or text.",
@@ -71,7 +71,7 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
             "schema": Field.schema(
                 "Schema of the response to a GET, and of the request body for other methods. See "
                 "[formats](formats.md#schemas)."
-            ).added_in("0.5.0"),
+            ),
             "response": Field.choice(
                 "Result of the step: the response's `body`, or `full` for "
                 "`{status, headers, body}`.",
@@ -83,7 +83,7 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
                 "which their dates also contain, or are a `list`.",
                 ("joined", "list"),
                 default="joined",
-            ).added_in("0.6.0"),
+            ),
             "response_format": Field.choice(
                 "How to read the response body. `auto` follows its `Content-Type`.",
                 FORMATS,
@@ -92,7 +92,7 @@ _EFFECTS: Final = {"PUT": Effect.IDEMPOTENT, "DELETE": Effect.IDEMPOTENT}
             "accept_status": Field.any(
                 "Statuses other than 2xx that are results and not errors, such as `[404, 409]`, "
                 "or `any`."
-            ).added_in("0.4.0", values=("any",)),
+            ),
             "follow_redirects": Field.boolean("Follow HTTP redirects."),
             **body_errors.FIELDS,
             **item_results.FIELDS,

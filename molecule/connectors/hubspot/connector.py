@@ -57,15 +57,12 @@ def _cautions(settings: Config) -> tuple[str, ...]:
                 "credential": Field.credential(
                     "The service key, or an app's access token or client secret."
                 ),
-                "api_version": Field.text(
-                    "Dated version of HubSpot's API.", default="2026-03"
-                ).added_in("0.7.0"),
+                "api_version": Field.text("Dated version of HubSpot's API.", default="2026-03"),
             },
             cautions=_cautions,
             example=Example(config='{credential: "env:HUBSPOT"}'),
         ),
         is_shared=True,
-        since="0.3.0",
         network=sdk.Network(urls=("base_url",), counts_only_content=True),
         maturity="mock",
     ),

@@ -67,7 +67,6 @@ _NETWORK: Final = replace(
         maturity="independent",
         untested=("Amazon S3", "Google Cloud Storage", "Azure Blob Storage"),
         example=sdk.Example("{url: /srv/lake}"),
-        since="0.5.0",
         extra="iceberg",
         extra_modules={"iceberg": ("pyiceberg", "obstore")},
     ),

@@ -23,7 +23,7 @@ from molecule.sdk import warehouses
                 "settings. 0 keeps all snapshots of five days.",
                 default=150,
                 maximum=1_000_000,
-            ).added_in("0.6.0"),
+            ),
         },
     ),
 )

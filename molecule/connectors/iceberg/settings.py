@@ -21,9 +21,7 @@ CATALOG_FIELDS: Final = {
         "otherwise to `bearer`.",
         ("bearer", "oauth2", "sigv4", "google"),
         required=False,
-    )
-    .added_in("0.6.0")
-    .only_for(catalog="http*"),
+    ).only_for(catalog="http*"),
     "catalog_credential": sdk.Field.credential(
         "Bearer token, OAuth2 client secret, AWS secret access key or Google service account key "
         "for a REST catalog."
@@ -37,19 +35,15 @@ CATALOG_FIELDS: Final = {
     "scope": sdk.Field.text("OAuth2 scope to request.", default="catalog").only_for(
         catalog="http*", catalog_auth=("", "oauth2", "google")
     ),
-    "signing_name": sdk.Field.text("AWS service for `sigv4`. Defaults to `glue`.", required=False)
-    .added_in("0.6.0")
-    .only_for(catalog="http*", catalog_auth="sigv4"),
+    "signing_name": sdk.Field.text(
+        "AWS service for `sigv4`. Defaults to `glue`.", required=False
+    ).only_for(catalog="http*", catalog_auth="sigv4"),
     "catalog_headers": sdk.Field.text_map(
         "Headers of each request to a REST catalog. Not for secrets."
-    )
-    .added_in("0.6.0")
-    .only_for(catalog="http*"),
+    ).only_for(catalog="http*"),
     "vended_credentials": sdk.Field.boolean(
         "Access each table's files with temporary credentials from the REST catalog."
-    )
-    .added_in("0.6.0")
-    .only_for(catalog="http*"),
+    ).only_for(catalog="http*"),
 }
 _SQLITE: Final = "sqlite:///"
 _REST_ONLY: Final = (

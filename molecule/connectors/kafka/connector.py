@@ -146,7 +146,6 @@ _NETWORK: Final = Network(
         example=Example(
             config='{servers: ["kafka.example.com:9093"], user: orders, password: "env:KAFKA"}'
         ),
-        since="0.1.0",
         extra="kafka",
     ),
 )

@@ -10,10 +10,8 @@ from molecule.model.errors import InvalidConfig
 KEY_FIELDS: Final = {
     "key_format": Field.choice(
         "Format of the message key.", ("text", "json", "avro", "protobuf"), default="text"
-    ).added_in("0.5.0"),
-    "key_schema": Field.schema("Name of the [schema](schemas.md) of the message key.").added_in(
-        "0.5.0"
     ),
+    "key_schema": Field.schema("Name of the [schema](schemas.md) of the message key."),
 }
 
 

@@ -29,7 +29,7 @@ SCHEMA_FIELDS: Final = {
         "[schema registry](avro-protobuf.md#schema-registry). `none` is for a topic without them.",
         ("auto", "none"),
         default="auto",
-    ).added_in("0.5.0"),
+    ),
 }
 
 

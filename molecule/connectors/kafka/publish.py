@@ -49,22 +49,22 @@ from molecule.model.types.field_types import NO_TYPES
                 "registry, and otherwise `none`.",
                 MODES,
                 default="auto",
-            ).added_in("0.5.0"),
+            ),
             "if_subject_encrypted": Field.choice(
                 "Whether to `fail` or `warn` if the subject's latest version has an "
                 "[encryption rule](avro-protobuf.md#encryption-rules) that the step's own schema "
                 "lacks.",
                 ("fail", "warn"),
                 default="fail",
-            ).added_in("0.6.0"),
+            ),
             "subject": Field.template(
                 "Registry subject of the message value. Default: `TOPIC-value`.", required=False
-            ).added_in("0.5.0"),
+            ),
             "tombstone": Field.expression(
                 "Condition under which the message has no value, which deletes its `key` from a "
                 "compacted topic.",
                 required=False,
-            ).added_in("0.4.0"),
+            ),
             "headers": Field.template("Message headers, as a map of names to strings.", default={}),
         },
         effect=None,

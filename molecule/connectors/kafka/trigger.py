@@ -74,7 +74,7 @@ days after the last commit, and a predecessor's delayed commit could move them b
                 "`$trigger.message.tombstone`.",
                 ("deliver", "skip"),
                 default="deliver",
-            ).added_in("0.4.0"),
+            ),
             **FIELDS,
             **SCHEMA_FIELDS,
         },

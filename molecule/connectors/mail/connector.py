@@ -95,7 +95,6 @@ class Envelope:
                 password: env:MAIL
             """
         ),
-        since="0.1.0",
         extra="mail",
     ),
 )

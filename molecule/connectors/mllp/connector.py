@@ -76,7 +76,6 @@ _PORTS: Final = {"mllp": 2575, "mllps": 2575}
         maturity="independent",
         untested=("hospital systems",),
         example=Example(config='{url: "mllps://lab.example.com:2575"}'),
-        since="0.3.0",
     ),
 )
 class Mllp:

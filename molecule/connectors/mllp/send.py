@@ -65,12 +65,12 @@ _REFUSED: Final = frozenset({"AE", "AR", "CE", "CR"})
                 "one reply, and takes it as final.",
                 ("auto", "strict", "original"),
                 default="auto",
-            ).added_in("0.4.0"),
+            ),
             "ack_wait": Field.duration(
                 "Time to wait for a reply that may never come: one that follows a CA, or one that "
                 "is requested only for errors.",
                 default="5s",
-            ).added_in("0.4.0"),
+            ),
             "receiver_deduplicates": Field.boolean(
                 "Declare that the receiver ignores a repeated control ID, as `mllp.listen` does. "
                 "The step is then idempotent."

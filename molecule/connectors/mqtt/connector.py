@@ -67,7 +67,6 @@ class OutgoingMessage:
         ),
         maturity="real",
         example=sdk.Example(config='{url: "mqtts://gate@broker.example.com"}'),
-        since="0.1.0",
         extra="mqtt",
     ),
 )

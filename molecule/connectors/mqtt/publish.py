@@ -21,7 +21,7 @@ _TOPIC_BYTES_MAX: Final = 65_535
             **sdk.CONTENT,
             "headers": sdk.Field.template(
                 "User properties, as a map of names to strings (MQTT 5 only).", default={}
-            ).added_in("0.5.0"),
+            ),
             "qos": sdk.Field.choice(
                 "Quality of service: 1 is at least once; 2 is exactly once for QoS 2 "
                 "subscribers. Neither level prevents a duplicate message when the step "

@@ -81,7 +81,6 @@ class _PendingPublish:
         ),
         maturity="real",
         example=sdk.Example(config='{servers: ["nats.example.com:4222"], password: "env:NATS"}'),
-        since="0.1.0",
         extra="nats",
     ),
 )

@@ -84,7 +84,6 @@ class CallState:
         maturity="independent",
         untested=("Amazon S3", "Google Cloud Storage", "Azure Blob Storage"),
         example=Example(config="{url: s3://lake/sales, region: eu-central-1}"),
-        since="0.1.0",
         extra="object",
     ),
 )

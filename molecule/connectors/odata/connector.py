@@ -31,7 +31,6 @@ from molecule.connectors.odata.sync_side import ODataSide
         example=Example(
             '{base_url: "https://erp.example.com/sap/opu/odata/sap/API_PRODUCT_SRV", version: v2}'
         ),
-        since="0.3.0",
     ),
 )
 class ODataConnector(OData):

@@ -65,7 +65,7 @@ class ODataSide(SyncSide):
         "service": Field.text(
             "Path of the entity set's service below `base_url`, if the connection has several.",
             required=False,
-        ).added_in("0.8.0"),
+        ),
         "key": Field.texts("The properties that form the entity's key."),
         "types": urls.TYPES,
         "delta": Field.boolean("List changes and deletions through the service's delta links."),
@@ -86,7 +86,7 @@ class ODataSide(SyncSide):
             "Whether a list is paged by `key`, or by the service's own `next_link`.",
             ("key", "next_link"),
             default="key",
-        ).added_in("0.8.0"),
+        ),
     }
     batch_size = 50
 

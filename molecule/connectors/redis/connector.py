@@ -108,7 +108,6 @@ def _primary(settings: sdk.Config) -> list[str]:
         example=sdk.Example(
             config='{url: "rediss://redis.example.com:6379", password: "env:REDIS"}'
         ),
-        since="0.1.0",
         extra="redis",
     ),
 )

@@ -81,7 +81,6 @@ _TOO_MANY_LOGINS: Final = re.compile("maximum|too many", re.IGNORECASE)
                 root: /upload
             """
         ),
-        since="0.1.0",
         extra="ftp",
     ),
 )

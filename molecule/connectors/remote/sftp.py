@@ -92,7 +92,6 @@ def _known_hosts_file(settings: Config) -> list[Destination]:
                 root: /upload
             """
         ),
-        since="0.1.0",
         extra="sftp",
     ),
 )

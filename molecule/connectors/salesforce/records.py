@@ -31,7 +31,7 @@ ASSIGNMENT_RULES: Final = sdk.Field.choice(
     "By default Salesforce applies them, even to an update.",
     ("apply", "skip"),
     required=False,
-).added_in("0.8.0")
+)
 PER_REQUEST: Final = 200
 _RECORDS_MAX: Final = 5_000
 _LOCKED: Final = "UNABLE_TO_LOCK_ROW"

@@ -60,12 +60,12 @@ _CAUSES: Final = {
                 "Default: `replaces` for meltanolabs-target-csv, and otherwise `adds`.",
                 ("adds", "replaces"),
                 required=False,
-            ).added_in("0.5.0"),
+            ),
             "scratch_files": sdk.Field.texts(
                 "Patterns of the files that the target may leave in its temporary folder, "
                 "besides `*.log`. The step's `leftover_files` applies to any other file.",
                 required=False,
-            ).added_in("0.5.0"),
+            ),
             "idle_timeout": sdk.Field.duration(
                 "Time without a message after which the program is stopped.", default="15m"
             ),
@@ -78,7 +78,6 @@ _CAUSES: Final = {
             "{program: tap-postgres, config: {host: shop.example.com, user: app, database: shop}, "
             'credential: "env:SHOP_PASSWORD", credential_key: password}'
         ),
-        since="0.4.0",
         extra_modules={"singer": ("uv",)},
     ),
 )

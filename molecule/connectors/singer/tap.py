@@ -34,7 +34,7 @@ _BACKOFF_S: Final = (0, 15, 60, 300, 900)
             "fields": sdk.Field.any(
                 "For each stream, a map from field names to `false`, which leaves a field out, or "
                 "`true`, which selects one that is off by default."
-            ).added_in("0.5.0"),
+            ),
             "every": sdk.Field.duration("Time from the end of a sync to the next.", default="1h"),
             "batch": sdk.Field.integer(
                 "Maximum number of records in an execution.",

@@ -39,13 +39,13 @@ _INTEGER_WARNING: Final = (
                 "warning.",
                 ("number", "warn", "integer"),
                 default="number",
-            ).added_in("0.6.0"),
+            ),
             "leftover_files": sdk.Field.choice(
                 "Whether to `fail` or `warn` if the target leaves a file in its temporary folder, "
                 "which is deleted.",
                 ("fail", "warn"),
                 default="fail",
-            ).added_in("0.6.0"),
+            ),
         },
         effect=None,
         connection=True,

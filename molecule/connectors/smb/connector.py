@@ -59,7 +59,6 @@ def _server(settings: Config) -> list[sdk.Destination]:
                 password: env:SHARE_PASSWORD
             """
         ),
-        since="0.4.0",
         extra="smb",
     ),
 )

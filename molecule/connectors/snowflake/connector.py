@@ -49,7 +49,7 @@ def _account_url(settings: sdk.Config) -> list[str]:
                     "Maximum sessions per worker. Unlimited by default.", minimum=1, maximum=100
                 ),
                 required=False,
-            ).added_in("0.6.0"),
+            ),
             "sessions_max": drivers.SESSIONS_MAX,
             **drivers.ROUTE_FIELDS,
             "ca": Field.text(
@@ -77,7 +77,6 @@ def _account_url(settings: sdk.Config) -> list[str]:
                 warehouse: loading
             """
         ),
-        since="0.5.0",
         extra="snowflake",
     ),
 )

@@ -25,7 +25,7 @@ _FIELDS: Final = {
     "wss_timestamp": Field.duration(
         "Add a WS-Security timestamp that expires after this time, such as `5m`. WCF and Oracle "
         "Cloud services usually require one."
-    ).added_in("0.4.0"),
+    ),
 }
 
 
@@ -60,7 +60,6 @@ def _cautions(settings: Config) -> list[str]:
                 '{base_url: "https://erp.example.com", wss_user: shop, wss_password: "env:ERP_KEY"}'
             )
         ),
-        since="0.3.0",
         extra="soap",
     ),
 )

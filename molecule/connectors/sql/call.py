@@ -62,7 +62,7 @@ _NAME_PARTS_MAX: Final = 2
                 "Instead of `parameters`: expression for a list with a value for each input "
                 "parameter, in order. Write null for a missing value.",
                 required=False,
-            ).added_in("0.4.0"),
+            ),
             "rows": ROWS,
             "results": Field.choice(
                 "With `first`, the result is the first result set, or else the output parameters. "
@@ -70,7 +70,7 @@ _NAME_PARTS_MAX: Final = 2
                 "followed by the output parameters as a set of one row.",
                 ("first", "all"),
                 default="first",
-            ).added_in("0.5.0"),
+            ),
             "return_status": Field.choice(
                 "What a SQL Server procedure's return status other than 0 does. `fail` fails the "
                 "document. `warn` adds a warning, and with `results: all` the field "
@@ -78,7 +78,7 @@ _NAME_PARTS_MAX: Final = 2
                 "that field to each row.",
                 ("warn", "fail", "output"),
                 default="warn",
-            ).added_in("0.7.0"),
+            ),
             "atomic": ATOMIC,
             "exactly_once": EXACTLY_ONCE,
             **time_rules.FIELDS,

@@ -155,7 +155,7 @@ def _server(settings: Config) -> str:
             ).only_for(url=_SERVERS),
             "hash_key": Field.credential(
                 "Secret of at least 16 characters with which `sql.replicate` hashes columns."
-            ).added_in("0.5.0"),
+            ),
             "tls": Field.choice(
                 "`verify` checks the certificate and host name, `require` only encrypts, "
                 "`prefer` encrypts if possible, `off` never does. Defaults to `verify`, "
@@ -206,7 +206,6 @@ def _server(settings: Config) -> str:
         maturity="real",
         untested=("Oracle", "SQL Server"),
         example=Example(config='{url: "sqlite:////srv/late.db", pool: 4}'),
-        since="0.1.0",
         extra_modules={
             "postgres": ("asyncpg", "sqlalchemy"),
             "sqlite": ("sqlalchemy",),

@@ -42,7 +42,6 @@ OWN_TABLES: Final = frozenset({"molecule_effects", "molecule_answers", "molecule
             given=({},),
             gives=(("describe planes", None),),
         ),
-        since="0.4.0",
     ),
 )
 class SqlDescribe(CoreCapabilities, standard=True):

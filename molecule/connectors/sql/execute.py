@@ -47,7 +47,7 @@ _NAMING_ROWS_MAX: Final = 100
             "detect_refresh": Field.boolean(
                 "Treat a `DELETE` or `TRUNCATE` and a later insert into the same table as a full "
                 "refresh, which a retry repeats. Prefer `write_kind: clear`."
-            ).added_in("0.6.0"),
+            ),
             **time_rules.FIELDS,
         },
         effect=None,

@@ -77,7 +77,6 @@ from molecule.model.types.field_types import NO_TYPES, FieldTypes, item_type, ne
                 ("SELECT name FROM planes WHERE tailnum = :tail", {"keys": [{"tail": "N14228"}]}),
             ),
         ),
-        since="0.4.0",
     ),
 )
 class SqlLookup(CoreCapabilities, standard=True):

@@ -82,9 +82,7 @@ _NO_PARENT: Final = "`where` had no value, so nothing was deleted [skipped_repla
                 "`cascade` is `check`, but only warns about a foreign key.",
                 ("check", "keep", "strict", "trust", "cascade"),
                 required=False,
-            )
-            .added_in("0.7.0")
-            .added_in("0.8.0", values=("cascade",)),
+            ),
             **target_table.FIELDS,
             **time_rules.FIELDS,
         },
@@ -108,7 +106,6 @@ _NO_PARENT: Final = "`where` had no value, so nothing was deleted [skipped_repla
                 ),
             ),
         ),
-        since="0.6.0",
     ),
 )
 class SqlReplace(time_rules.DateOrderTraits, CoreCapabilities, standard=True):

@@ -26,7 +26,7 @@ ROW_LISTS: Final = Field.choice(
     "one. If the step is a `once` effect, a crash leaves a whole transaction in doubt.",
     ("separate", "shared"),
     default="shared",
-).added_in("0.6.0")
+)
 
 ROWS: Final = Field.choice(
     "`each` outputs one document per row, `all` outputs one list, and `one` requires "

@@ -17,7 +17,7 @@ FIELDS: Final = {
         "`trust` counts it as filtered.",
         ("check", "strict", "trust"),
         default="check",
-    ).added_in("0.8.0")
+    )
 }
 
 

@@ -27,14 +27,14 @@ FIELDS: Final = {
         "with a warning.",
         ("fail", "warn", "allow"),
         default="fail",
-    ).added_in("0.6.0"),
+    ),
     "time_offsets": Field.choice(
         "How PostgreSQL's `timestamp` receives a "
         "[time with an offset](../connectors/sql.md#time-zones): convert it to `utc`, or `drop` "
         "the offset. `warn` drops it with a warning.",
         ("utc", "warn", "drop"),
         default="utc",
-    ).added_in("0.6.0"),
+    ),
 }
 _LEADING_YEAR: Final = re.compile(r"\s*\d{4}\D")
 _SHORT_PARTS: Final = re.compile(

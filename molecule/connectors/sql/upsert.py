@@ -45,7 +45,7 @@ from molecule.model.errors import InvalidConfig
                 "With `source_version`, do not insert a row again that another process has deleted "
                 "at the same or a newer version. The cluster then keeps each row's version too, "
                 "which costs a commit."
-            ).added_in("0.8.0"),
+            ),
             "row_lists": ROW_LISTS,
             **target_table.FIELDS,
             **table_rules.FIELDS,

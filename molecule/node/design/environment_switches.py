@@ -11,11 +11,11 @@ from typing import Any, Final
 import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.definition.resources import environment_codec, new_fields
+from molecule.definition.resources import environment_codec
 from molecule.definition.resources.build_results import Environment
 from molecule.definition.resources.environment_export import FLAGS
 from molecule.model.codec import lossless_json
-from molecule.model.errors import AlreadyExists, Conflict, NeedsFinalize
+from molecule.model.errors import AlreadyExists, Conflict
 from molecule.model.operations import environments
 from molecule.node.access.promotion_records import settings_digest
 from molecule.node.access.record_store import RecordStore
@@ -28,7 +28,6 @@ from molecule.node.queries.environments import require_environment
 from molecule.node.replication import command_ids, protobuf_conversion, rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.proposer import GroupResult
-from molecule.node.replication.upgrade_guard import FINALIZE_COMMAND
 from molecule.node.tenants import strict_environments
 from molecule.node.tenants.promotion_gate import PromotionGate, Proposal
 
@@ -73,15 +72,6 @@ class EnvironmentSwitches:
         if command_ids.is_applied(self.state(), command_id):
             return _view(await self.sources.settings(call.name))
         view = _view(settings)
-        rules = new_fields.rules_of("environments", "draft_writes")
-        if view["draft_writes"] and self.state().rules_version < rules:
-            raise NeedsFinalize(
-                "writes from drafts are not available until the upgrade is finalized: upgrade all "
-                f"nodes and run `{FINALIZE_COMMAND}` first",
-                command=FINALIZE_COMMAND,
-            )
-        for name in filter(view.get, ("require_replay", "strict")):
-            self.records.require_rules(new_fields.rules_of("environments", name), name)
         warnings = await strict_environments.tolerated(
             self.state(), self.sources, call.name, settings, replaced=()
         )

@@ -22,7 +22,7 @@ XML_DECLARATION: Final = Field.choice(
     "does so with a warning.",
     ("warn", "correct", "keep"),
     default="warn",
-).added_in("0.8.0")
+)
 _XML_WARNING: Final = (
     "warning: the result covers an XML declaration whose encoding is corrected when the string is "
     "written or sent, so it will not match that file; set `xml_declaration` to `correct` or `keep`"

@@ -52,7 +52,7 @@ INVALID_XML_CHARACTER: Final = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U000
                 "Characters per line of `base64`, such as 76; 0 means one line.",
                 default=0,
                 maximum=1_000,
-            ).added_in("0.4.0"),
+            ),
             "from": FROM,
             "mapped_binary": MAPPED_BINARY,
         },

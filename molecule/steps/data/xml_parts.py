@@ -49,7 +49,6 @@ _ERRORS: Final = "`data`: a document is not well-formed XML, or has another root
                 (None, '<order id="7"><line>B</line></order>'),
             ),
         ),
-        since="0.4.0",
     ),
 )
 class XmlSplit(CoreCapabilities, standard=True):
@@ -120,7 +119,6 @@ class XmlSplit(CoreCapabilities, standard=True):
             given=("<order><line>A</line></order>", "<order><line>B</line></order>"),
             gives=((None, "<order><line>A</line><line>B</line></order>"),),
         ),
-        since="0.4.0",
     ),
 )
 class XmlCombine(CoreCapabilities, standard=True):

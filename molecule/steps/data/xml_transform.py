@@ -75,7 +75,6 @@ _EXTERNAL_DTD: Final = re.compile(
             given=("<order><qty>2</qty><qty>3</qty></order>",),
             gives=((None, "5"),),
         ),
-        since="0.4.0",
     ),
 )
 class XmlTransform(CoreCapabilities, standard=True):

@@ -54,7 +54,6 @@ _LOCKS: Final[WeakKeyDictionary[XmlSchema, threading.Lock]] = WeakKeyDictionary(
             given=("<qty>2</qty>",),
             gives=((None, "<qty>2</qty>"),),
         ),
-        since="0.3.0",
     ),
 )
 class XmlValidate(CoreCapabilities, standard=True):

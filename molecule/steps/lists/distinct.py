@@ -33,7 +33,6 @@ from molecule.data.rows.row_batches import Rows
             given=({"id": "A1", "qty": 1}, {"id": "B2", "qty": 2}, {"id": "A1", "qty": 3}),
             gives=((None, {"id": "A1", "qty": 1}), (None, {"id": "B2", "qty": 2})),
         ),
-        since="0.4.0",
     ),
 )
 class Distinct(BatchListStep, CoreCapabilities, standard=True):

@@ -85,7 +85,6 @@ def _digest(value: Any) -> str:
                 (None, {"amount": "5.75", "balance": "16.00"}),
             ),
         ),
-        since="0.4.0",
     ),
 )
 class RunningTotal(BatchListStep, CoreCapabilities, standard=True):

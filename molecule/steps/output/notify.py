@@ -64,7 +64,6 @@ _TITLE_MAX = 200
                 ),
             ),
         ),
-        since="0.2.0",
     ),
 )
 class Notify(CoreCapabilities, standard=True):

@@ -54,7 +54,6 @@ _ID_LENGTH_MAX: Final = 128
                 ),
             ),
         ),
-        since="0.7.0",
     ),
 )
 class SignalSend(CoreCapabilities, standard=True):

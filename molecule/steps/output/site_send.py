@@ -64,7 +64,6 @@ from molecule.steps.state.table_put import canonical_json
                 ),
             ),
         ),
-        since="0.3.0",
     ),
 )
 class SiteSend(CoreCapabilities, standard=True):

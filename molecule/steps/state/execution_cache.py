@@ -53,7 +53,6 @@ _FAILOVER: Final = "The cache is part of the checkpoint, so no document is lost 
             given=({"id": "C1"},),
             gives=((None, {"id": "C1"}),),
         ),
-        since="0.4.0",
     ),
 )
 class CacheAdd(CoreCapabilities, standard=True):
@@ -96,7 +95,6 @@ class _SelectingStep:
         errors="`data`: the key is an object, or (`not_kept`) a redrive lacks the cache.",
         across_failover=_FAILOVER,
         example=Example(config="{type: cache.find, cache: customers, index: id, key: customer}"),
-        since="0.4.0",
     ),
 )
 class CacheFind(_SelectingStep, CoreCapabilities, standard=True):
@@ -136,7 +134,6 @@ class CacheFind(_SelectingStep, CoreCapabilities, standard=True):
             given=({"id": "C1"},),
             gives=((None, {"id": "C1"}),),
         ),
-        since="0.4.0",
     ),
 )
 class CacheClear(_SelectingStep, CoreCapabilities, standard=True):

@@ -44,7 +44,6 @@ from molecule.steps.state import variable_folding
             given=({"id": "A1"},),
             gives=((None, {"id": "A1"}),),
         ),
-        since="0.4.0",
     ),
 )
 class VariableSet(CoreCapabilities, standard=True):

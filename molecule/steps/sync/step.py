@@ -68,7 +68,6 @@ _FOR_SUBMISSIONS: Final = (*_FOR_EVENTS, Action.PLAN, Action.COMPARE, Action.FIX
             given=({},),
             gives=(("poll erp and shop", {"action": "poll"}),),
         ),
-        since="0.7.0",
     ),
 )
 class Sync(CoreCapabilities, standard=True):

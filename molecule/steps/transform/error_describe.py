@@ -54,7 +54,6 @@ _NAMED_COLUMN: Final = re.compile(r"""^(?:to\.|values\.)?([^:]+): |\b[Cc]olumn [
                 ),
             ),
         ),
-        since="0.5.0",
     ),
 )
 class DescribeError(CoreCapabilities, standard=True):

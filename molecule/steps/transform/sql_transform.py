@@ -89,7 +89,7 @@ _TIME_MS_MAX: Final = 600_000
                 "`values`, it has the type of its JSON values, so decimals and times are text.",
                 ("source", "values"),
                 default="source",
-            ).added_in("0.6.0"),
+            ),
             "tables": Field.tables(
                 "Lookup tables that the statement may also query. All their columns are text."
             ),

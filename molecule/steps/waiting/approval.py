@@ -39,7 +39,7 @@ _SUBJECT_KINDS: Final = ("user", "group", "token", "certificate")
                 "Question that the approver reads, such as `Refund order ${order}?`. "
                 "Notifications contain it, with its values.",
                 required=False,
-            ).added_in("0.8.0"),
+            ),
             "show": Field.mapping(
                 "Values shown to the approver, as a mapping of names to expressions.",
                 required=False,
@@ -80,7 +80,7 @@ _SUBJECT_KINDS: Final = ("user", "group", "token", "certificate")
                 "Names in `show` whose values the notification contains. Default: none, so that "
                 "the approver must sign in to see them.",
                 required=False,
-            ).added_in("0.8.0"),
+            ),
             "into": Field.text(
                 "Document field that receives `{choice, by, at, comment}`, unless the "
                 "step sets `output`.",

@@ -39,7 +39,6 @@ _NO_ARGUMENTS: Final = {"type": "object", "additionalProperties": False}
                 "schema: {type: object, properties: {order: {type: string}}, required: [order]}"
             )
         ),
-        since="0.3.0",
     ),
 )
 class McpTool(CoreCapabilities, standard=True):

@@ -43,7 +43,6 @@ _SENDER: Final = re.compile(r"[a-z0-9*?_-]+(/[A-Za-z0-9*?_.-]+)?")
             "The next node continues with the inbox; no document starts two executions."
         ),
         example=Example(config="type: site\nfrom: [plant-*]"),
-        since="0.3.0",
     ),
 )
 class Site(ItemTrigger, CoreCapabilities, standard=True):

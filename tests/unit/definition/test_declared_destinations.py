@@ -147,7 +147,7 @@ def test_the_name_of_a_later_built_in_decides_nothing(monkeypatch):
     connectors = built_in_components().connectors
     assert destinations.are_known(displacing("edi"))
 
-    later = replace(connectors["edi"], spec=replace(connectors["edi"].spec, since="0.8.0"))
+    later = replace(connectors["edi"], spec=replace(connectors["edi"].spec, since="0.9.0"))
     monkeypatch.setitem(connectors, "edi", later)
     assert not destinations.are_known(displacing("edi"))
 

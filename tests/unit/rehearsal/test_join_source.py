@@ -4,7 +4,6 @@ import pytest
 
 from molecule.config import Limits
 from molecule.definition.authoring.lint import lint
-from molecule.definition.resources import new_fields
 from tests.unit.rehearsal.case_runner import CONNECTIONS, REGISTRY, problems
 
 PAGES = "{id: accounts, type: http.paginate, connection: desk, path: /a, by: page, items: items%s}"
@@ -86,8 +85,3 @@ def test_on_and_set_are_checked_against_the_fields_of_the_source(settings: str) 
     assert findings(steps(source, "on: code, set: {a: title}")) == []
     (finding,) = findings(steps(source, settings))
     assert "cod" in finding or "titel" in finding
-
-
-def test_a_source_needs_the_new_rules_version() -> None:
-    found = new_fields.find(files(steps(QUERY % "")), Limits(), newer_than=11)
-    assert [each.name for each in found] == ["source"]

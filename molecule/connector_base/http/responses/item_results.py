@@ -26,12 +26,12 @@ FIELDS: Final = {
         "a list with the `{item, result}` of each other one.",
         required=False,
         of_answer=True,
-    ).added_in("0.7.0"),
+    ),
     "item_error_if": Field.expression(
         "Condition on one of `item_results` that holds if its item was refused.",
         required=False,
         of_answer=True,
-    ).added_in("0.7.0"),
+    ),
     "item_retry_if": Field.expression(
         "Condition on the result of a refused item that holds if the refusal is temporary and had "
         "no effect. The item is then sent again. Defaults to `status = 429`.",
@@ -42,27 +42,27 @@ FIELDS: Final = {
         "Like `item_results`, for a response that lists only the refused items.",
         required=False,
         of_answer=True,
-    ).added_in("0.7.0"),
+    ),
     "items_field": Field.text(
         "Field of the document that holds the items. By default, the document is the list.",
         required=False,
-    ).added_in("0.7.0"),
+    ),
     "item_key": Field.expression(
         "Expression on an item that returns the key by which its result names it. By default, "
         "results are in the order of the items.",
         required=False,
         of_answer=True,
-    ).added_in("0.7.0"),
+    ),
     "result_key": Field.expression(
         "Expression on a result that returns its item's key. Defaults to `item_key`.",
         required=False,
         of_answer=True,
-    ).added_in("0.7.0"),
+    ),
     "result_index": Field.expression(
         "Expression on a result that returns its item's position, counted from 0.",
         required=False,
         of_answer=True,
-    ).added_in("0.7.0"),
+    ),
 }
 ITEM_REFUSED: Final = "item_refused"
 

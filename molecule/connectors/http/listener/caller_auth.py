@@ -47,13 +47,13 @@ FIELDS: Final = {
         "For `auth: shared_token`: where the sender puts the token, as `headers.NAME`, "
         "`query.NAME` or `body.FIELD`.",
         required=False,
-    ).added_in("0.8.0"),
+    ),
     "preset": Field.choice(
         "For `auth: hmac`: the sender whose signature scheme to use, instead of describing it "
         "with `signature` and the related fields.",
         tuple(PRESETS),
         required=False,
-    ).added_in("0.8.0", values=("woocommerce",)),
+    ),
     "signature": Field.text(
         "For `auth: hmac`: the header that holds the signature, such as `x-hub-signature-256`.",
         required=False,

@@ -16,12 +16,12 @@ FIELDS: Final = {
         "For `auth: hmac` and `auth: shared_token`: how to recognise and answer the sender's "
         "[challenge](../connectors/http.md#webhook-handshakes), with `match`, `echo`, `header` "
         "and `authenticate`."
-    ).added_in("0.8.0"),
+    ),
     "ping": Field.text(
         "For `auth: hmac` and `auth: shared_token`: regular expression for the whole body of a "
         "test request without credentials, which gets a 200 and starts no execution.",
         required=False,
-    ).added_in("0.8.0"),
+    ),
 }
 _KEYS: Final = ("match", "echo", "header", "authenticate")
 _PRESET_PINGS: Final = {"woocommerce": r"webhook_id=\d{1,20}"}

@@ -53,20 +53,20 @@ _DEFAULT_LIMITS: Final = Limits()
             "parameters": Field.any(
                 "Types of the path and query parameters by name, such as `{id: integer, limit: "
                 "{type: integer, default: 20}}`. A request that does not fit gets a 400."
-            ).added_in("0.5.0"),
+            ),
             "result": Field.choice(
                 "With `reply: result`: `one` responds with the process's only document, or with "
                 "404 if it has none. `list` always responds with a list.",
                 ("one", "list"),
                 required=False,
-            ).added_in("0.5.0"),
+            ),
             "reply": Field.choice(
                 "When to respond: `result` waits for the execution's result, and "
                 "`accepted` returns the execution's id immediately. `empty` is like `accepted`, "
                 "but responds with 200 or 401 and no body, as some webhook senders require.",
                 ("result", "accepted", "empty"),
                 default="result",
-            ).added_in("0.8.0", values=("empty",)),
+            ),
             "auth": Field.choice(
                 "Caller authentication: `token` (API token), `none`, `hmac` (signed with "
                 "the key of `connection`), `basic` (`user` and password), `oidc` (bearer token "
@@ -74,7 +74,7 @@ _DEFAULT_LIMITS: Final = Limits()
                 "of `connection`, at `token_in`).",
                 _AUTH,
                 default="token",
-            ).added_in("0.8.0", values=("shared_token",)),
+            ),
             **caller_auth.FIELDS,
             "body": Field.choice(
                 "`parsed` parses the body by its content type. `raw` makes the unchanged bytes "
@@ -92,17 +92,17 @@ _DEFAULT_LIMITS: Final = Limits()
                 "differs. The default, `key_and_body`, refuses that request.",
                 ("key_and_body", "key"),
                 required=False,
-            ).added_in("0.8.0"),
+            ),
             "record_key": Field.expression(
                 "Expression for the key of the record that an event is about. Steps read it as "
                 "`$trigger.record.key`.",
                 required=False,
-            ).added_in("0.8.0"),
+            ),
             "source_version": Field.expression(
                 "Expression for that record's [version](source-versions.md#webhooks). Steps read "
                 "it as `$trigger.record.version`.",
                 required=False,
-            ).added_in("0.8.0"),
+            ),
             "schema": Field.schema(
                 "Schema that the request body must match. With a named schema, the body may also "
                 "be XML, and its values get their types."
@@ -110,12 +110,12 @@ _DEFAULT_LIMITS: Final = Limits()
             "responses": Field.schema_map(
                 "With `reply: result`: the schema of the response's body by status, such as "
                 "`{200: customer}`."
-            ).added_in("0.5.0"),
+            ),
             "response_format": Field.choice(
                 "With `reply: result`: the format of the bodies that `responses` declares.",
                 ("json", "xml"),
                 default="json",
-            ).added_in("0.5.0"),
+            ),
             "max_body": Field.integer(
                 "Maximum size of the request body in bytes.",
                 default=1024 * 1024,
@@ -132,14 +132,14 @@ _DEFAULT_LIMITS: Final = Limits()
                 "Origins of the web pages that may call the listener from a browser, such as "
                 "`https://shop.example.com`, or `*` for all.",
                 required=False,
-            ).added_in("0.6.0"),
+            ),
             "slashes": Field.choice(
                 "Whether path parameters may contain a slash, sent as `%2F`. `auto` allows it in "
                 "those that `parameters` declares, unless a step could use the value in a file "
                 "path or URL.",
                 ("auto", "allow", "refuse"),
                 default="auto",
-            ).added_in("0.6.0"),
+            ),
             "via_hub": Field.boolean(
                 "On a site: also accept requests at the hub's `/sites/SITE/in/ENVIRONMENT`. The "
                 "site's setting `site.listeners` must allow the process too."

@@ -65,10 +65,10 @@ _CHANGES: Final = {
 _SEARCH_FIELDS: Final = Field.texts(
     "Fields by which the request can search. A sync that matches by none of them does not use it.",
     required=False,
-).added_in("0.8.0")
+)
 _IS_PARTIAL: Final = Field.boolean(
     "Whether the search can miss a listed record, so that a sync also looks in the list."
-).added_in("0.8.0")
+)
 _SEND: Final = Field.choice(
     "Whether to send the `changes` or the whole `record`, which is the default for PUT.",
     ("changes", "record"),
@@ -82,12 +82,10 @@ SETTINGS: Final = {
     "by": _BY,
     "fail_on_repeats": Field.boolean(
         "Whether a list is incomplete if its pages repeat a record, as its order is not unique."
-    ).added_in("0.8.0"),
+    ),
     "wrap": Field.text("Field that encloses a single record in a body.", required=False),
     "id": Field.text("Field that holds a record's ID. Dots separate nested fields.", default="id"),
-    "params": Field.template(
-        "Values that the requests read as `${params.NAME}`.", default={}
-    ).added_in("0.8.0"),
+    "params": Field.template("Values that the requests read as `${params.NAME}`.", default={}),
     "changes": Field.group("Path or request that lists the changes after `${since}`.", _CHANGES),
     "find": Field.group(
         "Path or request that lists the records whose match field is `${value}`.",
@@ -113,7 +111,7 @@ SETTINGS: Final = {
     "etag": Field.boolean("Send a record's strong `ETag` back in `If-Match`.", default=True),
     "locked_by": Field.any(
         "Values with which a record's other fields cannot be written, such as `{active: false}`."
-    ).added_in("0.8.0"),
+    ),
     "settle": Field.duration("How late a write without a response can appear.", default="30s"),
     **_SHARED,
 }

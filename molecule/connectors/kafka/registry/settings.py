@@ -13,27 +13,21 @@ from molecule.model.errors import InvalidConfig
 _DECLARED: Final = {
     "registry_url": Field.text(
         "URL of a [schema registry](avro-protobuf.md#schema-registry).", required=False
-    ).added_in("0.5.0"),
+    ),
     "registry_auth": Field.any(
         "Authentication at the registry, like `auth` of an `http` connection, such as "
         "`{type: basic, user: KEY}`."
-    ).added_in("0.5.0"),
-    "registry_credential": Field.credential(
-        "Password, token or secret for `registry_auth`."
-    ).added_in("0.5.0"),
-    "registry_token_url": Field.text(
-        "OAuth2 token endpoint for `registry_auth`.", required=False
-    ).added_in("0.5.0"),
-    "registry_headers": Field.text_map(
-        "Headers sent to the registry. Do not put secrets here."
-    ).added_in("0.5.0"),
+    ),
+    "registry_credential": Field.credential("Password, token or secret for `registry_auth`."),
+    "registry_token_url": Field.text("OAuth2 token endpoint for `registry_auth`.", required=False),
+    "registry_headers": Field.text_map("Headers sent to the registry. Do not put secrets here."),
     "registry_ca": Field.text(
         "PEM text or file with CAs to trust for the registry, in addition to the system's.",
         required=False,
-    ).added_in("0.5.0"),
+    ),
     "registry_certificate": Field.credential(
         "Client certificate and private key for the registry, in one PEM string or a `.pfx` file."
-    ).added_in("0.5.0"),
+    ),
     "registry_certificate_password": client_certificates.PASSWORD,
 }
 FIELDS: Final = {

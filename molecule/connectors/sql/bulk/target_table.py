@@ -48,21 +48,19 @@ FIELDS: Final = {
         "Create the table if it is missing, with the source's column types or else with types "
         "that fit the values. These columns widen when later values need it. An upsert's `match` "
         "becomes the primary key."
-    ).added_in("0.4.0"),
+    ),
     "new_columns": Field.choice(
         "How to treat fields that the table has no column for: `fail` the document, `add` the "
         "columns, or `ignore` the fields.",
         ("fail", "add", "ignore"),
         default="fail",
-    ).added_in("0.4.0"),
+    ),
     "rounding": Field.choice(
         "How to treat a decimal, float or time that is more precise than its column: `fail` the "
         "document, or `allow` the column to round it. `warn` allows it with a warning.",
         ("fail", "warn", "allow"),
         default="fail",
-    )
-    .added_in("0.5.0")
-    .added_in("0.6.0", values=("warn",)),
+    ),
 }
 
 

@@ -38,7 +38,7 @@ _SLOT_NAME: Final = re.compile(r"[a-z0-9_]{1,63}")
                 "On MySQL and MariaDB, the tables to capture, as `table` or `database.table`. `*` "
                 "matches any characters, and a leading `!` leaves tables out.",
                 required=False,
-            ).added_in("0.5.0"),
+            ),
             "slot": Field.text(
                 "Name of the capture. A new name starts it again. On PostgreSQL, the trigger "
                 "creates a replication slot of this name, which must be unique on the server."
@@ -47,7 +47,7 @@ _SLOT_NAME: Final = re.compile(r"[a-z0-9_]{1,63}")
                 "Whether to use a `pgoutput` slot of that name that was created in advance. No "
                 "other client may read it.",
                 default=False,
-            ).added_in("0.4.0"),
+            ),
             "snapshot": Field.boolean(
                 "Whether to deliver the existing rows before the first change.", default=True
             ),
@@ -87,7 +87,6 @@ _SLOT_NAME: Final = re.compile(r"[a-z0-9_]{1,63}")
                 slot: molecule_orders
             """,
         ),
-        since="0.3.0",
     ),
 )
 class SqlCdc(CoreCapabilities, standard=True):

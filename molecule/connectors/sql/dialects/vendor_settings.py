@@ -15,27 +15,21 @@ _SQLSERVER: Final = {
         "secret. `entra_managed_identity` uses the node's Azure identity. Defaults to a SQL login.",
         ("kerberos", "entra_service_principal", "entra_managed_identity"),
         required=False,
-    )
-    .added_in("0.7.0")
-    .added_in("0.7.0", values=("entra_*", "kerberos")),
+    ),
     "certificate_host": Field.text(
         "SQL Server only. Host name in the server's certificate, if it differs from the URL's.",
         required=False,
-    ).added_in("0.7.0"),
+    ),
     "multi_subnet_failover": Field.boolean(
         "SQL Server only. Try all addresses of an availability group's listener at once."
-    ).added_in("0.7.0"),
+    ),
 }
 _ORACLE: Final = {
-    "sid": Field.boolean(
-        "Oracle only. The URL ends with a SID instead of a service name."
-    ).added_in("0.7.0"),
+    "sid": Field.boolean("Oracle only. The URL ends with a SID instead of a service name."),
     "wallet": Field.text(
         "Oracle only. Path of the folder that holds `ewallet.pem`, for mutual TLS.", required=False
-    ).added_in("0.7.0"),
-    "wallet_password": Field.credential(
-        "Oracle only. Password of the wallet's private key."
-    ).added_in("0.7.0"),
+    ),
+    "wallet_password": Field.credential("Oracle only. Password of the wallet's private key."),
 }
 _BY_SCHEME: Final = (("sqlserver://", _SQLSERVER), ("oracle://", _ORACLE))
 FIELDS: Final = {

@@ -33,14 +33,14 @@ FIELDS: Final = {
         "Only rows at or after its highest value in the last completed execution are read, "
         "as well as rows in which it is null and rows that were committed late.",
         required=False,
-    ).added_in("0.4.0"),
-    **{name: field.added_in("0.4.0") for name, field in saved_cursors.FIELDS.items()},
+    ),
+    **saved_cursors.FIELDS,
     "if_limited": Field.choice(
         "Whether to `fail` or `warn` if a statement with a `cursor` has a clause such as `LIMIT`, "
         "which can hide rows from every load.",
         ("fail", "warn"),
         default="fail",
-    ).added_in("0.6.0"),
+    ),
 }
 
 _BOUND: Final = "molecule_cursor"

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 ATOMIC: Final = Field.boolean(
     "Declare that a procedure with its own commits has changed nothing whenever it raises an "
     "error. Otherwise, such an error leaves the step in doubt."
-).added_in("0.7.0")
+)
 _INTERRUPTIONS: Final = frozenset({"timed_out", "unreachable", "unavailable"})
 """These errors can arrive at any point of a procedure, even after its last commit."""
 _RELEASE_CLAIM: Final = f"DELETE FROM {EFFECTS_TABLE} WHERE effect_key = :key"  # noqa: S608 - a constant

@@ -61,7 +61,6 @@ _EXAMPLE: Final = {"table": "orders", "state": "replication/offload/orders", "nu
             given=(_EXAMPLE,),
             gives=(("extract orders", _EXAMPLE),),
         ),
-        since="0.5.0",
     ),
 )
 class SqlExtract(CoreCapabilities, standard=True):

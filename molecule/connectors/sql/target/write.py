@@ -36,7 +36,6 @@ from molecule.model.errors import InvalidConfig
             "rounding": target_table.FIELDS["rounding"],
             **time_rules.FIELDS,
         },
-        since="0.6.0",
     ),
 )
 class SqlWrite(Write, CoreCapabilities, standard=True):

@@ -97,7 +97,6 @@ _WITHOUT_TRANSACTIONS = """
             given=({"number": "R7", "lines": [{"qty": 2}]},),
             gives=(("transaction", {"document": {"number": "R7", "lines": [{"qty": 2}]}}),),
         ),
-        since="0.7.0",
     ),
 )
 class Transaction(CoreCapabilities, standard=True):

@@ -8,7 +8,6 @@ import pytest
 from molecule.component.registry import discover
 from molecule.config import Limits
 from molecule.definition.authoring.lint import lint
-from molecule.definition.resources import new_fields
 from molecule.definition.syntax.warning_codes import WarningCode
 
 ACCEPT = "accept_warnings: [dropped_duplicate]"
@@ -86,13 +85,6 @@ def test_a_called_process_is_refused_only_as_part_of_a_caller():
 
 def test_the_limit_on_findings_hides_no_refusal():
     assert refused_steps(check(JOB, limits=Limits(findings_max=1))) == ["first", "second"]
-
-
-def test_both_settings_wait_for_the_upgrade_to_be_finalized():
-    job = JOB.replace("#top", ACCEPT).replace("#first", ACCEPT)
-    files = {k: v.encode() for k, v in (ENVIRONMENTS | {"processes/job.yaml": job}).items()}
-    found = [each.name for each in new_fields.find(files, Limits(), newer_than=11)]
-    assert found == ["strict", "accept_warnings", "accept_warnings"]
 
 
 def test_the_manual_lists_every_code():

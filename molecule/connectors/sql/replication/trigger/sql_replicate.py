@@ -51,13 +51,13 @@ from molecule.model.runtime.replicated_tables import SQL_REPLICATE
                 "of `sql.cdc`. `auto` chooses events for steps that may need them.",
                 ("rows", "events", "auto"),
                 default="rows",
-            ).added_in("0.6.0"),
+            ),
             "generated_columns": Field.choice(
                 "Whether `cdc` should `include` or `skip` the generated columns of PostgreSQL, "
                 "which it must read from their tables.",
                 ("include", "skip"),
                 default="include",
-            ).added_in("0.6.0"),
+            ),
             "prefix": Field.text(
                 "Text before the name of each target table, such as `erp_`.", required=False
             ),
@@ -100,7 +100,6 @@ from molecule.model.runtime.replicated_tables import SQL_REPLICATE
                 exclude: [customers.ssn]
             """,
         ),
-        since="0.5.0",
     ),
 )
 class SqlReplicate(CoreCapabilities, standard=True):
