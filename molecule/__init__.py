@@ -1,9 +1,5 @@
 """Molecule: a clustered integration runtime. Start reading at `docs/internals/architecture.md`."""
 
-from molecule import former_paths as _former_paths
-
-_former_paths.install()
-
 __version__ = "0.9.0.dev0"
 
 TYPE_CHECKING = False  # Type checkers treat this name as true, and `typing` is slow to import.

@@ -16,6 +16,7 @@ from molecule import __version__
 from molecule.cluster.rules.scheduling import maintenance_mode
 from molecule.cluster.state.command_outcome import Outcome
 from molecule.config import NodeConfig
+from molecule.hybrid.residency import Residency
 from molecule.model.errors import NoLeader
 from molecule.node.access.encryption import follow_master_key
 from molecule.node.access.identity.records import TOKENS
@@ -34,7 +35,6 @@ from molecule.node.certificates import node_certificate
 from molecule.node.certificates.manager import create_manager
 from molecule.node.clocks.cluster_clock import ClusterClock, wall_ms
 from molecule.node.documents.package_cache import PackageCache, StoredPackages
-from molecule.node.hybrid.residency import Residency
 from molecule.node.leader import standby_barrier
 from molecule.node.leader.connection_tests import cluster_tester, worker_tester
 from molecule.node.leader.service import LeaderService

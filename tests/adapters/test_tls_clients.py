@@ -16,10 +16,10 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from molecule.cli.authoring.connectors import description_source
+from molecule.hybrid.link import dialler
 from molecule.model.settings.oidc_settings import OidcSettings
 from molecule.model.settings.vault_settings import VaultSettings
 from molecule.node.access.oidc.provider_http import ProviderHttp
-from molecule.node.hybrid.link import dialler
 from molecule.support import tls_client
 from molecule.telemetry import otlp_session
 from molecule.vault.vault_client import VaultClient

@@ -23,6 +23,7 @@ PACKAGES = (
     "molecule/worker",
     "molecule/triggers",
     "molecule/node",
+    "molecule/hybrid",
 )
 _SHARED_FACTORIES = {
     "transient_error": 1,  # defined by the SQL dialects

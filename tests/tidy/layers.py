@@ -14,6 +14,9 @@ TEST_KIT = "sdk.testing"
 """The only sub-package that has a layer of its own."""
 MIGRATIONS = "migrations"
 """The only package without a layer. test_migrations.py gives each module that of its importers."""
+HYBRID = "hybrid"
+NODE_ASSEMBLY = re.compile(r"molecule\.node\.(services|wiring|recovery_mode|\w*runtime)\b")
+"""The modules of `node` that are above `hybrid`."""
 
 
 @dataclass(frozen=True)
@@ -103,7 +106,7 @@ def violations(rules: Rules, files: Iterable[Source]) -> list[str]:
             ]
             continue
         package, folder = _sub_package(source.path.split("/")[:-1])
-        if folder and folder not in rules.sub_packages.get(package, ()):
+        if folder and package != HYBRID and folder not in rules.sub_packages.get(package, ()):
             found.append(f"{source.path}: {package}.{folder} is not a sub-package in {PAGE}")
             continue
         for item in imports(source):
@@ -128,7 +131,7 @@ def _sub_package(parts: list[str]) -> tuple[str, str]:
 
 def _order_violation(rules: Rules, package: str, folder: str, imported: str) -> str | None:
     other_package, other_folder = _sub_package(imported.split("."))
-    if (package, folder, other_folder) in rules.peers:
+    if package == HYBRID or (package, folder, other_folder) in rules.peers:
         return None
     order = rules.sub_packages.get(package, ())
     if folder and other_package == package and other_folder in order[order.index(folder) + 1 :]:
@@ -148,6 +151,10 @@ def _import_violation(rules: Rules, place: Place, module: str, imported: str) ->
         return None
     if other.package in place.never:
         return f"{place.package} must not import {other.package}"
+    if other.package == HYBRID and NODE_ASSEMBLY.match(module):
+        return None
+    if place.package == HYBRID and NODE_ASSEMBLY.match(imported):
+        return f"the modules that assemble a node are above {HYBRID}"
     if (other.layer, other.rank) >= (place.layer, place.rank):
         return f"{other.package} is not below {place.package}"
     return None

@@ -16,7 +16,7 @@ PAGE = """
 | 2 | pure | `wire` < `cluster` < `scheduler` | |
 | 3 | components | `steps` < `connector_base` < `sdk` < `connectors` | `wire` `cluster` |
 | 4 | adapters | `raft` `storage` | |
-| 5 | node | `node` | |
+| 5 | node | `node` < `hybrid` | |
 | 6 | test kit | `sdk.testing` | |
 | 7 | command line | `cli` | `node` `raft` |
 | 8 | programs | `__main__` | |
@@ -27,7 +27,7 @@ PAGE = """
 | `steps` | `transform` |
 | `connectors` | `file` `http` |
 | `sdk` | `testing` |
-| `node` | `leader` |
+| `node` | `leader` `wiring` |
 | `cli` | `local` |
 
 | library | only in |
@@ -62,7 +62,7 @@ def test_the_picture_shows_each_package_in_its_layer() -> None:
         for layer, group in re.findall(r'<g id="layer-(\d+)">(.*?)</g>', picture, re.DOTALL)
         for name in re.findall(r'class="package"[^>]*>([\w.]+)<', group)
     }
-    minor = {"former_paths", "serve", "forkserver", "nursery", "__main__"}
+    minor = {"serve", "forkserver", "nursery", "__main__"}
     assert shown == {name: at.layer for name, at in rules().places.items() if name not in minor}
 
 
@@ -124,6 +124,9 @@ def test_clients_use_rpc_only_for_certificates_and_to_probe_peers() -> None:
         ("molecule/connector_base/tls.py", "from molecule import sdk"),
         ("molecule/model/ids.py", "if TYPE_CHECKING:\n    from molecule.config import Limits"),
         ("molecule/node/process.py", "from molecule.raft.__main__ import main"),
+        ("molecule/node/leader/service.py", "from molecule.hybrid import routing"),
+        ("molecule/hybrid/link/uplink.py", "from molecule.node.wiring import startup"),
+        ("molecule/hybrid/link/uplink.py", "from molecule.node import runtime"),
         ("molecule/elsewhere/thing.py", "x = 1"),
         ("molecule/raft/unlisted/thing.py", "x = 1"),
         ("molecule/raft/protocol/replica.py", "from molecule.raft.runtime import driver"),
@@ -151,6 +154,8 @@ def test_the_rule_finds_a_planted_import(path: str, text: str) -> None:
         ("molecule/sdk/testing/builders.py", "from molecule.node import process"),
         ("molecule/raft/core/pysyncobj_adapter.py", "import pysyncobj"),
         ("molecule/raft/__main__.py", "from molecule.node import process"),
+        ("molecule/node/wiring/hybrid.py", "from molecule.hybrid import routing"),
+        ("molecule/hybrid/link/uplink.py", "from molecule.node.leader import service"),
         ("molecule/node/leader/service.py", "from molecule.scheduler import plan"),
         ("molecule/raft/runtime/driver.py", "from molecule.raft.protocol import replica"),
     ],
@@ -179,4 +184,4 @@ def test_no_two_packages_may_import_each_other() -> None:
 @pytest.mark.parametrize("name", ["model", "model.codec"])
 def test_a_package_cannot_have_a_second_place(name: str) -> None:
     with pytest.raises(ValueError, match="whole package once"):
-        layers.read(PAGE.replace("| `node` | |", f"| `node` `{name}` | |"))
+        layers.read(PAGE.replace("`hybrid` | |", f"`hybrid` `{name}` | |"))

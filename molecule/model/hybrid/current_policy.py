@@ -1,4 +1,4 @@
-"""Define what the parts of a node below `node.hybrid` may ask of a site's policy."""
+"""Define what the parts of a node below `molecule.hybrid` may ask of a site's policy."""
 
 from typing import Protocol
 

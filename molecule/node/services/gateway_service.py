@@ -15,6 +15,8 @@ from typing import Any
 import orjson
 
 from molecule.access.policy import Actor
+from molecule.hybrid.local_api import ApiService
+from molecule.hybrid.relay.hub_relay import HubRelay
 from molecule.model.codec import lossless_json
 from molecule.model.errors import MoleculeError, NotFound, OutcomeUnknown, Unavailable
 from molecule.model.operations.declaration.base import SIGNED_IN, Operation
@@ -36,8 +38,6 @@ from molecule.node.access.request_guard import RequestGuard
 from molecule.node.actions.executions.bulk_runner import BulkRunner
 from molecule.node.actions.router import ActionRouter
 from molecule.node.clocks.cluster_clock import wall_ms
-from molecule.node.hybrid.local_api import ApiService
-from molecule.node.hybrid.relay.hub_relay import HubRelay
 from molecule.node.monitoring.scrape_cache import ScrapeCache
 from molecule.node.notifications.notifier import Notifier
 from molecule.node.operation_handlers import View

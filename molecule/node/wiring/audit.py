@@ -5,6 +5,7 @@ from collections.abc import Callable
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import NodeConfig
+from molecule.hybrid.residency import Residency
 from molecule.node.access.audit.auditor import Auditor
 from molecule.node.access.audit.expiry import AuditExpiry
 from molecule.node.access.audit.key_digests import KeyDigests
@@ -14,7 +15,6 @@ from molecule.node.access.audit.writer import AuditWriter
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.resource_locator import ResourceLocator
 from molecule.node.clocks.cluster_clock import wall_ms
-from molecule.node.hybrid.residency import Residency
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.storage.state_store import StateStore

@@ -8,6 +8,55 @@ from typing import Final
 
 from molecule.access.policy import Actor, ActorKind
 from molecule.config import NodeConfig
+from molecule.hybrid import background_loops
+from molecule.hybrid.administration.handlers import NodeAdministration
+from molecule.hybrid.administration.own_node import OwnNode
+from molecule.hybrid.deployment.actions import DeploymentActions
+from molecule.hybrid.deployment.plan_checks import PlanChecks
+from molecule.hybrid.deployment.reconciler import Reconciler
+from molecule.hybrid.deployment.rollout_views import RolloutViews
+from molecule.hybrid.deployment.site_credentials import SiteCredentialActions
+from molecule.hybrid.deployment.site_receiver import SiteReceiver
+from molecule.hybrid.events.delivery import Delivery
+from molecule.hybrid.events.hub_router import HubRouter
+from molecule.hybrid.events.outbox_api import OutboxQueries
+from molecule.hybrid.events.receiver import EventReceiver
+from molecule.hybrid.events.recipient_api import RecipientApi
+from molecule.hybrid.events.sender import EventSender
+from molecule.hybrid.fanout import opt_ins, report_hints
+from molecule.hybrid.fanout.router import SiteRouter
+from molecule.hybrid.feature_interface import Feature, HybridContext
+from molecule.hybrid.link import hub_ca_and_addresses
+from molecule.hybrid.link.ca_rotation import CaRotation
+from molecule.hybrid.link.hub_actions import HubActions
+from molecule.hybrid.link.hub_server import HubServer
+from molecule.hybrid.link.listener import Listener
+from molecule.hybrid.link.site_actions import SiteActions
+from molecule.hybrid.link.status import READ_LINK_STATES, LinkStatuses
+from molecule.hybrid.link.uplink import UplinkKeeper
+from molecule.hybrid.listeners.link_capacity import LinkShare
+from molecule.hybrid.listeners.site_listeners import SiteListeners
+from molecule.hybrid.local_api import ApiService
+from molecule.hybrid.monitoring import metrics
+from molecule.hybrid.monitoring.leader_queries import READ_SITES, LeaderQueries
+from molecule.hybrid.monitoring.queries import SiteQueries
+from molecule.hybrid.monitoring.report_store import SITE_REPORTS, ReportStore
+from molecule.hybrid.monitoring.reporter import Reporter
+from molecule.hybrid.orders import receiver as order_receiver
+from molecule.hybrid.orders.delivery import OrderDelivery
+from molecule.hybrid.policy.actions import PolicyActions
+from molecule.hybrid.recovery.actions import RecoveryActions
+from molecule.hybrid.relay.hub_relay import HubRelay
+from molecule.hybrid.relay.site_executions import SiteExecutions
+from molecule.hybrid.relay.site_operations import SiteOperations
+from molecule.hybrid.relay.site_policy import SitePolicy
+from molecule.hybrid.residency import Residency
+from molecule.hybrid.routing import CallRouter
+from molecule.hybrid.upgrades.hub_actions import SiteUpgradeActions
+from molecule.hybrid.upgrades.hub_rollout import HubRollout
+from molecule.hybrid.upgrades.link_proof import LinkProof
+from molecule.hybrid.upgrades.node_upgrader import NodeUpgrader
+from molecule.hybrid.upgrades.site_coordinator import SiteCoordinator
 from molecule.model.errors import NoLeader
 from molecule.model.hybrid import listeners, orders, relay
 from molecule.model.hybrid.events import (
@@ -22,55 +71,6 @@ from molecule.model.hybrid.upgrades import WORKER_NODE_METHODS
 from molecule.node.access.peer_access import PeerAccess
 from molecule.node.access.request_guard import RequestGuard
 from molecule.node.clocks.cluster_clock import wall_ms
-from molecule.node.hybrid import background_loops
-from molecule.node.hybrid.administration.handlers import NodeAdministration
-from molecule.node.hybrid.administration.own_node import OwnNode
-from molecule.node.hybrid.deployment.actions import DeploymentActions
-from molecule.node.hybrid.deployment.plan_checks import PlanChecks
-from molecule.node.hybrid.deployment.reconciler import Reconciler
-from molecule.node.hybrid.deployment.rollout_views import RolloutViews
-from molecule.node.hybrid.deployment.site_credentials import SiteCredentialActions
-from molecule.node.hybrid.deployment.site_receiver import SiteReceiver
-from molecule.node.hybrid.events.delivery import Delivery
-from molecule.node.hybrid.events.hub_router import HubRouter
-from molecule.node.hybrid.events.outbox_api import OutboxQueries
-from molecule.node.hybrid.events.receiver import EventReceiver
-from molecule.node.hybrid.events.recipient_api import RecipientApi
-from molecule.node.hybrid.events.sender import EventSender
-from molecule.node.hybrid.fanout import opt_ins, report_hints
-from molecule.node.hybrid.fanout.router import SiteRouter
-from molecule.node.hybrid.feature_interface import Feature, HybridContext
-from molecule.node.hybrid.link import hub_ca_and_addresses
-from molecule.node.hybrid.link.ca_rotation import CaRotation
-from molecule.node.hybrid.link.hub_actions import HubActions
-from molecule.node.hybrid.link.hub_server import HubServer
-from molecule.node.hybrid.link.listener import Listener
-from molecule.node.hybrid.link.site_actions import SiteActions
-from molecule.node.hybrid.link.status import READ_LINK_STATES, LinkStatuses
-from molecule.node.hybrid.link.uplink import UplinkKeeper
-from molecule.node.hybrid.listeners.link_capacity import LinkShare
-from molecule.node.hybrid.listeners.site_listeners import SiteListeners
-from molecule.node.hybrid.local_api import ApiService
-from molecule.node.hybrid.monitoring import metrics
-from molecule.node.hybrid.monitoring.leader_queries import READ_SITES, LeaderQueries
-from molecule.node.hybrid.monitoring.queries import SiteQueries
-from molecule.node.hybrid.monitoring.report_store import SITE_REPORTS, ReportStore
-from molecule.node.hybrid.monitoring.reporter import Reporter
-from molecule.node.hybrid.orders import receiver as order_receiver
-from molecule.node.hybrid.orders.delivery import OrderDelivery
-from molecule.node.hybrid.policy.actions import PolicyActions
-from molecule.node.hybrid.recovery.actions import RecoveryActions
-from molecule.node.hybrid.relay.hub_relay import HubRelay
-from molecule.node.hybrid.relay.site_executions import SiteExecutions
-from molecule.node.hybrid.relay.site_operations import SiteOperations
-from molecule.node.hybrid.relay.site_policy import SitePolicy
-from molecule.node.hybrid.residency import Residency
-from molecule.node.hybrid.routing import CallRouter
-from molecule.node.hybrid.upgrades.hub_actions import SiteUpgradeActions
-from molecule.node.hybrid.upgrades.hub_rollout import HubRollout
-from molecule.node.hybrid.upgrades.link_proof import LinkProof
-from molecule.node.hybrid.upgrades.node_upgrader import NodeUpgrader
-from molecule.node.hybrid.upgrades.site_coordinator import SiteCoordinator
 from molecule.node.replication.freshness import ReplicaFreshness
 from molecule.node.replication.member_addresses import MemberAddresses
 from molecule.rpc.link_methods import LeaderCallService, call_leader

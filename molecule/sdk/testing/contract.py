@@ -24,7 +24,6 @@ from molecule.config import Limits
 from molecule.data.lists import packed_lists
 from molecule.definition.process.model import StepNode
 from molecule.definition.process.parser import parse_process
-from molecule.former_paths import current_name
 from molecule.model.codec.payload import decode_value, encode_value
 from molecule.model.document import Document
 from molecule.model.effect import Effect
@@ -75,7 +74,7 @@ def components_in(package: str) -> list[Component]:
     components = [
         component
         for component in installed_components().components()
-        if f"{component.build.__module__}.".startswith(f"{current_name(package) or package}.")
+        if f"{component.build.__module__}.".startswith(f"{package}.")
     ]
     require(
         components,

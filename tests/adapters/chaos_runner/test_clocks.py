@@ -144,7 +144,7 @@ def test_a_node_is_started_under_its_clock_and_nothing_else_is(
 
 _HANDSHAKE = """
 import socket, sys, threading
-from molecule.node.hybrid.link import tls
+from molecule.hybrid.link import tls
 from molecule.rpc.pki.certificates import KeyPair
 
 authority = KeyPair(*(part.encode() for part in sys.argv[1:]))

@@ -10,8 +10,8 @@ import pytest
 from molecule.cli.client.polling import poll_until
 from molecule.cluster.rules import standby_protection
 from molecule.config import Limits
+from molecule.hybrid.events.receiver import EventReceiver
 from molecule.model.errors import Conflict, NoLeader, OutcomeUnknown
-from molecule.node.hybrid.events.receiver import EventReceiver
 from molecule.node.leader import standby_barrier
 from molecule.node.standby.document_confirmation import DocumentConfirmation
 from molecule.node.standby.protection_api import next_mode
@@ -21,7 +21,7 @@ from molecule.wire.v1 import worker_pb2 as w
 from tests.adapters.node.one_node import ENVIRONMENT, one_node
 from tests.unit.cluster.builders import Replica, reason
 from tests.unit.cluster.state.test_operator_controls import restored
-from tests.unit.node.hybrid.events.replicas import INBOX, EventReplica
+from tests.unit.hybrid.events.replicas import INBOX, EventReplica
 
 
 class Standby:

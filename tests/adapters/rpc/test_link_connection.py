@@ -8,6 +8,7 @@ from functools import partial
 
 import pytest
 
+from molecule.hybrid.residency import Residency
 from molecule.model.errors import (
     InvalidInput,
     LimitExceeded,
@@ -18,7 +19,6 @@ from molecule.model.errors import (
 )
 from molecule.model.hybrid.link_call_types import BinaryMessage, LinkMessage, LinkMethod
 from molecule.model.settings.hybrid_settings import SiteSettings
-from molecule.node.hybrid.residency import Residency
 from molecule.rpc.link_connection import LinkConnection, LinkLimits
 from molecule.rpc.link_methods import MethodTable, decode_reply, encode_call
 from molecule.wire.v1.site_link_pb2 import LinkFrame

@@ -7,8 +7,8 @@ from collections.abc import AsyncIterator, Callable
 from typing import Final
 
 from molecule.cli.client.polling import poll_until
+from molecule.hybrid.link import dialler
 from molecule.model.hybrid.site_token import SiteToken
-from molecule.node.hybrid.link import dialler
 from tests.bench import machine
 from tests.bench.bench_cluster import BenchCluster
 from tests.bench.figures import Figures, Goal, Scale, quantile

@@ -8,13 +8,13 @@ import secrets
 import time
 from typing import Final
 
+from molecule.hybrid.deployment import releases
+from molecule.hybrid.link import connections, dialler, tls
 from molecule.model.errors import HubUnreachable, OutcomeUnknown, Unavailable
 from molecule.model.hybrid import deployment, recovery, report
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.hybrid.link_messages import HELLO, Hello
 from molecule.model.hybrid.site_token import SiteToken
-from molecule.node.hybrid.deployment import releases
-from molecule.node.hybrid.link import connections, dialler, tls
 from molecule.rpc.link_connection import LinkConnection
 from molecule.rpc.link_methods import MethodTable
 

@@ -8,8 +8,8 @@ import sqlite3
 from typing import Self
 
 from molecule.cli.local.serve import load_config
-from molecule.node.hybrid.link import key_store, tls
-from molecule.node.hybrid.link.records import ONLY, UPLINK_DETAILS
+from molecule.hybrid.link import key_store, tls
+from molecule.hybrid.link.records import ONLY, UPLINK_DETAILS
 from molecule.rpc.pki.certificates import KeyPair
 from molecule.vault.vault import Vault
 from molecule.wire.v1 import commands_pb2, state_pb2

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from molecule.hybrid.recovery.held_changes import rolls_out
 from molecule.model.operations.catalog import named_operations
-from molecule.node.hybrid.recovery.held_changes import rolls_out
 from tests.cluster.hybrid.harness import Hybrid, Member, Spec
 from tests.cluster.hybrid.test_deployment import API, apply, attach, rollout, run
 from tests.cluster.polling import retry_until_success, wait_for

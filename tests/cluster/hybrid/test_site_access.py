@@ -6,9 +6,9 @@ from functools import partial
 import pytest
 
 from molecule.cli.main import main
+from molecule.hybrid.link import connections, dialler, tls
 from molecule.model.hybrid.link_messages import HELLO, Hello
 from molecule.model.hybrid.site_token import SiteToken
-from molecule.node.hybrid.link import connections, dialler, tls
 from molecule.rpc.link_methods import MethodTable
 from tests.cluster.polling import wait_for
 

@@ -4,8 +4,8 @@ import pytest
 
 from molecule.cli.client.output import pluralize
 from molecule.cli.hybrid import deployment, site_output
+from molecule.hybrid.monitoring.report_builder import policy_of
 from molecule.model.settings.hybrid_settings import SiteSettings
-from molecule.node.hybrid.monitoring.report_builder import policy_of
 
 
 @pytest.mark.parametrize(

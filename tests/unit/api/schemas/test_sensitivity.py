@@ -5,11 +5,11 @@ from typing import TypedDict
 import pytest
 from pydantic import TypeAdapter
 
+from molecule.hybrid.relay.response_filter import Disclosure, placeholder
 from molecule.model.operations.catalog import all_operations
 from molecule.model.responses.filtering import Shape, fields_of
 from molecule.model.responses.sensitivity import BusinessKey, ErrorText, Metadata, Payload
 from molecule.node.access.payloads.redaction import REDACTED, Redaction
-from molecule.node.hybrid.relay.response_filter import Disclosure, placeholder
 
 
 class Order(TypedDict):

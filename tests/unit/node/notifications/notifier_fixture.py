@@ -8,10 +8,10 @@ import orjson
 from prometheus_client import CollectorRegistry
 
 from molecule.cluster.state.command_outcome import Outcome
+from molecule.hybrid.residency import Residency
 from molecule.model.alerting.notifications import Notification
 from molecule.model.errors import NoLeader, OutcomeUnknown
 from molecule.model.settings.hybrid_settings import SiteSettings
-from molecule.node.hybrid.residency import Residency
 from molecule.node.notifications.failure_messages import FailureMessages
 from molecule.node.notifications.notifier import Notifier
 from molecule.node.notifications.routes import NotificationRoutes

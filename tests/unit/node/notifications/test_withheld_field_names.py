@@ -4,9 +4,9 @@ from unittest.mock import Mock
 
 import pytest
 
+from molecule.hybrid.residency import Residency
 from molecule.model.settings.hybrid_settings import SiteSettings
 from molecule.node.access.site_attachment_records import MANAGED
-from molecule.node.hybrid.residency import Residency
 from molecule.node.monitoring.alert_evaluator import notice_for_alert
 from molecule.node.notifications.failure_messages import FailureMessages
 
