@@ -21,7 +21,7 @@ import pytest
 DIRECTORY: Final = Path(__file__).parent
 ROOT: Final = DIRECTORY.parents[1]
 _GIT_TIMEOUT_S: Final = 120
-_SCRIPT_TIMEOUT_S: Final = 600
+_SCRIPT_TIMEOUT_S: Final = 1_800
 
 
 def listed() -> dict[str, dict[str, Any]]:

@@ -75,7 +75,7 @@ class Api:
         """Deploy processes by name. Each connection is a connector and its settings."""
         files: dict[str, object] = {
             f"processes/{name}.yaml": {
-                "molecule": 1,
+                "molecule": 2,
                 "process": name,
                 "trigger": triggers.get(name, {"type": "manual"}),
                 "steps": body,

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: layout-xml
 trigger:
   type: manual

@@ -1,4 +1,4 @@
-molecule: 1
+molecule: 2
 process: listen
 trigger:
   type: http.listen
