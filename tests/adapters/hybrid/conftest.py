@@ -5,7 +5,10 @@ import asyncio
 import pytest
 
 from tests.adapters.hybrid.link_nodes import LinkNode, listening, until
-from tests.adapters.node.conftest import _responses_are_declared  # noqa: F401
+from tests.adapters.node import conftest as node_fixtures
+
+node = node_fixtures.node
+_responses_are_declared = node_fixtures._responses_are_declared
 
 
 @pytest.fixture
