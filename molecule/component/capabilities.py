@@ -119,10 +119,6 @@ class Capabilities:
     """The user allows such a replacement although rows were set aside before it."""
     applies_changes: bool = False
     """The step can replace, update and delete the rows of a replicated table; see `Write`."""
-    needs_date_order: bool = False
-    """The operation uses `CallContext.day_first_fields`."""
-    copied_fields: Mapping[str, str] | None = None
-    """The input field of each value that it sends unchanged. None if it sends the documents."""
     sends_document: bool = False
     """The imported operation sends the document itself as the body of its request."""
     reports_items: bool = False
@@ -193,8 +189,6 @@ class CoreCapabilities(Capabilities):
     """Names the signs of a wrong result in a successful reply, during the first runs."""
     replicates: bool = False
     """The trigger chooses a table to copy, or the step outputs the rows of that table."""
-    merging_type: str = ""
-    """The equivalent write that can also delete, which a replication uses instead."""
     fixed_table: str = ""
     """The only table that the operation writes, if its `writes` names no target."""
     later_writes: "tuple[Writes, ...] | None" = None

@@ -428,8 +428,6 @@ class CallContext:
     """True if the request was in doubt, and an operator or `verify` found that it had no effect."""
     rejects_records: bool = field(default=False, kw_only=True)
     """True if `on_error` lets a reader return invalid records as `failed_records` and go on."""
-    day_first_fields: tuple[str, ...] = field(default=(), kw_only=True)
-    """The values whose dates the step's list shows to be day first; see `Capabilities`."""
     takes_long_lists: bool = field(default=False, kw_only=True)
     """True if the result may have any number of values, because they are held in batches."""
     list_builder: ListBuilder | None = field(default=None, kw_only=True)

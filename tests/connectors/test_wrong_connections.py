@@ -99,7 +99,6 @@ async def test_a_process_can_still_handle_the_error(run):
         (f"{{id: all, type: try, body: [{SET_ASIDE}], {CATCH}}}", {}),
         (f"{{id: all, type: foreach, on_error: drop, steps: [{SET_ASIDE}]}}", {}),
         (SET_ASIDE, {"options": "{outage_wait: 0s}"}),
-        (SET_ASIDE, {"language": 1}),
     ],
 )
 async def test_dead_letters_remain_if_a_block_would_hide_the_failure_or_by_choice(

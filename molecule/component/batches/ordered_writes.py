@@ -33,7 +33,6 @@ class WritingStep:
     peers: Sequence[Any]
     """The operations of all writing steps of the process."""
     key_scope: str
-    day_first_fields: tuple[str, ...]
 
 
 class Change(NamedTuple):

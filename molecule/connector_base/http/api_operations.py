@@ -33,13 +33,6 @@ _SPEC: Final = Spec(
     across_failover="The request is sent again.",
 )
 READ_SPEC: Final = replace(_SPEC, reads_outside=True)
-_BODY_ERROR_FIELDS: Final = {
-    "if_error_detected": Field.choice(
-        "Whether a GraphQL or JSON-RPC error should `fail` the step, or only `warn`.",
-        ("fail", "warn"),
-        default="fail",
-    )
-}
 _GONE: Final = (HTTPStatus.NOT_FOUND, HTTPStatus.GONE)
 
 
@@ -76,14 +69,14 @@ class ApiStep(ABC):
 class Read(ApiStep):
     """Sends one request that changes nothing."""
 
-    _base_spec = replace(READ_SPEC, fields=_BODY_ERROR_FIELDS)
+    _base_spec = READ_SPEC
 
     async def perform(self, client: JsonApi, request: Request, call: CallContext) -> Reply:
         """Return the JSON object or array of the response as one document."""
         response = await client.fetch(request, call)
         body = await response.json((dict, list))
-        warning = await _check_body(self, client, request, response, body)
-        return Reply((body,), f"{request.target} -> {response.status}{warning}")
+        await _check_body(client, request, response, body)
+        return Reply((body,), f"{request.target} -> {response.status}")
 
 
 class Write(ApiStep):
@@ -95,7 +88,6 @@ class Write(ApiStep):
     default_output = "keep"
     _base_spec = replace(
         _SPEC,
-        fields=_BODY_ERROR_FIELDS,
         across_failover=(
             "An idempotent request is sent again. Any other is sent again only if `verify` or an "
             "operator finds that it had no effect."
@@ -112,28 +104,18 @@ class Write(ApiStep):
                 return Reply((None,), f"{request.target}: already deleted")
             raise
         body = parse_body(response.content, response.headers, strict=False, format_="json")
-        warning = await _check_body(self, client, request, response, body)
+        await _check_body(client, request, response, body)
         note = ": the response is larger than response_bytes_max" if response.is_too_large else ""
-        reply = Reply((body,), f"{request.target} -> {response.status}{note}{warning}")
+        reply = Reply((body,), f"{request.target} -> {response.status}{note}")
         # A subclass with its own `perform` may examine the items.
         if response.status == HTTPStatus.MULTI_STATUS and type(self).perform is Write.perform:
             return unconfirmed(reply, request, "check the response")
         return reply
 
 
-async def _check_body(
-    step: ApiStep, client: JsonApi, request: Request, response: Response, body: Any
-) -> str:
-    # A subclass may have a constructor or a spec of its own.
-    config = getattr(step, "config", None)
-    only_warns = (
-        isinstance(config, Config)
-        and config.has("if_error_detected")
-        and config.text("if_error_detected") == "warn"
-        and not config.in_verify
-    )
+async def _check_body(client: JsonApi, request: Request, response: Response, body: Any) -> None:
     raw = response.status, response.headers, response.content
-    return await BodyCheck(only_warns=only_warns).check(client, request, raw, body)
+    await BodyCheck().check(client, request, raw, body)
 
 
 class Download(ApiStep, Transfers):

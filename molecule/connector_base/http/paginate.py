@@ -296,11 +296,9 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
                 f"the pages total more than {_BYTES_MAX} bytes", "response_bytes_max"
             )
         body = await parse_body_async(received, response_headers)
-        warning = await self._errors.check(client, request, response, body)
+        await self._errors.check(client, request, response, body)
         web_pages.refuse(received)
         items = await self._paging.extract_items(body, names)
-        if warning and not items:  # Ending the list here would lose its other pages.
-            await replace(self._errors, only_warns=False).check(client, request, response, body)
         if not items and self._errors.detects and holds_only_error(body):
             refusal = Refusal(BODY_ERROR, summarize(body))
             raise body_errors.refusal_error(client, request, response, refusal)
@@ -321,7 +319,7 @@ class BasePaginate(CoreCapabilities, NormalizesRequests):
             is_positional="previous" in page and is_positional(page["path"]),
         )
         verdict = progress.advance(facts, rules, may_probe=progress.pages + 1 < self._pages_max)
-        warning += verdict.warning()
+        warning = verdict.warning()
         items = progress.without_repeats(items[verdict.repeats :])
         reply = await self._reply(items, response_headers, progress, warning, call=call, load=load)
         if not verdict.continues:

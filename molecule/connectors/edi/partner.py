@@ -113,10 +113,9 @@ def _optional(doc: str) -> Field:
             ),
             "characters": Field.choice(
                 "Characters that sent messages may contain. `standard` refuses line breaks, other "
-                "control characters, and those outside the partner's character set. By default, "
-                "the step's `invalid_characters` decides.",
+                "control characters, and those outside the partner's character set.",
                 ("standard", "any"),
-                required=False,
+                default="standard",
             ),
             "overrides": Field.any(
                 "The partner's [changes to message schemas](edi-schemas.md#partner-overrides), by "
@@ -158,7 +157,7 @@ class Partner:
         self.history = settings.integer("history")
         self.charset = settings.optional_text("charset") or "utf-8"
         self.has_charset = settings.has("charset")
-        self.characters = settings.optional_text("characters")
+        self.characters = settings.text("characters")
         self._settings, self._credential = settings, credential
         self._check_envelope_settings()
         self.security: dict[str, Any] = {}

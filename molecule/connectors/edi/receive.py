@@ -53,11 +53,6 @@ class _Progress:
     """The connection of the latest interchanges, if the step has several."""
     origin: list[str] = field(default_factory=list)
 
-    def as_body(self) -> dict[str, Any]:
-        # During an upgrade, an older worker may continue. It knows only one partner.
-        newer = ("partner", "origin")
-        return {name: value for name, value in asdict(self).items() if value or name not in newer}
-
     def report(self, problem: str, *, error_code: str) -> None:
         self.error_code = self.error_code or error_code
         if len(self.problems) < _PROBLEMS_MAX:
@@ -164,7 +159,7 @@ class EdiReceive(sdk.Capabilities, standard=True):
         subject = "" if isinstance(client, dict) else f"{client.name}: "
         following, failed = None, []
         if progress.deliveries or not progress.is_read:
-            following = sdk.Request(request.target, progress.as_body())
+            following = sdk.Request(request.target, asdict(progress))
         elif progress.problems:
             text = subject + "; ".join(progress.problems)
             failed = [FailedRecord(progress.messages, progress.content, progress.error_code, text)]

@@ -52,18 +52,6 @@ _EXAMPLE: Final = {"message": {"e1": "810"}, "segments": [{"tag": "BIG", "e2": "
                 "With `more_connections`, the partner's connection. Default: `${edi.connection}`.",
                 required=False,
             ),
-            "version_from": Field.choice(
-                "Source of `GS08` if the step has no `version`: the guide that a `message` names "
-                "in `ST03`, or always the `partner`, with a warning if the two differ.",
-                ("message", "partner"),
-                default="message",
-            ),
-            "invalid_characters": Field.choice(
-                "Whether to `fail` or `warn` if a message has a character outside the partner's "
-                "set. The partner's `characters` takes precedence.",
-                ("fail", "warn"),
-                default="fail",
-            ),
         },
         effect=None,
         connection=True,
@@ -93,8 +81,6 @@ class EdiSend(sdk.Capabilities, standard=True):
         self.fails_alone = bool(self._schemas)
         self._functional_id = config.optional_text("functional_id")
         self._version = config.optional_text("version")
-        self._follows_guide = bool(self._version) or config.text("version_from") == "message"
-        self._refuses_characters = config.text("invalid_characters") == "fail"
         if self._version and not re.fullmatch(X12_VERSION, self._version):
             raise sdk.InvalidConfig(f'version: must look like "004010X092A1", got {self._version}')
 
@@ -124,7 +110,7 @@ class EdiSend(sdk.Capabilities, standard=True):
         ledger, body = Ledger(client, call), request.body
         call.before_send()
         if "number" not in body:
-            outgoing, warnings = await asyncio.to_thread(self._checked, client, body["content"])
+            outgoing = await asyncio.to_thread(self._checked, client, body["content"])
             effect = fingerprint(call.effect_key)
 
             async def record(_conflicts: int) -> None:
@@ -132,8 +118,6 @@ class EdiSend(sdk.Capabilities, standard=True):
                 await ledger.prepare(outgoing, effect)
 
             _, [prepared] = await ledger.update(record)
-            if warnings:
-                prepared["warnings"] = warnings
             if "connection" in body:
                 prepared["connection"] = body["connection"]
             return sdk.Reply(
@@ -144,30 +128,17 @@ class EdiSend(sdk.Capabilities, standard=True):
         execution = await ledger.deliver(body)
         return sdk.Reply(
             ({"control_number": str(body["number"]), "execution": execution},),
-            f"{execution} delivers interchange {body['number']} to {client.name}"
-            + body.get("warnings", ""),
+            f"{execution} delivers interchange {body['number']} to {client.name}",
             cluster_effects=tuple(ledger.effects),
         )
 
-    def _checked(self, partner: Partner, content: list[Any]) -> tuple[Outgoing, str]:
-        """Return the messages to send, and the warnings to append to the timeline's text."""
+    def _checked(self, partner: Partner, content: list[Any]) -> Outgoing:
         schemas = self._schemas.of(partner)
         messages = write_messages(content, schemas[0], partner.layout) if schemas else content
         outgoing = self._outgoing(partner, messages)
-        warnings = ""
-        try:
-            if partner.characters != "any":
-                check_characters(outgoing.messages, partner)
-        except sdk.StepError as error:
-            if partner.characters or self._refuses_characters:
-                raise
-            warnings = f"; warning: {error.message}"
-        if partner.is_x12 and not self._follows_guide and _guides(messages) - {partner.version}:
-            warnings += (
-                "; warning: GS08 is not the guide in ST03; if the partner requires that, set "
-                "`version_from: message`"
-            )
-        return outgoing, warnings
+        if partner.characters == "standard":
+            check_characters(outgoing.messages, partner)
+        return outgoing
 
     def _outgoing(self, partner: Partner, messages: list[dict[str, Any]]) -> Outgoing:
         type_at, control_at = ("e1", "e2") if partner.is_x12 else ("e2", "e1")
@@ -182,7 +153,7 @@ class EdiSend(sdk.Capabilities, standard=True):
                 raise sdk.data_error("version: applies only to X12; remove it", field="version")
             return Outgoing(kind, messages, {"e7": self._functional_id})
         functional_id = self._functional_id
-        version = self._group_version(messages) if self._follows_guide else partner.version
+        version = self._group_version(messages)
         for schema in self._schemas.of(partner):
             functional_id = functional_id or schema.native.functional_id
             version = version or schema.native.version

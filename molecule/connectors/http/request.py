@@ -267,7 +267,7 @@ class HttpRequest(CoreCapabilities, standard=True):
             # may fail the step.
             body = parse_body(content, headers, strict=False, format_=format_)
         if is_success:
-            detail += await self._errors.check(client, request, (status, headers, content), body)
+            await self._errors.check(client, request, (status, headers, content), body)
         types = NO_TYPES
         if self._schema is not None and is_read and is_success:
             body, types = await asyncio.to_thread(conform_body, body, headers, self._schema)
@@ -289,7 +289,7 @@ class HttpRequest(CoreCapabilities, standard=True):
         self, items: item_results.ItemResults, client: Http, request: Request, call: CallContext
     ) -> item_results.BulkReply:
         status, headers, content = await client.send(request.body, call)
-        is_success, warning = status in range(200, 300), ""
+        is_success = status in range(200, 300)
         if not (is_success or status in self._accepted):
             raise client_status_error(client, request, status, headers, content)
         if content is None or len(content) > client.response_bytes_max:
@@ -306,10 +306,10 @@ class HttpRequest(CoreCapabilities, standard=True):
         if not is_success and reply is not None and not has_refusals:
             raise client_status_error(client, request, status, headers, content)
         if self._errors.is_declared or not has_refusals:
-            warning = await self._errors.check(client, request, (status, headers, content), body)
+            await self._errors.check(client, request, (status, headers, content), body)
         if reply is None:
             raise body_errors.unchecked_error(request, status, problem)
-        return replace(reply, detail=reply.detail + warning, may_quote_secrets=not is_success)
+        return replace(reply, may_quote_secrets=not is_success)
 
     def _format_of(self, headers: Mapping[str, str]) -> str:
         """Return the response format. In a full response, XML is text that expressions can read."""

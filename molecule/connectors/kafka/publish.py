@@ -50,13 +50,6 @@ from molecule.model.types.field_types import NO_TYPES
                 MODES,
                 default="auto",
             ),
-            "if_subject_encrypted": Field.choice(
-                "Whether to `fail` or `warn` if the subject's latest version has an "
-                "[encryption rule](avro-protobuf.md#encryption-rules) that the step's own schema "
-                "lacks.",
-                ("fail", "warn"),
-                default="fail",
-            ),
             "subject": Field.template(
                 "Registry subject of the message value. Default: `TOPIC-value`.", required=False
             ),
@@ -121,9 +114,8 @@ class KafkaPublish(Capabilities, standard=True):
         self._subject = config.optional_template("subject")
         mode = config.text("registry")
         key_format, key_schema = key_settings(config)
-        is_strict = config.text("if_subject_encrypted") == "fail"
-        self._values = Serializer(self._content.writer, mode, is_strict=is_strict)
-        self._keys = Serializer(BodyWriter(key_format, key_schema), mode, is_strict=is_strict)
+        self._values = Serializer(self._content.writer, mode)
+        self._keys = Serializer(BodyWriter(key_format, key_schema), mode)
         self._has_text_keys = key_format == "text"
         self._uses_registry = self._values.uses_registry or self._keys.uses_registry
         self.waits_out_outages = self._uses_registry
@@ -172,17 +164,17 @@ class KafkaPublish(Capabilities, standard=True):
 
     async def _serialize(self, client: Kafka, body: Any, call: CallContext) -> Any:
         """Return the request's body with the final bytes of its key and value."""
-        topic, registry, warnings = body["topic"], client.registry, list[str]()
+        topic, registry = body["topic"], client.registry
         subject = body.get("subject") or f"{topic}-value"
         # If the step's own timeout expired here, the unsent message would be in doubt.
         left_s = min(call.timeout_s, call.deadline - asyncio.get_running_loop().time())
         try:
             async with asyncio.timeout(left_s / 2):
-                key = await self._keys.finish(body["key"], registry, f"{topic}-key", warnings)
-                content = await self._values.finish(body["content"], registry, subject, warnings)
+                key = await self._keys.finish(body["key"], registry, f"{topic}-key")
+                content = await self._values.finish(body["content"], registry, subject)
         except TimeoutError:
             raise no_answer("the schema registry timed out", "unreachable", sent=False) from None
-        return {**body, "key": key, "content": content, "warnings": "".join(warnings)}
+        return {**body, "key": key, "content": content}
 
     async def perform(self, client: Kafka, request: Request, call: CallContext) -> Reply:
         """Publish the message and wait until all in-sync replicas have stored it."""
@@ -201,7 +193,7 @@ class KafkaPublish(Capabilities, standard=True):
             ),
         )
         partition, offset = await client.publish(message, call)
-        detail = f"{message.topic}/{partition}: {offset}{body.get('warnings', '')}"
+        detail = f"{message.topic}/{partition}: {offset}"
         return Reply(({"topic": message.topic, "partition": partition, "offset": offset},), detail)
 
 

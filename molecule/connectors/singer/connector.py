@@ -63,7 +63,7 @@ _CAUSES: Final = {
             ),
             "scratch_files": sdk.Field.texts(
                 "Patterns of the files that the target may leave in its temporary folder, "
-                "besides `*.log`. The step's `leftover_files` applies to any other file.",
+                "besides `*.log`. Any other file fails the step.",
                 required=False,
             ),
             "idle_timeout": sdk.Field.duration(
@@ -151,11 +151,11 @@ class Singer:
         package = (await asyncio.to_thread(self._find)).package
         return package.lower().replace("_", "-") in _REPLACING_PACKAGES
 
-    async def write(self, messages: AsyncIterator[bytes], call: sdk.CallContext) -> str:
-        """Run the target on these messages, and return a message if it left unexpected files."""
+    async def write(self, messages: AsyncIterator[bytes], call: sdk.CallContext) -> None:
+        """Run the target on these messages, and fail if it left unexpected files."""
         async with self._calls, self.run("target", [], call, is_fed=True) as output:
             await output.feed(messages)
-            return output.describe_leftovers(self._config.texts("scratch_files"))
+            output.check_leftovers(self._config.texts("scratch_files"))
 
     @contextlib.asynccontextmanager
     async def run(

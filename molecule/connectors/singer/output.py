@@ -110,17 +110,17 @@ class Output:
         if not writing.result():
             raise self.error("exited before it had read all records", "singer_failed")
 
-    def describe_leftovers(self, scratch_files: Sequence[str]) -> str:
-        """Return a message if the ended program wrote other files to its temporary folder."""
+    def check_leftovers(self, scratch_files: Sequence[str]) -> None:
+        """Raise an error if the ended program wrote other files to its temporary folder."""
         for name in self._run.leftover_files():
             if not any(fnmatch(name, pattern) for pattern in ("*.log", *scratch_files)):
-                return (
+                raise sdk.refused(
                     f"{self._name} wrote {self._run.redact(name.encode())} to its temporary "
                     "folder, which is deleted; set an absolute path in the connection's `config`. "
                     "If the records went elsewhere, they are written: add the file to "
-                    "`scratch_files`"
+                    "`scratch_files`",
+                    "singer_output",
                 )
-        return ""
 
     def error(self, problem: str, code: str) -> sdk.StepError:
         """Return an error. The newest log line comes first, because a status shows only a part."""

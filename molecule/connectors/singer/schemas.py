@@ -70,7 +70,7 @@ class SchemaBuilder:
             for item in value:
                 self._items.add(item, declared.removesuffix("[]"))
 
-    def schema(self, *, infers_integers: bool) -> dict[str, Any]:
+    def schema(self) -> dict[str, Any]:
         """Return the schema. A field with only nulls and no declared type is a string."""
         family = next(iter(self._families)) if len(self._families) == 1 else Family.UNKNOWN
         seen = self._seen | programs.classify(self._pending)
@@ -78,22 +78,16 @@ class SchemaBuilder:
         # Some targets store `number` as a float, which would round long identifiers.
         is_long = Values.LARGE_INTEGER in seen and seen & Values.NUMBER in Values.INT63
         is_identifier = family is Family.UNKNOWN and is_long
-        is_inferred = infers_integers and family is Family.UNKNOWN
-        is_whole = "number" not in types and (
-            family is Family.INTEGER or is_identifier or is_inferred
-        )
+        is_whole = "number" not in types and (family is Family.INTEGER or is_identifier)
         if "integer" in types and not is_whole:
             types = types - {"integer"} | {"number"}
         schema: dict[str, Any] = {"type": [*sorted(types), "null"]}
         if types == {"string"} and family in _FORMATS:
             schema["format"] = _FORMATS[family]
         if "object" in types:
-            schema["properties"] = {
-                name: field.schema(infers_integers=infers_integers)
-                for name, field in self._fields.items()
-            }
+            schema["properties"] = {name: field.schema() for name, field in self._fields.items()}
         if self._items is not None:
-            schema["items"] = self._items.schema(infers_integers=infers_integers)
+            schema["items"] = self._items.schema()
         return schema
 
 

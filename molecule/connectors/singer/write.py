@@ -14,10 +14,6 @@ from molecule.sdk import programs
 _STREAM: Final = re.compile(r"\w[\w .-]{0,199}")
 """Targets put a stream's name into file paths and SQL statements."""
 _CHUNK_BYTES: Final = 256 * 1024
-_INTEGER_WARNING: Final = (
-    "; warning: whole numbers were declared as `integer`, so the target may round later fractions; "
-    "set `whole_numbers` to `number` or `integer`"
-)
 
 
 @sdk.operation(
@@ -32,19 +28,6 @@ _INTEGER_WARNING: Final = (
             "schema": sdk.Field.schema(
                 "Name of a schema to which each record is converted, or a JSON Schema that is only "
                 "passed on. By default, it follows from the fields' types and values."
-            ),
-            "whole_numbers": sdk.Field.choice(
-                "Type of a field that has only whole numbers and no declared type. With `integer`, "
-                "a target may round the fractions of later runs. `warn` is `integer` with a "
-                "warning.",
-                ("number", "warn", "integer"),
-                default="number",
-            ),
-            "leftover_files": sdk.Field.choice(
-                "Whether to `fail` or `warn` if the target leaves a file in its temporary folder, "
-                "which is deleted.",
-                ("fail", "warn"),
-                default="fail",
             ),
         },
         effect=None,
@@ -80,8 +63,6 @@ class Write(programs.JointOperation, sdk.Capabilities, standard=True):
         self._keys = config.texts("key_properties")
         self.writes = sdk.Writes(sdk.WriteKind.UNKNOWN, hides_keys=bool(self._keys))
         self._schema = config.anything("schema")
-        self._whole_numbers = config.text("whole_numbers")
-        self._refuses_leftovers = config.text("leftover_files") == "fail"
         self._converts = self.fails_alone = bool(self._schema and self._schema.name)
 
     def prepare(self, document: sdk.Document, context: sdk.StepContext) -> sdk.Request:
@@ -120,7 +101,7 @@ class Write(programs.JointOperation, sdk.Capabilities, standard=True):
     ) -> sdk.Reply:
         """Read the records once for their schemas, and again while the target runs."""
         joint = call.joint or programs.JointRequests(lambda: (request,))
-        schemas, count, warnings = await asyncio.to_thread(self._survey, joint.read())
+        schemas, count = await asyncio.to_thread(self._survey, joint.read())
         is_partial = joint.is_partial or request.body.get("is_partial")
         if count and is_partial and await client.replaces_output():
             raise sdk.refused(
@@ -131,16 +112,12 @@ class Write(programs.JointOperation, sdk.Capabilities, standard=True):
                 "singer_stream",
             )
         if count:
-            chunks = _chunks(self._messages(schemas, joint.read()), call)
-            if leftovers := await client.write(chunks, call):
-                if self._refuses_leftovers:
-                    raise sdk.refused(leftovers, "singer_output")
-                warnings += f"; warning: {leftovers}"
+            await client.write(_chunks(self._messages(schemas, joint.read()), call), call)
         streams = f"write {len(schemas)} streams" if len(schemas) > 1 else request.target
-        return sdk.Reply(self.values_for(request), f"{streams}: {count} records{warnings}")
+        return sdk.Reply(self.values_for(request), f"{streams}: {count} records")
 
-    def _survey(self, requests: Iterable[sdk.Request]) -> tuple[dict[str, Any], int, str]:
-        """Return the schema of each stream that has records, the record count and any warning."""
+    def _survey(self, requests: Iterable[sdk.Request]) -> tuple[dict[str, Any], int]:
+        """Return the schema of each stream that has records, and the record count."""
         builders: dict[str, SchemaBuilder] = defaultdict(SchemaBuilder)
         count = 0
         for request in requests:
@@ -150,17 +127,8 @@ class Write(programs.JointOperation, sdk.Capabilities, standard=True):
                 if not self._schema:
                     builder.add_object(record, request.types)
         if self._schema:
-            return dict.fromkeys(builders, self._schema.source), count, ""
-
-        def derive(*, infers_integers: bool) -> dict[str, Any]:
-            return {
-                name: one.schema(infers_integers=infers_integers) | {"type": "object"}
-                for name, one in builders.items()
-            }
-
-        schemas = derive(infers_integers=self._whole_numbers != "number")
-        warns = self._whole_numbers == "warn" and schemas != derive(infers_integers=False)
-        return schemas, count, _INTEGER_WARNING if warns else ""
+            return dict.fromkeys(builders, self._schema.source), count
+        return {name: one.schema() | {"type": "object"} for name, one in builders.items()}, count
 
     def _messages(self, schemas: dict[str, Any], requests: Iterable[sdk.Request]) -> Iterator[Any]:
         keys = self._keys

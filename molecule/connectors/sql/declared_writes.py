@@ -4,21 +4,14 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import partial
-from typing import Final
 
 from molecule.component.contract import Request
-from molecule.component.writes import UNDECLARED, Writes, WrittenRecord
+from molecule.component.writes import Writes, WrittenRecord
 from molecule.connectors.sql.bulk import match_keys
 from molecule.connectors.sql.bulk.target_table import TargetTable
 from molecule.connectors.sql.row_source import RowSource
 from molecule.expression.expression import Expression
 from molecule.model.effect import WriteKind
-
-_CLEARING: Final = re.compile(
-    r"\b(?:DELETE\s+FROM|TRUNCATE(?:\s+TABLE)?)\s+((?:[^\s;,]+\s*,\s*)*[^\s;,]+)(.*)",
-    re.IGNORECASE | re.DOTALL,
-)
-_INSERTING: Final = re.compile(r"\bINSERT\s+INTO\s+([^\s(]+)", re.IGNORECASE)
 
 
 def of_table(kind: WriteKind, table: str, match: tuple[str, ...] = ()) -> Writes:
@@ -57,18 +50,6 @@ def of_replacement(table: str, where: Mapping[str, Expression], *, has_children:
     kind = WriteKind.OVERWRITE if has_children else WriteKind.REPLACE
     sources = tuple(where[name] for name in key)
     return Writes(kind, (canonical(table),), records, key, not has_children, key_sources=sources)
-
-
-def inferred(statement: str, *, exactly_once: bool) -> Writes:
-    """Recognise the two statements of a full refresh, as language version 1 promises.
-
-    The result only pairs them. An unpaired statement is as unsafe as an undeclared one.
-    """
-    match = _CLEARING.search(statement)
-    if match is not None and not (exactly_once and "WHERE" in match[2].upper()):
-        return Writes(WriteKind.CLEAR, tuple(map(canonical, match[1].split(","))))
-    match = _INSERTING.search(statement)
-    return Writes(WriteKind.UNKNOWN, (canonical(match[1]),)) if match else UNDECLARED
 
 
 def _records(kind: WriteKind, key: tuple[str, ...], request: Request) -> Iterator[WrittenRecord]:

@@ -11,7 +11,7 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import UNDECLARED
 from molecule.connector_base.sql.statement import Statement
-from molecule.connectors.sql import declared_writes, time_rules
+from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.table_writer import Refusals
 from molecule.connectors.sql.bulk.target_table import TargetTable
@@ -44,10 +44,6 @@ _NAMING_ROWS_MAX: Final = 100
             "statement": Field.text("SQL statement with `:name` placeholders."),
             "parameters": Field.mapping("Map of placeholder names to expressions.", required=False),
             "exactly_once": EXACTLY_ONCE,
-            "detect_refresh": Field.boolean(
-                "Treat a `DELETE` or `TRUNCATE` and a later insert into the same table as a full "
-                "refresh, which a retry repeats. Prefer `write_kind: clear`."
-            ),
             **time_rules.FIELDS,
         },
         effect=None,
@@ -89,7 +85,6 @@ class SqlExecute(WriteOperation, standard=True):
 
     def __init__(self, config: Config) -> None:
         super().__init__(config, TargetTable())
-        self.declare_dates(config, "parameters")
         self._statement = Statement(config)
         self._call = CallStatement(self._statement, exactly_once=self._exactly_once)
         self.calls_routine = self._call.keyword == "CALL"
@@ -103,9 +98,6 @@ class SqlExecute(WriteOperation, standard=True):
         self.find_doubts = partial(doubts.of_write, self._statement.without_literals())
         self.row_mapping = config.expressions("parameters")
         self.writes = UNDECLARED
-        if config.boolean("detect_refresh"):
-            statement = config.text("statement")
-            self.writes = declared_writes.inferred(statement, exactly_once=self._exactly_once)
         self.effect = Effect.IDEMPOTENT if self._exactly_once else Effect.ONCE
 
     def prepare(self, document: Document, context: StepContext) -> Request:

@@ -13,7 +13,7 @@ from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.writing import Written
 from molecule.connectors.sql.dialects.base import check_column_name
 from molecule.connectors.sql.row_source import RowSource
-from molecule.connectors.sql.rows import EXACTLY_ONCE, ROW_LISTS
+from molecule.connectors.sql.rows import EXACTLY_ONCE
 from molecule.connectors.sql.stored_results import TypedResult
 from molecule.connectors.sql.write_operation import TableWriteOperation
 from molecule.data.rows.row_batches import Rows
@@ -42,7 +42,6 @@ from molecule.model.effect import Effect, WriteKind
                 required=False,
             ),
             "exactly_once": EXACTLY_ONCE,
-            "row_lists": ROW_LISTS,
             **target_table.FIELDS,
             **table_rules.FIELDS,
             **time_rules.FIELDS,

@@ -108,7 +108,7 @@ _NO_PARENT: Final = "`where` had no value, so nothing was deleted [skipped_repla
         ),
     ),
 )
-class SqlReplace(time_rules.DateOrderTraits, CoreCapabilities, standard=True):
+class SqlReplace(CoreCapabilities, standard=True):
     """Writes all documents of the step with one commit."""
 
     path_settings = ()
@@ -121,8 +121,6 @@ class SqlReplace(time_rules.DateOrderTraits, CoreCapabilities, standard=True):
         self.time_rules = TimeRules.of(config)
         self._target = TargetTable.of(config)
         self._source = source = ReplacingRows(config)
-        if not source.has_children:
-            self.declare_dates(config, "values")
         if source.has_children and config.has("if_empty"):
             raise InvalidConfig(
                 "if_empty: does not apply to `children`; use `when` to skip a parent without any"

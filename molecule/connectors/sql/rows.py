@@ -21,13 +21,6 @@ EXACTLY_ONCE: Final = Field.boolean(
     "transaction as the write, so that a retry changes nothing."
 )
 
-ROW_LISTS: Final = Field.choice(
-    "Whether documents that are short lists of rows get `separate` transactions or a `shared` "
-    "one. If the step is a `once` effect, a crash leaves a whole transaction in doubt.",
-    ("separate", "shared"),
-    default="shared",
-)
-
 ROWS: Final = Field.choice(
     "`each` outputs one document per row, `all` outputs one list, and `one` requires "
     "exactly one row.",

@@ -9,7 +9,6 @@ from molecule.connectors.sql import declared_writes, table_rules, time_rules
 from molecule.connectors.sql.bulk import target_table, versions
 from molecule.connectors.sql.bulk.writing import Written
 from molecule.connectors.sql.row_source import RowSource
-from molecule.connectors.sql.rows import ROW_LISTS
 from molecule.connectors.sql.write_operation import TableWriteOperation
 from molecule.model.document import Document
 from molecule.model.effect import Effect, WriteKind
@@ -46,7 +45,6 @@ from molecule.model.errors import InvalidConfig
                 "at the same or a newer version. The cluster then keeps each row's version too, "
                 "which costs a commit."
             ),
-            "row_lists": ROW_LISTS,
             **target_table.FIELDS,
             **table_rules.FIELDS,
             **time_rules.FIELDS,
@@ -78,7 +76,6 @@ class SqlUpsert(TableWriteOperation, standard=True):
     """Updates or inserts rows under a lock, so concurrent writers never insert duplicates."""
 
     path_settings = ()
-    merging_type = "sql.write"
     effect = Effect.IDEMPOTENT
 
     def __init__(self, config: Config) -> None:

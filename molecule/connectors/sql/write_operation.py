@@ -35,7 +35,7 @@ from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.prepared import table_writes
 from molecule.connectors.sql.row_source import RowSource
 from molecule.connectors.sql.stored_results import TypedResult
-from molecule.connectors.sql.time_rules import DateOrderTraits, TimeRules, with_time_rules
+from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
 from molecule.data.rows.row_batches import Rows
 from molecule.model.errors import StepError
 
@@ -45,7 +45,7 @@ _LISTED_ROWS_MAX: Final = 100
 """If the documents have more rows on average, each is worth a transaction of its own."""
 
 
-class WriteOperation(DateOrderTraits, CoreCapabilities, ABC):
+class WriteOperation(CoreCapabilities, ABC):
     """Runs the transaction and the effect ledger. A subclass supplies the action on the rows."""
 
     default_output = "keep"
@@ -207,18 +207,16 @@ class TableWriteOperation(WriteOperation):
     """Inserts the rows of `values`, or upserts them if the step has `match`."""
 
     session_state = "generates"
-    writes_in_order = True
+    writes_in_order = batches_lists = True
 
     def __init__(self, config: Config, source: RowSource) -> None:
         super().__init__(config, TargetTable.of(config, source.match, source.version))
-        self.declare_dates(config, "values")
         self._source = source
-        self.batches_lists = config.text("row_lists") == "shared"
         self.row_mapping = source.mapping
 
     def prepare_rows(self, rows: Rows, context: StepContext) -> Rows | None:
         """Return the row or the list of rows of each document."""
-        return self._source.rows_of_batch(rows, context, allows_lists=self.batches_lists)
+        return self._source.rows_of_batch(rows, context, allows_lists=True)
 
     async def _run_prepared(self, client: Sql, rows: Rows, call: CallContext, /) -> Written | None:
         if self.returns_results:

@@ -73,8 +73,6 @@ def encode(
         tree["record_waits"] = frame.record_waits
     if frame.is_guarded:
         tree["guarded"] = True
-    if frame.day_first_fields:
-        tree["day_first"] = list(frame.day_first_fields)
     if frame.may_be_done:
         tree["unsure"] = True
     if frame.verify_tries:
@@ -125,7 +123,6 @@ def restore(
     frame.failed = failures.from_dict(tree["failed"]) if "failed" in tree else None
     frame.may_be_done = tree.get("unsure", False) or _was_not_answered(frame)
     frame.verify_tries = dict(tree.get("verify_tries", ()))
-    frame.day_first_fields = tuple(tree.get("day_first", ()))
     frame.record_waits = tree.get("record_waits", 0)
     if "outage" in tree:
         since_ms, probes, *login_pause = tree["outage"]

@@ -10,7 +10,7 @@ from functools import partial
 from molecule.component.purposes import Purpose
 from molecule.data.lists.document_lists import DocumentList
 from molecule.definition.process.model import StepNode
-from molecule.engine.accounting import entries, timeline
+from molecule.engine.accounting import timeline
 from molecule.engine.control import (
     blocks,
     step_calls,
@@ -20,7 +20,6 @@ from molecule.engine.control import (
 )
 from molecule.engine.flow import (
     block_results,
-    date_order,
     early_return,
     selection,
     step_contexts,
@@ -167,11 +166,6 @@ def _start_requests(run: Run, sequence: Sequence, node: StepNode) -> None:
     sequence.inner = operation = Effects(sequence, node, started_at_ms=run.now_ms)
     operation.batching = batch_writes.batching_for(run, sequence, node)
     operation.joint = joint_writes.initial_state(run, node)
-    if node.capabilities.needs_date_order and node.when is None and sequence.count > 1:
-        parts = partial(entries.parts, run, sequence.documents.items)
-        operation.day_first_fields = tuple(
-            date_order.day_first(parts, node.capabilities.copied_fields)
-        )
     restored_writes.guard(run, operation)
     request_accounting.count(run, operation, "received", sequence.count)
     effects.proceed(run, operation)

@@ -307,7 +307,6 @@ def perform(run: Run, frame: Effects) -> None:
             outage=frame.outage,
             wait_limits=outages.wait_limits(run, frame),
             later=outages.later_requests(run, frame) if frame.outage else (),
-            day_first_fields=frame.day_first_fields,
             facts=write_facts.describe(run, frame),
             block=write_facts.block_input(run, frame) if frame.node.members else None,
             following=operation_progress.following_reads(run, frame),

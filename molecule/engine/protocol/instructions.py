@@ -408,7 +408,6 @@ class PerformRequest:
     outage: OutageWait | None = None
     wait_limits: WaitLimits = NO_LIMITS
     later: tuple[LaterRequest, ...] = ()
-    day_first_fields: tuple[str, ...] = ()
     facts: WriteFacts | None = None
     """Set if the step is in the `WriteOrder`."""
     block: BlockInput | None = None

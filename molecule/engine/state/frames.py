@@ -250,8 +250,6 @@ class Effects:
     """The reason why the current request is delayed."""
     question: Question | None = field(default=None, kw_only=True)
     """The approval that the whole output needs before it continues."""
-    day_first_fields: tuple[str, ...] = field(default=(), kw_only=True)
-    """See `CallContext.day_first_fields`."""
     waits_for_target: bool = field(default=False, kw_only=True)
     """Whether the latest try was allowed to wait for an unreachable target."""
     outage: OutageWait | None = field(default=None, kw_only=True)

@@ -367,7 +367,6 @@ class RequestSender:
                 rejects_records=item.step.on_error not in (OnError.FAIL, OnError.CONTINUE),
                 is_once=item.step.effect is Effect.ONCE,
                 is_known_not_done=item.is_known_not_done,
-                day_first_fields=item.day_first_fields,
                 takes_long_lists=item.earlier is not None,
                 list_builder=reading.builder if reading else None,
                 rolling_timeouts=reading.timeouts

@@ -103,7 +103,7 @@ class WritePreview:
         path, names = item.step.path, await document_ids(item, self._lists)
         scope = item.effect_key.rpartition("/")[0]
         step = self._steps.setdefault(
-            path, WritingStep(path, item.step.component, self._peers, scope, item.day_first_fields)
+            path, WritingStep(path, item.step.component, self._peers, scope)
         )
         if item.write is None:
             body, types = item.request.body, item.request.types

@@ -566,22 +566,3 @@ async def test_every_envelope_has_the_password_and_routing(settings, message, re
 async def test_a_password_that_does_not_fit_is_not_quoted():
     with pytest.raises(InvalidConfig, match=r"password: must have 1 to 10 printable ASCII \w+$"):
         await Shop(password="env:LONG").partner.open()
-
-
-async def test_a_step_may_keep_the_partners_version_with_a_warning():
-    shop = Shop().define("send", version_from="partner")
-    await shop.run("send", {**INVOICE, "message": {"e1": "270", "e3": "005010X279A1"}})
-    assert "*X*005010~ST*270*0001*005010X279A1~" in shop.sent[0]
-    assert "; warning: GS08" in shop.detail
-    await shop.run("send", INVOICE)
-    assert "warning" not in shop.detail
-
-
-async def test_a_step_may_warn_of_characters_unless_the_partner_forbids_them():
-    shop = Shop().define("send", invalid_characters="warn")
-    invoice = {**INVOICE, "segments": [{"tag": "BIG", "e2": "é"}]}
-    await shop.run("send", invoice)
-    assert "BIG**é~".encode() in shop.sent[0].encode("latin-1")
-    assert "; warning: message 1, segments[0].e2" in shop.detail
-    with pytest.raises(StepError, match="not in ASCII"):
-        await shop.run("send", invoice, shop.configure(characters="standard"))

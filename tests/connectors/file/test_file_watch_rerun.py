@@ -55,7 +55,6 @@ async def test_warnings_of_the_reader_are_reported_with_the_file_name(
     [
         ({}, "94", "failed"),
         ({"if_duplicate": "skip"}, "94", "done"),
-        ({"if_duplicate": "warn"}, "94", "done"),
         ({"if_duplicate": "run"}, "949", "done"),
     ],
 )
@@ -66,9 +65,7 @@ async def test_a_file_that_restores_earlier_content(tmp_path, per, fields, price
     assert [row["price"] for row in context.cluster.values()] == list(prices)
     assert names(tmp_path)[-1] == f"{folder}/flights-2.csv"
     assert context.duplicate_count == 3 - len(prices)
-    assert ("flights-2.csv: was not processed" in str(context.warnings)) == (
-        fields.get("if_duplicate") in (None, "warn")
-    )
+    assert ("flights-2.csv: was not processed" in str(context.warnings)) == (not fields)
 
 
 @pytest.mark.parametrize(("price", "folder"), [("9", "failed"), ("4", "done")])

@@ -128,40 +128,24 @@ async def test_verify_receives_not_found_but_fails_if_its_query_did_not_run():
     assert (await error_of(perform(check, THROTTLED))).error_code == "graphql_error"
 
 
-def post_of_version(version, fields):
+def parsed_post(fields):
     step = f"{{id: a, type: http.request, connection: c, method: POST, {fields}}}"
-    text = f"molecule: {version}\nprocess: p\nsteps: [{step}]"
+    text = f"molecule: 2\nprocess: p\nsteps: [{step}]"
     return parse_process(text.encode(), "p.yaml", REGISTRY, Limits()).definition.steps[0]
 
 
-async def test_version_1_outputs_an_error_that_the_process_can_check():
-    reply = await perform(post_of_version(1, "output: {into: answer}"), ERRORS)
-    assert reply.values == (ERRORS,)
-    assert "; warning: the response reports an error (graphql_error)" in reply.detail
-
-
-@pytest.mark.parametrize(
-    ("version", "fields", "body"),
-    [
-        (2, "output: replace", ERRORS),
-        (1, "", ERRORS),
-        (1, "output: keep", ERRORS),
-        (1, "output: replace", THROTTLED),
-    ],
-)
-async def test_other_detected_errors_fail(version, fields, body):
-    error = await error_of(perform(post_of_version(version, fields), body))
+@pytest.mark.parametrize("fields", ["", "output: keep", "output: replace"])
+async def test_a_detected_error_fails_whether_or_not_later_steps_see_the_response(fields):
+    error = await error_of(perform(parsed_post(fields), ERRORS))
     assert error.error_code == "graphql_error"
 
 
-async def test_a_warning_neither_decides_a_verify_nor_ends_a_list():
-    fields = "type: http.request, connection: c, method: POST, if_error_detected: warn"
+async def test_a_detected_error_neither_decides_a_verify_nor_ends_a_list():
+    fields = "type: http.request, connection: c, method: POST"
     verify = f"{{steps: [{{id: v, {fields}, effect: pure}}], done_if: a = 1, not_done_if: a = 0}}"
-    (check,) = post_of_version(1, f"verify: {verify}").verify.steps
+    (check,) = parsed_post(f"verify: {verify}").verify.steps
     assert (await error_of(perform(check, ERRORS))).error_code == "graphql_error"
 
-    paging = {"method": "POST", "body": QUERY, "items": "data.edges", "if_error_detected": "warn"}
+    paging = {"method": "POST", "body": QUERY, "items": "data.edges"}
     error = await error_of(pages(ERRORS | {"data": {"edges": []}}, **paging))
     assert error.error_code == "graphql_error"
-    partial = await pages(ERRORS | {"data": {"edges": [{"node": 2}]}}, **paging)
-    assert partial.values == ({"node": 1}, {"node": 2})

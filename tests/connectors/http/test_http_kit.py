@@ -50,13 +50,13 @@ class Desk(SNIPPETS.Desk):
     test_path = "/me"
 
 
-def make_operation(base, request=None, fields="", version=2, **members):
+def make_operation(base, request=None, fields="", **members):
     if request:
         members["prepare"] = lambda *_: request
     declare = sdk.operation("desk.it", base.spec("It.", example=EXAMPLE))
     registry = registry_with(Desk, declare(type("It", (base,), members)))
     step = f"{{id: it, type: desk.it, connection: c, {fields}}}"
-    text = f"molecule: {version}\nprocess: p\nsteps: [{step}]"
+    text = f"molecule: 2\nprocess: p\nsteps: [{step}]"
     parsed = parse_process(text.encode(), "p.yaml", registry, Limits())
     assert parsed.definition, "\n".join(map(str, parsed.findings))
     return parsed.definition.steps[0].component
@@ -282,24 +282,11 @@ def test_released_import_paths(name):
 
 
 @pytest.mark.parametrize(
-    ("base", "fields", "fails"),
-    [
-        (http.Read, "", False),
-        (http.Read, "if_error_detected: fail", True),
-        (http.Write, "output: replace", False),
-        (http.Write, "", True),
-    ],
+    ("base", "fields"), [(http.Read, ""), (http.Write, "output: replace"), (http.Write, "")]
 )
-async def test_language_version_1_outputs_a_graphql_error_that_later_steps_can_see(
-    api, base, fields, fails
-):
+async def test_a_graphql_error_fails_the_step(api, base, fields):
     request = http.api_request("POST", "/graphql", body={"query": "{ ticket { id } }"})
     body = {"data": {"ticket": None}, "errors": [{"message": "Not found"}]}
     api.responses.append(json(body))
-    running = api.run(make_operation(base, request, fields, version=1))
-    if fails:
-        assert (await failure(running)).error_code == "graphql_error"
-    else:
-        reply = await running
-        assert reply.values == (body,)
-        assert "warning" in reply.detail
+    running = api.run(make_operation(base, request, fields))
+    assert (await failure(running)).error_code == "graphql_error"

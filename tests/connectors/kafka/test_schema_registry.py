@@ -265,7 +265,7 @@ async def test_nothing_that_a_rule_encrypts_is_published(topic: Topic) -> None:
         for mode in ("latest", "register", "lookup"):
             fields = f"format: avro, schema: id, subject: {subject}, registry: {mode}"
             with pytest.raises(StepError, match="its rule hide requires encryption"):
-                await topic.publish(f"{fields}, if_subject_encrypted: fail", {"id": 1})
+                await topic.publish(fields, {"id": 1})
         assert len(versions) == 1
     add("untagged", schema=avro(), ruleSet=rules)
     add("disabled", schema=tagged, ruleSet={"domainRules": [rule | {"disabled": True}]})
@@ -277,17 +277,16 @@ async def test_nothing_that_a_rule_encrypts_is_published(topic: Topic) -> None:
     assert "cannot decrypt" in topic.accepted.kept[0].reason
 
 
-async def test_version_1_still_publishes_an_older_schema_without_a_rule(topic: Topic) -> None:
+async def test_an_older_schema_without_a_rule_is_refused(topic: Topic) -> None:
     fields = "format: avro, schema: id"
     await topic.publish(fields, {"id": 1})
     tagged = avro({"name": "ssn", "type": "string", "default": "", "confluent:tags": ["PII"]})
     rule = {"name": "hide", "type": "ENCRYPT", "tags": ["PII"]}
     topic.registry.add("t-value", schema=tagged, ruleSet={"domainRules": [rule]})
-    topic.client.registry._encryption_warnings.clear()
-    assert "t-value requires encryption" in (await topic.publish(fields, {"id": 2})).detail
+    topic.client.registry._unencrypted_subjects.clear()
     with pytest.raises(StepError, match="its rule hide"):
-        await topic.publish(f"{fields}, if_subject_encrypted: fail", {"id": 3})
-    assert await topic.consume("format: avro", 2) == [{"id": 1}, {"id": 2}]
+        await topic.publish(fields, {"id": 2})
+    assert len(await topic.broker.messages("t")) == 1
 
 
 async def test_json_schema_framing(topic: Topic) -> None:

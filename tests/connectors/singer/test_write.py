@@ -21,7 +21,7 @@ class Target:
     def __init__(self, folder):
         self._folder, self._log = folder, folder / "runs"
 
-    def load(self, step, rows=ROWS, *, then="", settings="", language=2):
+    def load(self, step, rows=ROWS, *, then="", settings=""):
         body = f"""
             with open({str(self._log)!r}, "a") as runs:
                 print(json.dumps([json.loads(line) for line in sys.stdin]), file=runs)
@@ -36,7 +36,6 @@ class Target:
             {"c": connection},
             {"rows": rows},
             limits=Limits(batch_rows=7, effects_per_checkpoint_max=7),
-            language=language,
         )
 
     @property
@@ -123,11 +122,3 @@ def test_a_named_schema_converts_the_records():
     request = step.prepare(make_document({"price": "9.90", "sku": 7}), make_context())
 
     assert request.body["records"] == [{"sku": "7", "price": 9.9}]
-
-
-async def test_version_1_declares_integers_and_tolerates_leftovers_with_warnings(target):
-    load = target.load(WRITE % "", then="open('cache.db', 'w').write('x')", language=1)
-    assert ((await load.outcome()).state, target.runs) == ("COMPLETED", [ROWS])
-    assert target.first_schema["properties"]["id"]["type"] == ["integer", "null"]
-    assert "`whole_numbers`" in load.warnings
-    assert "wrote cache.db to its temporary folder" in load.warnings

@@ -41,13 +41,12 @@ async def copy(stage, *columns, target="delta", table="pay"):
     return sorted(tuple(row[name] for name in columns or row) for row in rows)
 
 
-@pytest.mark.parametrize("language", [1, 2])
 @pytest.mark.parametrize(
     "method", [{"method": "cdc"}, {"method": "cursor", "cursor": "at"}, {"method": "full"}], ids=str
 )
-async def test_rows_enter_and_leave_a_filter_under_a_renamed_key(stage, method, language):
+async def test_rows_enter_and_leave_a_filter_under_a_renamed_key(stage, method):
     steps = [DOMESTIC, mapped(number="id", card='card & "*"'), stage.write("delta")]
-    await stage.deploy(steps, language=language, every="10s", **method)
+    await stage.deploy(steps, every="10s", **method)
     await stage.catch_up()
     assert await copy(stage) == [(1, "a*")]
     await stage.catch_up(*CHANGES)
@@ -59,7 +58,7 @@ async def test_rows_enter_and_leave_a_filter_under_a_renamed_key(stage, method, 
 
 async def test_the_operation_is_beside_the_fields_and_is_named_as_not_compared(stage):
     steps = [mapped(id="id", why="$trigger.op"), stage.write("delta")]
-    await stage.deploy(steps, language=1, exclude=["card"])
+    await stage.deploy(steps, exclude=["card"])
     await stage.catch_up()
     await stage.catch_up("UPDATE pay SET at = 2 WHERE id = 2", "INSERT INTO pay VALUES (3)")
     assert await copy(stage) == [(1, "snapshot"), (2, "update"), (3, "insert")]
@@ -85,9 +84,9 @@ async def test_a_computed_key_makes_the_table_reload_instead_of_missing_deletes(
     assert "its key does not reach step delta" in stage.tables["pay"].table.note
 
 
-async def test_a_process_that_reads_events_still_gets_them(stage):
+async def test_a_process_may_ask_for_events(stage):
     keep = {"id": "keep", "type": "filter", "if": '$not(op = "delete")'}
-    await stage.deploy([keep, stage.write("delta")], language=1)
+    await stage.deploy([keep, stage.write("delta")], shape="events")
     await stage.catch_up()
     await stage.catch_up("UPDATE pay SET card = 'z'", "DELETE FROM pay WHERE id = 1")
     assert await copy(stage, "id", "card") == [(1, "z"), (2, "z")]
@@ -135,24 +134,10 @@ async def test_the_deletes_of_one_table_never_reach_the_write_of_another(stage):
     assert await stage.targets["iceberg"].tables() == ["other"]
 
 
-async def test_an_upsert_deletes_its_own_rows_and_keeps_all_others(stage):
-    await stage.targets["replica"].run(
-        "CREATE TABLE pay (id integer PRIMARY KEY, country text, card text, at integer)",
-        "INSERT INTO pay VALUES (9)",
-    )
-    await stage.deploy(
-        [stage.write("replica", type="sql.upsert", table="pay", match=["id"])], language=1
-    )
-    await stage.catch_up()
-    await stage.catch_up("DELETE FROM pay WHERE id = 1")
-    assert await copy(stage, "id", target="replica") == [(2,), (9,)]
-    assert await stage.targets["replica"].tables() == ["pay"]
-
-
-@pytest.mark.parametrize(("language", "generated"), [(1, ()), (2, (6,))])
-async def test_generated_columns_arrive_from_version_2(stage, language, generated):
+@pytest.mark.parametrize(("fields", "generated"), [({"generated_columns": "skip"}, ()), ({}, (6,))])
+async def test_generated_columns_arrive_unless_they_are_skipped(stage, fields, generated):
     await stage.source.run("ALTER TABLE pay ADD twice integer GENERATED ALWAYS AS (at * 2) STORED")
-    await stage.deploy([stage.write("replica")], language=language)
+    await stage.deploy([stage.write("replica")], **fields)
     await stage.catch_up()
     await stage.catch_up("UPDATE pay SET at = 3")
     assert (await copy(stage, target="replica"))[0] == (1, "US", "a", 3, *generated)
@@ -206,15 +191,12 @@ async def stopped_by(stage, *statements):
     return replication_views.missing_columns(stage.node.node.state, ("dev", "job"))
 
 
-@pytest.mark.parametrize("language", [1, 2])
 @pytest.mark.parametrize(
     "method", [{"method": "cdc"}, {"method": "cursor", "cursor": "at"}, {"method": "full"}], ids=str
 )
-async def test_a_lost_column_stops_its_table_until_the_step_is_corrected(stage, method, language):
+async def test_a_lost_column_stops_its_table_until_the_step_is_corrected(stage, method):
     async def deploy(*steps):
-        await stage.deploy(
-            [*steps, stage.write("replica")], language=language, every="10s", **method
-        )
+        await stage.deploy([*steps, stage.write("replica")], every="10s", **method)
 
     await deploy(DOMESTIC, masked("card"))
     await stage.catch_up()
@@ -319,7 +301,7 @@ async def test_a_masked_column_is_held_under_another_name(servers, tmp_path, sou
     ],
 )
 async def test_a_mistyped_name_stops_its_table_before_the_first_load(stage, step, method, missing):
-    await stage.deploy([step, stage.write("replica")], language=1, method=method, every="10s")
+    await stage.deploy([step, stage.write("replica")], method=method, every="10s")
     assert await stopped_by(stage) == missing
     assert not stage.node.started
     await stage.deploy([masked("card"), stage.write("replica")], method=method, every="10s")
@@ -331,6 +313,6 @@ async def test_new_fields_and_the_columns_of_other_tables_are_not_mistyped(stage
     await stage.source.run("CREATE TABLE other (id integer PRIMARY KEY, county text)")
     added = mapped(cart='"new"', county='county & "*"', ssn='ssn & "*"') | {"merge": True}
     later = DOMESTIC | {"if": 'cart = "new"'}
-    await stage.deploy([added, later, stage.write("delta")], language=1)
+    await stage.deploy([added, later, stage.write("delta")])
     await stage.catch_up()
     assert await copy(stage, "card", "cart") == [("a", "new"), ("b", "new")]

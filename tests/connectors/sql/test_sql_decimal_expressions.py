@@ -59,12 +59,11 @@ async def test_generated_expressions_agree_with_the_decimal_module(database, tmp
     ]
     unpaid = [at for at, row in enumerate(TABLE) if row["open"]]
     async with database(tmp_path) as settings:
-        for language, batch_rows in ((2, 1_000), (2, 7), (1, 7)):
+        for batch_rows in (1_000, 7):
             outcome = await Load(
                 f"steps: {json.dumps(steps)}",
                 {"db": ("sql", settings)},
                 limits=Limits(batch_rows=batch_rows),
-                language=language,
             ).outcome()
             assert not outcome.error
             order = [value["id"] for value in outcome.values]
@@ -86,6 +85,5 @@ async def test_amounts_and_timestamps_of_postgresql_keep_their_meaning(tmp_path)
           FROM documents"}
     """
     async with postgresql(tmp_path) as settings:
-        for language in (1, 2):
-            outcome = await Load(steps, {"db": ("sql", settings)}, language=language).outcome()
-            assert outcome.values == [{"u": 0.3, "v": 0.3, "n": 3}]
+        outcome = await Load(steps, {"db": ("sql", settings)}).outcome()
+        assert outcome.values == [{"u": 0.3, "v": 0.3, "n": 3}]

@@ -40,10 +40,10 @@ def call(client, x, way="call", **fields):
     return step(client, way, {"x": x}, key=f"k{x}", parameters={"x": "x"}, **WAYS[way], **fields)
 
 
-async def run_executions(settings, steps, *inputs, language=2, at_once=False):
+async def run_executions(settings, steps, *inputs, at_once=False):
     """Run one execution for each input in one worker."""
     connections = {"db": ("sql", settings)}
-    loads = [Load(f"steps: [{steps}]", connections, one, language=language) for one in inputs]
+    loads = [Load(f"steps: [{steps}]", connections, one) for one in inputs]
     for load in loads:
         load.packages = loads[0].packages
     try:
@@ -158,17 +158,15 @@ async def test_each_document_gets_its_own_temporary_table(db, way):
 
 
 @on_servers
-@pytest.mark.parametrize(("language", "ids"), [(2, [1, 2, 3]), (1, [1, 1, 1, 2, 2, 3])])
-async def test_a_temporary_table_lasts_for_its_execution(db, language, ids):
+async def test_a_temporary_table_lasts_for_its_execution(db):
     await define(db, GATHER)
     steps = (
         f"{{id: gather, connection: db, {STEPS['call']}}}, "
         f"{{id: copy, connection: db, type: sql.execute, statement: {COPY}}}"
     )
     inputs = [{"id": n} for n in (1, 2, 3)]
-    await run_executions(db.settings, steps, *inputs, language=language)
-    assert await db.ids() == ids
-    if language == 2:
-        await db.run("DELETE FROM t")
-        await run_executions(db.settings, steps, *inputs, at_once=True)
-        assert await db.ids() == ids
+    await run_executions(db.settings, steps, *inputs)
+    assert await db.ids() == [1, 2, 3]
+    await db.run("DELETE FROM t")
+    await run_executions(db.settings, steps, *inputs, at_once=True)
+    assert await db.ids() == [1, 2, 3]

@@ -3,7 +3,6 @@
 import pytest
 import pytest_asyncio
 
-from molecule.definition import package_marks
 from tests.connectors import mariadb_server
 from tests.connectors.sql.test_sql_batches import database, target  # noqa: F401
 from tests.connectors.sql.test_sql_bulk_statements import only
@@ -251,8 +250,7 @@ async def test_a_trigger_may_discard_duplicates(db, way):
 
 FILL = "type: sql.insert, table: items, values: {head: id}"
 STATEMENT = (
-    "type: sql.execute, statement: 'INSERT INTO items (head) VALUES (:id)', "
-    "parameters: {id: id}, detect_refresh: false"
+    "type: sql.execute, statement: 'INSERT INTO items (head) VALUES (:id)', parameters: {id: id}"
 )
 
 
@@ -368,10 +366,9 @@ async def test_the_children_of_other_parents_need_no_choice(db):
 
 
 @only("postgres", "mariadb")
-async def test_a_version_of_an_earlier_release_cascades_with_a_warning(db, monkeypatch):
-    monkeypatch.setattr(package_marks, "allows_cascades", lambda _: True)
+async def test_a_chosen_cascade_warns_of_a_table_that_no_step_fills(db):
     await add_items(db)
-    load = refill(db, STATEMENT, DEFAULT)
+    load = refill(db, STATEMENT, f"{DEFAULT}, table_rules: cascade")
     assert await items_after(db, load) == [1, 2, 4]
     assert "the replacement cascades to" in load.warnings
     assert await items_after(db, refill(db, STATEMENT, STRICT)) == [1, 1, 2, 2, 4, 4]

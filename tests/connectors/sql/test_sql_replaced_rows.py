@@ -133,8 +133,6 @@ async def create_with_text_key(target, check=""):
 async def test_retries_after_failures_in_an_earlier_step_end_like_a_clean_run(target, seed):
     rng, count = random.Random(seed), 1_200 if seed == 4 else 40
     setting, options = DIVISIONS[seed % 3]
-    if seed == 3:
-        setting = ", row_lists: separate"
     if seed == 4:
         options = {"limits": Limits(batch_rows=200)}
     prefixes = ("a", "A", "á", "0", "")
@@ -169,7 +167,7 @@ SEEDS = range(int(os.environ.get("MOLECULE_RETRY_SEEDS", "6")))
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_partial_rows_that_fail_in_several_ways_end_like_a_clean_run(target, seed):
     """In each run, the map fails some rows and the database refuses some others."""
-    rng, language = random.Random(seed), 1 + seed % 2
+    rng = random.Random(seed)
     given = []
     for n in range(30):
         row = {"id": rng.randrange(6)} | rng.choice(({"n": n}, {"s": f"s{n}"}, {"n": n, "s": "s"}))
@@ -180,7 +178,7 @@ async def test_partial_rows_that_fail_in_several_ways_end_like_a_clean_run(targe
         row = f'faults[{run}] = "database" ? $merge([row, {{"n": -1}}]) : row'
         row = f'faults[{run}] = "map" ? $number(faults[{run}]) : {row}'
         step = f"{{id: m, type: map, to: {{row: '{row}'}}, on_error: dead_letter}}, "
-        options = options | {"origin": ORIGIN, "language": language}
+        options = options | {"origin": ORIGIN}
         outcome = await submit(target, UPSERT + setting, given, between=step, **options).outcome()
         # A bad value that a later row has replaced is no longer sent.
         assert len(outcome.dead_letters) <= sum(bool(one["faults"][run]) for one in given)
@@ -215,9 +213,8 @@ async def test_a_replaced_row_is_written_if_its_transaction_also_has_the_last_on
     assert await target.run("SELECT id, n FROM t ORDER BY id") == [(1, 3), (2, 7)]
 
 
-@pytest.mark.parametrize("language", [1, 2])
 @pytest.mark.parametrize("setting", ["", DIVISIONS[2][0]])
-async def test_the_written_row_remains_if_the_last_one_is_refused_again(target, language, setting):
+async def test_the_written_row_remains_if_the_last_one_is_refused_again(target, setting):
     given = with_bugs([{"id": 1, "n": n} for n in (1, 2, -3)], [1, 0, 0])
     for level in (0, 1):
         load = submit(
@@ -226,7 +223,6 @@ async def test_the_written_row_remains_if_the_last_one_is_refused_again(target, 
             given,
             between=failing_map(level),
             origin=ORIGIN,
-            language=language,
         )
         outcome = await load.outcome()
     assert len(outcome.dead_letters) == 1
@@ -234,11 +230,11 @@ async def test_the_written_row_remains_if_the_last_one_is_refused_again(target, 
 
 
 @pytest.mark.parametrize("setting", ["effect_key: event", "when: row.n < 3"])
-async def test_a_replay_does_not_count_on_a_row_that_will_not_be_written(target, setting):
+async def test_a_retry_does_not_count_on_a_row_that_will_not_be_written(target, setting):
     last = 3 if setting.startswith("when") else -1
     given = [{"event": e, "row": {"id": 1, "n": n}} for e, n in (("a", -1), ("b", 2), ("a", last))]
     for _ in range(2):
-        await submit(target, f"{UPSERT}, {setting}", given, origin=ORIGIN, language=1).outcome()
+        await submit(target, f"{UPSERT}, {setting}", given, origin=ORIGIN).outcome()
         await drop_check(target)
     assert await target.run("SELECT n FROM t") == [(2,)]
 

@@ -132,13 +132,13 @@ async def fill(target, type_, values):
         await target.run(f"CREATE FUNCTION listed() RETURNS {result} LANGUAGE sql AS 'TABLE t'")
 
 
-async def copied(target, route, batch_rows, *inputs, more="", language=2):
+async def copied(target, route, batch_rows, *inputs, more=""):
     """Return the rows of a new table, whose classes show the types of its columns."""
     await target.run("DROP TABLE IF EXISTS copied")
     write = "type: sql.insert, connection: db, table: copied, create: true" + more
     steps = ", ".join(f"{{id: s{at}, {one}}}" for at, one in enumerate([*route, write]))
     connections, limits = {"db": ("sql", target.settings)}, Limits(batch_rows=batch_rows)
-    load = Load(f"steps: [{steps}]", connections, *inputs, limits=limits, language=language)
+    load = Load(f"steps: [{steps}]", connections, *inputs, limits=limits)
     load.origin = test_sql_batches.ORIGIN
     assert not (await load.outcome()).error
     return await target.run("SELECT id, v FROM copied ORDER BY id")
@@ -217,8 +217,8 @@ async def test_text_from_properties_stays_text(target, route, text, batch_rows):
 
 
 @on_postgresql
-@pytest.mark.parametrize(("batch_rows", "language"), [(2, 1), (100, 1), (2, 2), (100, 2)])
-async def test_neither_a_length_nor_another_field_changes_a_column(target, batch_rows, language):
+@pytest.mark.parametrize("batch_rows", [2, 100])
+async def test_neither_a_length_nor_another_field_changes_a_column(target, batch_rows):
     await target.run("DROP TABLE t")
     await target.run(
         r"CREATE TABLE t AS SELECT id, '\xffd8'::bytea photo, '/9g=' encoded, 9.5 amt, "
@@ -243,10 +243,7 @@ async def test_neither_a_length_nor_another_field_changes_a_column(target, batch
     }
     for source, expected in cases.items():
         for steps, more in (([mapped(f"'{source}'")], ""), ([], f", values: '{source}'")):
-            rows = await copied(target, [READ, *steps], batch_rows, more=more, language=language)
+            rows = await copied(target, [READ, *steps], batch_rows, more=more)
             assert rows == [(number, expected) for number in (1, 2, 3)], source
     more = ", values: {id: id, v: $string(photo)}"
-    assert (await copied(target, [READ], batch_rows, more=more, language=language))[0] == (
-        1,
-        "/9g=",
-    )
+    assert (await copied(target, [READ], batch_rows, more=more))[0] == (1, "/9g=")

@@ -126,14 +126,15 @@ async def test_a_row_that_a_trigger_discards_does_not_get_the_next_key(db):
 @pytest.mark.parametrize(
     ("setting", "count"),
     [
-        ("", 1),
-        (", returning: id, row_lists: shared", 1),
+        ("", 40),
+        (", returning: id", 1),
         (", intents_per_commit: 1", 1),
         (", intents_per_commit: 10", 10),
-        (", row_lists: shared", 40),
     ],
 )
-async def test_a_crash_leaves_one_list_in_doubt_in_version_1(db, monkeypatch, setting, count):
+async def test_a_crash_leaves_the_lists_of_one_transaction_in_doubt(
+    db, monkeypatch, setting, count
+):
     write = WriteOperation._write
 
     async def crash(*arguments, **options):
@@ -143,7 +144,7 @@ async def test_a_crash_leaves_one_list_in_doubt_in_version_1(db, monkeypatch, se
 
     monkeypatch.setattr(WriteOperation, "_write", crash)
     given = [{"lines": [{"n": n}, {"n": 100 + n}]} for n in range(100)]
-    load = db.load(f"type: sql.insert, table: t, values: lines{setting}", given, language=1, **LONG)
+    load = db.load(f"type: sql.insert, table: t, values: lines{setting}", given, **LONG)
     assert (await load.outcome()).state == "IN_DOUBT"
     ((key, (intent, _)),) = load.node.intents.items()
     load.node.intents[key] = (intent, "fail")

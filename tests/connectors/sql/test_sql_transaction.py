@@ -103,7 +103,7 @@ async def test_steps_between_the_writes_work_as_they_do_outside(db):
     both = f"{{id: both, type: branch, paths: {{a: [{lines}], b: [{fee}]}}}}"
     stop = "{id: stop, type: raise, code: blocked, when: n = 1}"
     given = [invoice(n, 1, 2, 3, 4) for n in range(3)]
-    await db.load(block(HEADER, both, stop), given, language=1).outcome()
+    await db.load(block(HEADER, both, stop), given).outcome()
     await assert_stored(db, [invoice(0, 1, 40, 99), invoice(2, 1, 40, 99)])
 
 

@@ -70,21 +70,20 @@ async def test_an_array_of_bytes_survives_a_map(server):
 
 
 @pytest.mark.parametrize(
-    ("language", "layout", "expected"),
+    ("layout", "expected"),
     [
-        (1, "{}", ["int64", "string", "binary"]),
-        (2, "{types: values}", ["int64", "string", "binary"]),
-        (1, "{types: source}", ["int32", "date32[day]", "binary"]),
-        (1, "{columns: {id: INTEGER}}", ["int32", "string", "binary"]),
+        ("{}", ["int32", "date32[day]", "binary"]),
+        ("{types: values}", ["int64", "string", "binary"]),
+        ("{types: values, columns: {id: INTEGER}}", ["int32", "string", "binary"]),
     ],
 )
-async def test_the_layout_chooses_the_types_of_a_file(server, tmp_path, language, layout, expected):
+async def test_the_layout_chooses_the_types_of_a_file(server, tmp_path, layout, expected):
     await server.run(
         "DROP TABLE IF EXISTS original",
         r"CREATE TABLE original AS SELECT 1 AS id, date '2026-03-01' AS day, '\xff'::bytea AS scan",
     )
     connections = {"db": ("sql", server.settings()), "files": ("file", f"{{root: {tmp_path}}}")}
     write = f"{{id: b, type: file.write, {FILE}, format: parquet, layout: {layout}}}"
-    outcome = await Load(f"steps: [{READ}, {write}]", connections, language=language).outcome()
+    outcome = await Load(f"steps: [{READ}, {write}]", connections).outcome()
     assert not outcome.error
     assert list(map(str, parquet.read_schema(tmp_path / "rows.parquet").types)) == expected

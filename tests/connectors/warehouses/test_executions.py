@@ -227,11 +227,10 @@ async def test_a_refused_member_of_a_list_is_a_dead_letter_of_its_own(lake):
     )
 
 
-@pytest.mark.parametrize(("language", "numbers"), [(1, [7]), (2, list(range(20)))])
-async def test_a_file_with_an_unreadable_row_replaces_a_table_in_version_1(lake, language, numbers):
+async def test_a_file_with_an_unreadable_row_does_not_replace_a_table(lake):
     await lake.load(READ, write()).outcome()
-    load = lake.load(write("mode: replace", name="all"), language=language)
+    load = lake.load(write("mode: replace", name="all"))
     row = Document("0", {"n": "7"}, properties={"trigger": {BAD_RECORDS: 1}})
     load.input = payload.encode_documents([row])
-    await load.outcome()
-    assert (lake.numbers(), "could not be read" in load.warnings) == (numbers, language == 1)
+    assert "a row was set aside" in (await load.outcome()).error
+    assert lake.numbers() == list(range(20))

@@ -37,7 +37,7 @@ class Player:
     def __init__(self, random, stage, source, log):
         self.random, self.stage, self.log = random, stage, log
         self._is_mariadb, self._numbers = source == "mariadb", count(1)
-        self._language, self._steps, self._extra = random.choice((1, 2)), {}, None
+        self._steps, self._extra = {}, None
 
     async def sql(self, *statements):
         self.log += [one[:150] for one in statements]
@@ -73,10 +73,9 @@ class Player:
             for name in sorted(stage.targets.keys() & {"delta", "iceberg"})
         ] or [{"id": "none", "type": "log", "message": "no lake"}]
         maintenance = json.dumps({"molecule": 2, "process": "upkeep", "steps": upkeep})
-        self.log.append(f"version {self._language}, {block}: {self._steps}")
+        self.log.append(f"{block}: {self._steps}")
         await stage.deploy(
             [{"id": "each", "type": block, "paths": paths}] if block else body,
-            language=self._language,
             files=steps.FILES | {"processes/upkeep.yaml": maintenance},
             exclude=["people.ssn"],
             hash=["people.email"],

@@ -31,11 +31,11 @@ class Stage:
         self.node, self.source, self.targets = node, source, targets
         self._trigger = self._task = None
 
-    async def deploy(self, steps, *, language=2, files=(), **trigger):
+    async def deploy(self, steps, *, files=(), **trigger):
         await self.stop()
         trigger = {"type": "sql.replicate", "connection": "source", "method": "cdc"} | trigger
         read = {"id": "read", "type": "sql.extract", "connection": "source"}
-        process = {"molecule": language, "process": "job", "steps": [read, *steps]}
+        process = {"molecule": 2, "process": "job", "steps": [read, *steps]}
         systems = {"source": self.source, **self.targets}
         texts = {
             "processes/job.yaml": json.dumps(process | {"trigger": {"tables": ["*"], **trigger}}),

@@ -107,13 +107,9 @@ _RUNS_AGAIN: Final = (
     f"{_ADVICE}"
 )
 _DUPLICATE: Final = (
-    "was not processed and {}, because it is a duplicate of an earlier "
+    "was not processed and moves to the `failed` folder, because it is a duplicate of an earlier "
     "file; to process a file that restores earlier data, set `if_duplicate: run`"
 )
-_DUPLICATE_WARNINGS: Final = {
-    "set_aside": _DUPLICATE.format("moves to the `failed` folder"),
-    "warn": _DUPLICATE.format("counts as completed"),
-}
 _UNREADABLE: Final = (
     "moved to the `failed` folder, because it is unreadable or has only bad records; its dead "
     "letters give the reasons"
@@ -154,8 +150,8 @@ FIELDS: Final[Mapping[str, Field]] = {
         "Handling of a file with the same content as an earlier one within the `dedup_window`. "
         "`run` processes it if its name or modification time differs. `skip` treats it as "
         "completed. `set_aside` does that only if it repeats the latest file, and otherwise "
-        "moves it to the `failed` folder with a warning. `warn` is `skip` with that warning.",
-        ("set_aside", "warn", "skip", "run"),
+        "moves it to the `failed` folder with a warning.",
+        ("set_aside", "skip", "run"),
         default="set_aside",
     ),
     "if_same_name": Field.choice(
@@ -562,14 +558,9 @@ class FileTrigger(CoreCapabilities, ABC):
             await context.submit((), reading.record(closed=True))
         elif context.duplicate_count == duplicates_before or (await context.group(group)).accepted:
             watch.latest = file.digest
-        elif self._if_duplicate in _DUPLICATE_WARNINGS and not await self._repeats_latest(
-            watch, file
-        ):
-            if self._if_duplicate == "set_aside":
-                watch.set_aside.add(file.digest)
-            context.report_warning(
-                f"{file.display_name}: {_DUPLICATE_WARNINGS[self._if_duplicate]}"
-            )
+        elif self._if_duplicate == "set_aside" and not await self._repeats_latest(watch, file):
+            watch.set_aside.add(file.digest)
+            context.report_warning(f"{file.display_name}: {_DUPLICATE}")
         return True
 
     async def _repeats_latest(self, watch: _Watch, file: StableFile) -> bool:

@@ -53,12 +53,6 @@ FIELDS: Final = {
         "If false, the process must check the body itself.",
         default=True,
     ),
-    "if_error_detected": Field.choice(
-        "Whether an error that `detect_errors` finds should `fail` the step, or only `warn`. "
-        "Throttling, an error inside `verify` and an error page without items always fail.",
-        ("fail", "warn"),
-        default="fail",
-    ),
 }
 DEFAULTS: Final = {name: field.default for name, field in FIELDS.items()}
 RawResponse = tuple[int, Mapping[str, str], bytes]
@@ -77,7 +71,6 @@ class BodyCheck:
     reason: Expression | None = None
     detects: bool = True
     in_verify: bool = False
-    only_warns: bool = False
 
     @classmethod
     def read(cls, config: Config, *, may_detect: bool = True, in_verify: bool = False) -> Self:
@@ -88,11 +81,7 @@ class BodyCheck:
         if reason and not (error_if or retry_if):
             raise InvalidConfig("error_reason: requires `error_if` or `retry_if`")
         detects = may_detect and config.boolean("detect_errors")
-        # A check that did not run must never count as "not done", which would repeat an effect.
-        only_warns = config.text("if_error_detected") == "warn" and not (
-            in_verify or config.in_verify
-        )
-        return cls(error_if, retry_if, reason, detects, in_verify, only_warns)
+        return cls(error_if, retry_if, reason, detects, in_verify)
 
     @property
     def is_declared(self) -> bool:
@@ -101,33 +90,27 @@ class BodyCheck:
 
     async def check(
         self, client: HttpSender, request: Request, response: RawResponse, body: Any
-    ) -> str:
-        """Raise the error that a response reports, or return a warning to append to the detail.
-
-        `body` is the content as the step read it.
-        """
+    ) -> None:
+        """Raise the error that a response reports. `body` is the content as the step read it."""
         content = response[2]
         if not (self.is_declared or (self.detects and may_report_error(content))):
-            return ""
+            return
         if len(content) > _ON_LOOP_BYTES_MAX:
-            return await asyncio.to_thread(self._check, client, request, response, body)
-        return self._check(client, request, response, body)
+            await asyncio.to_thread(self._check, client, request, response, body)
+        else:
+            self._check(client, request, response, body)
 
-    def _check(self, client: HttpSender, request: Request, response: RawResponse, body: Any) -> str:
+    def _check(
+        self, client: HttpSender, request: Request, response: RawResponse, body: Any
+    ) -> None:
         status, headers, content = response
         if isinstance(body, str | bytes):
             body = parse_body(content, headers, strict=False, format_="json")
         refusal = find_refusal(client.base_url, request.body, body) if self.detects else None
         if self.in_verify and refusal and not refusal.is_inconclusive:
             refusal = None  # The conditions of `verify` may depend on a "not found" error.
-        warning = note = ""
+        note = ""
         is_partial = refusal is not None and refusal.is_partial
-        if self.only_warns and refusal and not refusal.is_transient:
-            warning = (
-                f"; warning: the response reports an error ({refusal.code}); set "
-                "`if_error_detected: fail` unless the process handles it"
-            )
-            refusal = None
         try:
             if not is_partial and evaluate(self.retry_if, body):
                 refusal = Refusal(BODY_ERROR, self._reason(body), is_transient=True)
@@ -144,7 +127,6 @@ class BodyCheck:
                 raise unchecked_error(request, status, error.message) from None
         if refusal is not None:
             raise refusal_error(client, request, response, refusal, note)
-        return warning
 
     def _reason(self, body: Any) -> str:
         try:

@@ -70,12 +70,6 @@ _FIELDS: Final = {
         default="add",
     ),
     **CONVERSION_FIELDS,
-    "if_unreadable": Field.choice(
-        "Whether a replacement should `fail` if a file watch has set aside unreadable rows of its "
-        "file, or `warn` and write the other rows.",
-        ("fail", "warn"),
-        default="fail",
-    ),
 }
 
 

@@ -69,7 +69,7 @@ class RegistryClient:
         self._http = http
         self._cache: dict[tuple[str, bytes | None], tuple[float, dict[str, Any]]] = {}
         self._by_id: dict[tuple[int | str, str], Registered] = {}
-        self._encryption_warnings: dict[str, str] = {}
+        self._unencrypted_subjects: set[str] = set()
         self._fetching = asyncio.Lock()
 
     async def open(self) -> None:
@@ -120,29 +120,18 @@ class RegistryClient:
         entry = await self._latest_entry(subject, format_)
         return entry["id"], await self._with_references(entry, subject)
 
-    async def encryption_warning(self, subject: str, format_: str, *, is_strict: bool) -> str:
-        """Return a warning if a subject's newest version requires encryption, or else "".
+    async def check_unencrypted(self, subject: str, format_: str) -> None:
+        """Raise `InvalidConfig` if a subject's newest version requires encryption.
 
-        With `is_strict`, raise `InvalidConfig` instead. Any other result is remembered, so that a
-        step with its own schema can publish during an outage.
+        A pass is remembered, so that a step with its own schema can publish during an outage.
         """
-        warning = self._encryption_warnings.get(subject)
-        if warning is None or (warning and is_strict):
-            warning = ""
-            try:
-                with suppress(NotRegistered):
-                    await self._latest_entry(subject, format_)
-            except InvalidConfig:
-                if is_strict:
-                    raise
-                warning = (
-                    f"; warning: the latest version of {subject} requires encryption, but this "
-                    "message has none; `if_subject_encrypted: fail` prevents that"
-                )
-            if len(self._encryption_warnings) >= _CACHED_MAX:
-                self._encryption_warnings.clear()
-            self._encryption_warnings[subject] = warning
-        return warning
+        if subject in self._unencrypted_subjects:
+            return
+        with suppress(NotRegistered):
+            await self._latest_entry(subject, format_)
+        if len(self._unencrypted_subjects) >= _CACHED_MAX:
+            self._unencrypted_subjects.clear()
+        self._unencrypted_subjects.add(subject)
 
     async def find(
         self, subject: str, schema: Mapping[str, Any], *, may_register: bool

@@ -19,8 +19,7 @@ REGISTRY_FORMATS: Final = (*BINARY_FORMATS, "json")
 class Serializer:
     """Encodes in `prepare` if the step's own schema decides the bytes, and else in `finish`."""
 
-    def __init__(self, writer: BodyWriter, mode: str, *, is_strict: bool = True) -> None:
-        self._is_strict = is_strict
+    def __init__(self, writer: BodyWriter, mode: str) -> None:
         self._writer = writer
         self._needs_registry = mode != "auto"
         formats = REGISTRY_FORMATS if self._needs_registry else BINARY_FORMATS
@@ -39,10 +38,8 @@ class Serializer:
             return {"value": value, "types": dict(types)}
         return self._writer.write(value, types)
 
-    async def finish(
-        self, prepared: Any, registry: RegistryClient | None, subject: str, warnings: list[str]
-    ) -> Any:
-        """Return the bytes to publish, or None for None, and add warnings. Raises `StepError`."""
+    async def finish(self, prepared: Any, registry: RegistryClient | None, subject: str) -> Any:
+        """Return the bytes to publish, or None for None. Raises `StepError`."""
         if prepared is None or not self.uses_registry:
             return prepared
         if registry is None:
@@ -51,8 +48,7 @@ class Serializer:
             if (schema := self._writer.schema) is None or self._mode == "latest":
                 return await self._with_latest(prepared["value"], registry, subject)
             # The step's schema may lack the tags, and would become the subject's newest version.
-            format_, is_strict = self._writer.format, self._is_strict
-            warnings += [await registry.encryption_warning(subject, format_, is_strict=is_strict)]
+            await registry.check_unencrypted(subject, self._writer.format)
             return await self._with_own(prepared, schema, registry, subject)
         except NotRegistered as error:
             fix = "register the schema, or name it in the step and set `registry: register`"

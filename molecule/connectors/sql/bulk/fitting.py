@@ -34,6 +34,8 @@ class TableWrite:
     json_columns: Collection[str] = ()
     """Columns that were created for JSON, which MariaDB and SQLite treat much like text."""
     notes: Sequence[str] = ()
+    checks_size: bool = False
+    """Whether a value that is too long or too large is refused by name, even if it may round."""
     _ignored: dict[str, None] = field(default_factory=dict)
     _warnings: dict[str, str] = field(default_factory=dict)
 
@@ -72,7 +74,7 @@ class TableWrite:
                 self._warn_of_base64(name)
             if source in types and self._holds_json(name):
                 value = _copied_json(name, value, types[source])
-            limit = self._limit(name, value)
+            limit = self._limit(name)
             if limit is not None and (error := limit.error(name, value)):
                 raise error
             if name in self.json_columns:
@@ -95,7 +97,7 @@ class TableWrite:
         def convert(name: str, column: Column) -> Column:
             if name == self.writer.version and self.writer.has_text_versions:
                 tables.converted_values(column.values, partial(versions.checked, name), refused)
-            if limit := self._limit(name, column):
+            if limit := self._limit(name):
                 refused.update(limit.errors(name, column) | refused)
             if name in self.json_columns:
                 as_json = partial(_as_json, name)
@@ -184,22 +186,14 @@ class TableWrite:
         message = f"{name}: the table has no such column; {fix}"
         return data_error(message, field=name, column=name, cause=FailureCause.MISSING_COLUMN)
 
-    def _limit(self, name: str, written: Any) -> Precision | None:
-        """Return the limit to enforce on a value or a `Column`, and warn of permitted rounding."""
+    def _limit(self, name: str) -> Precision | None:
+        """Return the limit to enforce on a column's values."""
         if name == self.writer.version:  # A rounded version could pass for a newer one.
             return self.writer.precision_of(self.writer.columns[name])
-        if self.rounding == "allow":
+        if self.rounding == "allow" and not self.checks_size:
             return None
         limit = self.writer.precision_of(self.writer.columns[name])
-        if limit is None or self.rounding == "fail":
-            return limit
-        if not limit.is_exceeded_by(written):
-            return None
-        self._warnings[name] = (
-            f"warning: the column {name} of type {limit.label} rounded or truncated a value; set "
-            "`rounding` to `allow` or `fail`"
-        )
-        return limit.with_rounding
+        return limit.with_rounding if limit and self.rounding == "allow" else limit
 
 
 def _as_json(name: str, value: Any) -> str | None:

@@ -70,7 +70,7 @@ class _Part:
         self.rows = Rows(len(values)).with_typed_values(values, types)
 
     @with_time_rules
-    async def fit(self, _client: Sql, write: TableWrite, _call: CallContext, /) -> Reply:
+    async def fit(self, write: TableWrite) -> Reply:
         """Convert and lock the rows, and return the warnings."""
         try:
             rows = await write.fit(self.rows)
@@ -208,8 +208,7 @@ async def _write(
             opened = await part.action.table.join(client, connection, call)
             if len(changes) > 1 and not await opened.writer.can_roll_back():
                 raise refuse_batches("the table may have no transactions")
-            own = replace(call, day_first_fields=part.step.day_first_fields)
-            details.append((await part.fit(client, opened, own)).detail)
+            details.append((await part.fit(opened)).detail)
         missed = await _apply(parts, is_one_change=len(changes) == 1)
         for part in (one for one in parts if missed and one.action.deletes):
             details.append((await part.check_deleted(parts, missed)).detail)

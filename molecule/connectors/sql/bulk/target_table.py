@@ -57,8 +57,8 @@ FIELDS: Final = {
     ),
     "rounding": Field.choice(
         "How to treat a decimal, float or time that is more precise than its column: `fail` the "
-        "document, or `allow` the column to round it. `warn` allows it with a warning.",
-        ("fail", "warn", "allow"),
+        "document, or `allow` the column to round it.",
+        ("fail", "allow"),
         default="fail",
     ),
 }

@@ -70,8 +70,6 @@ class Dialect(ABC):
     """The column type for strings of any length."""
     read_only_query: str | None
     """A query that returns `yes` if the server rejects all writes, as a replica does."""
-    reads_month_first = False
-    """Whether the server is known to read `01.03.2027` as 3 January."""
     round_trip_s = 0.0
     """The shortest measured time of a request that gives the server no work."""
     has_static_columns = False

@@ -35,12 +35,6 @@ FIELDS: Final = {
         required=False,
     ),
     **saved_cursors.FIELDS,
-    "if_limited": Field.choice(
-        "Whether to `fail` or `warn` if a statement with a `cursor` has a clause such as `LIMIT`, "
-        "which can hide rows from every load.",
-        ("fail", "warn"),
-        default="fail",
-    ),
 }
 
 _BOUND: Final = "molecule_cursor"
@@ -62,7 +56,6 @@ class Cursor(CursorSettings):
         check_column_name(config.text("cursor"), "cursor")
         super().__init__(config, statement_error)
         self.statement = statement
-        self.allows_limit = "if_limited" in config and config.text("if_limited") == "warn"
         if not statement.is_select:
             raise InvalidConfig("cursor: requires a statement that is a SELECT")
         if any(name in (_BOUND, _FLOOR) for name, _ in statement.placeholders):
@@ -98,13 +91,10 @@ class IncrementalLoad:
         """Read the saved cursor, and return the statement and values for the rows from there on."""
         cursor = self._cursor
         if clause := cursor.statement.row_limit():
-            problem = (
-                f"the statement's {clause} applies before the cursor does, so rows beyond it "
-                f"would never be read; remove {clause}, because a result may have any length"
+            raise statement_error(
+                f"cursor: the statement's {clause} applies before the cursor does, so rows beyond "
+                f"it would never be read; remove {clause}, because a result may have any length"
             )
-            if not cursor.allows_limit:
-                raise statement_error(f"cursor: {problem}")
-            self._notes.append(f"warning: {problem}")
         state, bound = await self._saved.read(), cursor.since
         if state.get("value") is not None and self._accept(state):
             self._highest, self._column = state["value"], state.get("column", cursor.column)

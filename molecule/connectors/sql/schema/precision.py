@@ -45,12 +45,6 @@ class Precision:
     with_rounding: Precision | None = None
     """The limit that remains if the column may round."""
 
-    def is_exceeded_by(self, written: Any) -> bool:
-        """Return whether a value, or any value of a `Column`, does not fit."""
-        if isinstance(written, Column):
-            return self.may_lose(written) and self.is_exceeded_by(written.values)
-        return self.error("", written) is not None
-
     def error(self, name: str, value: Any) -> StepError | None:
         """Return the error for a value that does not fit, or for such an element of an array."""
         if isinstance(value, list):

@@ -58,7 +58,7 @@ from molecule.model.sync.links import RecordId, Values, WriteKind
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
 
-_TIME_RULES: Final = time_rules.TimeRules(ambiguous_dates="fail", time_offsets="utc")
+_TIME_RULES: Final = time_rules.TimeRules(refuses_ambiguous_dates=True)
 _ROUND_TRIPS_MAX: Final = 250
 """The writes per transaction, in a database where each may need a round trip."""
 _PARENTS_MAX: Final = 500

@@ -30,8 +30,7 @@ class TableWrites:
 
     def __init__(self, queries: TableQueries) -> None:
         self._queries, self._layout, self._writer = queries, queries.layout, queries.writer
-        # Unlike `allow`, this names the column of a value that is too long or too large.
-        self._fitting = TableWrite(self._writer, rounding="warn")
+        self._fitting = TableWrite(self._writer, rounding="allow", checks_size=True)
 
     async def create(self, writes: Sequence[SyncWrite], *, trusts_keys: bool) -> list[WriteResult]:
         """Insert rows. `trusts_keys` expects that a given key is stored exactly as it is."""

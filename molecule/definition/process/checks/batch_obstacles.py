@@ -175,8 +175,6 @@ def _write_problems(step: StepNode) -> _Problems:
         yield "does not declare what it writes", "set its `write_kind`"
     if declared.adapts_target:
         yield "chooses column types from all rows of a batch", f"create the table, or {_ACCEPT}"
-    if declared.needs_date_order:
-        yield "infers the order of dates from its list", "remove `ambiguous_dates: warn`"
 
 
 def _ordering_problems(step: StepNode, first: StepNode) -> _Problems:

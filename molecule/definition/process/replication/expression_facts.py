@@ -11,7 +11,6 @@ from molecule.expression.tokenizer import tokenize
 _TIME_AND_CHANCE: Final = frozenset({"$now", "$millis", "$random", "$shuffle", "$uuid"})
 _VOLATILE: Final = _TIME_AND_CHANCE | {"$variables"}
 _STABLE_FIELDS: Final = {"trigger": {"table", "name", "step"}, "execution": {"process"}}
-_EVENT_FIELDS: Final = frozenset({"op", "row", "old", "key", "unchanged"})
 
 
 def volatile_names(functions: Iterable[Function]) -> frozenset[str]:
@@ -52,17 +51,6 @@ def is_same_for_table(settings: object, volatile: Collection[str]) -> bool:
         one.is_constant and {"properties", "error", "parent"}.isdisjoint(one.program.names)
         for one in expressions_in(settings)
     )
-
-
-def may_read_events(settings: object, *, outputs: Iterable[str]) -> bool:
-    """Return whether a step may have been written for the fields of change events."""
-    words = set(outputs)
-    for expression in expressions_in(settings):
-        own = list(_words(expression.source))
-        words.update(word for at, word in enumerate(own) if own[at - 2 : at] != ["$trigger", "."])
-        if "$" in own or "$$" in own or {"replication", "changes"} <= set(own):
-            return True
-    return not _EVENT_FIELDS.isdisjoint(words)
 
 
 def _reads_execution(expression: Expression) -> bool:

@@ -7,7 +7,7 @@ therefore removed from the target unless it arrives there again.
 An execution serves one write, which `$trigger.step` names, and skips the steps of the others.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
 
@@ -16,9 +16,9 @@ import orjson
 from molecule.component.field_changes import field_changes_of
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import RowShape, StepNode, TriggerNode
-from molecule.definition.process.replication import expression_facts, obstacles, upserts
+from molecule.definition.process.replication import expression_facts, obstacles
 from molecule.definition.process.replication.expression_facts import is_same_for_table
-from molecule.definition.process.replication.obstacles import Obstacle, writes_in
+from molecule.definition.process.replication.obstacles import writes_in
 from molecule.definition.process.step_parser import StepParser
 from molecule.expression.expression import compile_one
 
@@ -37,16 +37,11 @@ def apply(
     engine, body = parser.reader.engine, steps[1:]
     functions = [engine.functions[name] for name in sorted(engine.called & engine.functions.keys())]
     volatile = expression_facts.volatile_names(functions)
-    if (method, shape) == ("cdc", "auto"):
-        body = _rewritten(body, lambda step: upserts.as_write(step, parser))
     if shape == "events" or not _takes_rows(trigger, body, volatile, parser):
         return steps, None
     for write in writes_in(body):
         # A row that a step sets aside must not keep the table from following its source.
         write.capabilities.accepts_lost_rows = method != "full"
-        if method == "cdc" and write.config.texts("key"):
-            problem = "keeps deleted rows when its table is loaded again"
-            _report(parser, trigger, Obstacle(write, problem, "use `sql.write`"), is_error=False)
     gated = _rewritten(body, lambda step: _gated(step, body, volatile, parser))
     return (steps[0], *gated), RowShape(body, volatile, tuple(one.source for one in functions))
 
@@ -55,22 +50,20 @@ def _takes_rows(
     trigger: TriggerNode, steps: _Steps, volatile: frozenset[str], parser: StepParser
 ) -> bool:
     """Return whether the steps are right on rows, and report the reason if they are not."""
-    method, is_auto = trigger.config.text("method"), trigger.config.text("shape") == "auto"
+    method = trigger.config.text("method")
     writes, found = writes_in(steps), list(obstacles.find(steps, volatile))
-    if method == "full" or (method == "cursor" and (is_auto or not writes)):
+    if method == "full" or (method == "cursor" and not writes):
         # These executions have rows anyway. A filter may be what picks the source of a fixed table.
         is_fixed = any(write.config.has("table") for write in writes)
         return bool(writes) and not found and not (is_fixed and any(map(_drops_rows, steps)))
-    readers = [step for step in step_roles.nested(steps) if is_auto and _may_read_events(step)]
-    if readers:
-        problem = "may read the fields of change events, so all steps get events instead of rows"
-        found = [Obstacle(readers[0], problem, "set `shape: rows` if it reads a column")]
-    is_error = not is_auto or (
-        not readers and not parser.defaults.are_of_release_0_5 and _expects_rows(steps, writes)
-    )
-    for obstacle in found if is_error or writes else ():
-        hint = f"{obstacle.hint}, or {_AS_EVENTS}"
-        _report(parser, trigger, obstacle._replace(hint=hint), is_error=is_error)
+    for step, problem, hint in found:
+        place = step.place if step.place.file == parser.file else trigger.place
+        parser.reader.findings.add(
+            (place.line, place.column),
+            step.path,
+            f"in a replication, this step {problem}",
+            f"{hint}, or {_AS_EVENTS}",
+        )
     return bool(writes) and not found
 
 
@@ -81,34 +74,6 @@ def _drops_rows(top: StepNode) -> bool:
         and not is_same_for_table(step.config, ())
         for step in top.all_steps()
     )
-
-
-def _may_read_events(step: StepNode) -> bool:
-    changes = field_changes_of(step.component)
-    outputs = changes.sets if changes else ()
-    return expression_facts.may_read_events((step.when, step.config), outputs=outputs)
-
-
-def _expects_rows(steps: _Steps, writes: Sequence[StepNode]) -> bool:
-    """Return whether a step before a write certainly mistakes an event for a row."""
-    for write in writes:
-        for step in step_roles.before(steps, write.path):
-            changes = field_changes_of(step.component)
-            if changes is None and not step.capabilities.applies_changes:
-                break
-            if changes and (changes.sets or _drops_rows(step)):
-                return True
-    return False
-
-
-def _report(
-    parser: StepParser, trigger: TriggerNode, obstacle: Obstacle, *, is_error: bool
-) -> None:
-    step, findings = obstacle.step, parser.reader.findings
-    place = step.place if step.place.file == parser.file else trigger.place
-    problem = f"in a replication, this step {obstacle.problem}"
-    report = findings.add if is_error else findings.advise
-    report((place.line, place.column), step.path, problem, obstacle.hint)
 
 
 def _rewritten(steps: _Steps, rewrite: Callable[[StepNode], StepNode]) -> _Steps:

@@ -29,10 +29,6 @@ from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import ErrorClass
 
 _IN_LOOP = "other iterations of a loop write to the same table"
-_UNREADABLE_ROWS = (
-    "warning: the table lacks the rows of the file that could not be read; to keep the old table "
-    "instead, set `if_unreadable: fail`"
-)
 
 
 def describe(run: Run, frame: Effects, *, is_partial: bool) -> JointList:
@@ -81,13 +77,6 @@ def _gap(run: Run, sequence: Sequence, node: StepNode) -> str:
             return _IN_LOOP
         in_loop |= repeats
     is_missing = is_strict and run.held.missing.get(node.path)
-    if (
-        is_missing
-        and "if_unreadable" in node.config
-        and node.config.text("if_unreadable") == "warn"
-    ):
-        run.warnings[node.path] = _UNREADABLE_ROWS
-        return ""
     gap = "a row was set aside before this step, or an earlier read failed or was incomplete"
     return gap if is_missing else ""
 

@@ -51,7 +51,6 @@ async def test_retries_append_each_row_once_although_its_position_changes(shop, 
     [
         (READERS["cursor"], UPSERT),
         (CLEAR, READ, INSERT),
-        (CLEAR.replace("write_kind: clear", "detect_refresh: true"), READ, INSERT),
         (CLEAR[:-1] + ", exactly_once: true}", READ, INSERT),
     ],
 )

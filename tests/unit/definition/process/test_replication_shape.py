@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.unit.definition.process.test_language_versions import read
+from molecule.definition import package
+from tests.unit.definition.builders import REGISTRY
 
 WRITE = "{id: write, type: sql.write, connection: erp}"
 MASK = """{id: mask, type: map, merge: true, to: {card: '"hidden"'}}"""
@@ -20,12 +21,17 @@ WRONG = {
 }
 
 
-def built(*steps, language=2, fields="method: cdc"):
-    return read(
-        p=f"molecule: {language}\n"
+def built(*steps, fields="method: cdc"):
+    process = (
+        "molecule: 2\nprocess: p\n"
         f"trigger: {{type: sql.replicate, connection: erp, tables: [t], {fields}}}\n"
         f"steps: [{{id: read, type: sql.extract, connection: erp}}, {', '.join(steps)}]"
     )
+    files = {
+        "processes/p.yaml": process.encode(),
+        "connections/erp.yaml": b"connection: erp\nconnector: sql\n",
+    }
+    return package.read(files, REGISTRY)
 
 
 @pytest.mark.parametrize(("step", "reason"), WRONG.items())
@@ -33,28 +39,9 @@ def test_a_step_that_cannot_be_right_on_changes_is_refused(step, reason):
     (finding,) = built(step, WRITE).findings
     assert finding.where == "x"
     assert reason in finding.what
+    assert "shape: events" in finding.hint
     for fields in ("method: full", "method: cdc, shape: events"):
         assert built(step, WRITE, fields=fields).definitions["p"].row_shape is None
-
-
-@pytest.mark.parametrize(
-    ("steps", "has_rows"),
-    [
-        ([WRITE], True),
-        ([MASK, WRITE], True),
-        ([SEND], False),
-        ([WRITE, SEND], False),
-        (['{id: x, type: filter, if: (row.country ?? country) = "US"}', WRITE], False),
-        ([MASK.replace("merge", "when: $not($trigger.replication.changes), merge"), WRITE], False),
-    ],
-)
-def test_version_1_keeps_events_for_the_steps_that_may_read_them(steps, has_rows):
-    assert (built(*steps, language=1).definitions["p"].row_shape is not None) == has_rows
-
-
-def test_version_1_refuses_a_mask_that_events_would_bypass():
-    (finding,) = built(MASK, WRITE, SEND, language=1).findings
-    assert "shape: events" in finding.hint
 
 
 def test_the_written_steps_have_no_implicit_conditions():

@@ -35,5 +35,5 @@ def test_postgresql_duckdb_warehouses_and_singer(values, expected):
         guess(column).spellings.postgresql,
         columns_of_types({"a": column.classes}, {})[0].kind,
         sql_type(warehouse.field("a")),
-        " ".join(singer.schema(infers_integers=False)["type"][:-1]),
+        " ".join(singer.schema()["type"][:-1]),
     )

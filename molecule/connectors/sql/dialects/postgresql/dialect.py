@@ -199,8 +199,6 @@ class Postgresql(ServerDialect):
 
     async def _prepare_session(self, driver: Any) -> None:
         await postgresql_results.install_decoders(driver)
-        with suppress(AttributeError):  # A compatible server need not report the setting.
-            self.reads_month_first = "MDY" in driver.get_settings().DateStyle
 
     def _ssl(self) -> ssl.SSLContext | str:
         if self._server.tls != "verify":

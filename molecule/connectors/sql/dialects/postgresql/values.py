@@ -119,7 +119,7 @@ def takes_as_written(column: Column, type_: PostgresqlType) -> bool:
 def _in_utc(name: str, text: str) -> str:
     """Apply a timestamp's offset, which PostgreSQL would ignore. All fractional digits are kept."""
     match = _WITH_OFFSET.fullmatch(text.strip())
-    if match is None or not match[4].strip("0:") or not time_rules.applies_offset(name):
+    if match is None or not match[4].strip("0:"):
         return text
     local, fraction, sign, offset = match.groups("")
     try:

@@ -48,8 +48,8 @@ from molecule.model.runtime.replicated_tables import SQL_REPLICATE
             ),
             "shape": Field.choice(
                 "What the steps see of a change: the current `rows`, as in a load, or the `events` "
-                "of `sql.cdc`. `auto` chooses events for steps that may need them.",
-                ("rows", "events", "auto"),
+                "of `sql.cdc`.",
+                ("rows", "events"),
                 default="rows",
             ),
             "generated_columns": Field.choice(

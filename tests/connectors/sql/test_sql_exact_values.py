@@ -1,4 +1,4 @@
-"""The defaults of each language version decide what reaches PostgreSQL, on every write path."""
+"""No write path lets PostgreSQL round or misread a value, unless the step allows it."""
 
 import hashlib
 import hmac
@@ -39,24 +39,23 @@ async def server():
         yield running
 
 
-async def written(server, language, step, type_, values):
+async def written(server, step, type_, values):
     """Return the stored values, the execution's error and its warnings."""
     await server.run("DROP TABLE IF EXISTS t", f"CREATE TABLE t (id int PRIMARY KEY, v {type_})")
     steps = f"steps: [{{id: s, type: split, path: rows}}, {{id: w, connection: db, type: {step}}}]"
     rows = [{"id": number, "v": value} for number, value in enumerate(values)]
-    load = Load(steps, {"db": ("sql", server.settings())}, {"rows": rows}, language=language)
+    load = Load(steps, {"db": ("sql", server.settings())}, {"rows": rows})
     outcome = await load.outcome()
     (stored,) = await server.run("SELECT v::text FROM t ORDER BY id")
     return [value for (value,) in stored], outcome.error, load.warnings
 
 
 @pytest.mark.parametrize(("step", "count"), TABLE_WRITES)
-async def test_only_version_1_rounds(server, step, count):
+async def test_a_value_is_rounded_only_if_the_step_allows_it(server, step, count):
     exact = ["1.50"] * (count - 1)
-    stored, error, warnings = await written(server, 1, step, "numeric(10,2)", [*exact, "11.8881"])
-    assert (stored, error) == ([*exact, "11.89"], "")
-    assert "column v of type numeric(10,2) rounded" in warnings
-    stored, error, _ = await written(server, 2, step, "numeric(10,2)", [*exact, "11.8881"])
+    result = await written(server, f"{step}, rounding: allow", "numeric(10,2)", [*exact, "11.8881"])
+    assert result == ([*exact, "11.89"], "", "")
+    stored, error, _ = await written(server, step, "numeric(10,2)", [*exact, "11.8881"])
     assert (stored, "would be rounded" in error) == (exact, True)
 
 
@@ -69,34 +68,30 @@ async def test_only_version_1_rounds(server, step, count):
         ("varchar(3)", "abc ", "abc"),
     ],
 )
-async def test_version_1_lets_other_types_round(server, type_, value, expected):
-    stored, _, warnings = await written(server, 1, UPSERT, type_, [value])
-    assert (stored, "`rounding`" in warnings) == ([expected], True)
-
-
-@pytest.mark.parametrize(
-    ("type_", "value", "problem"),
-    [("varchar(3)", "abcd", "is too long"), ("numeric(3,1)", "100", "would overflow")],
-)
-async def test_version_1_refuses_a_value_that_rounding_cannot_fit(server, type_, value, problem):
-    stored, error, _ = await written(server, 1, UPSERT, type_, [value])
-    assert (stored, problem in error) == ([], True)
+async def test_other_types_round_only_if_the_step_allows_it(server, type_, value, expected):
+    stored, error, _ = await written(server, UPSERT, type_, [value])
+    assert (
+        stored,
+        f"a column of type {type_}" in error.replace("character varying", "varchar"),
+    ) == ([], True)
+    result = await written(server, f"{UPSERT}, rounding: allow", type_, [value])
+    assert result == ([expected], "", "")
 
 
 @pytest.mark.parametrize(("step", "count"), WRITES)
-async def test_only_version_1_drops_an_offset(server, step, count):
-    stored, _, warnings = await written(server, 1, step, "timestamp", [ZONED] * count)
-    assert (stored, "v lost its offset" in warnings) == (["2026-03-01 10:00:00"] * count, True)
-    result = await written(server, 2, step, "timestamp", [ZONED] * count)
+async def test_a_time_with_an_offset_is_stored_in_utc(server, step, count):
+    result = await written(server, step, "timestamp", [ZONED] * count)
     assert result == (["2026-03-01 08:00:00"] * count, "", "")
 
 
 @pytest.mark.parametrize(("step", "count"), WRITES)
-async def test_only_version_1_lets_the_database_order_a_date(server, step, count):
+async def test_the_database_orders_a_date_only_if_the_step_allows_it(server, step, count):
     clear = ["2026-01-02"] * (count - 1)
-    stored, _, warnings = await written(server, 1, step, "date", [*clear, "03/04/2026"])
-    assert (stored, "two ways" in warnings) == ([*clear, "2026-03-04"], True)
-    stored, error, _ = await written(server, 2, step, "date", [*clear, "03/04/2026"])
+    result = await written(
+        server, f"{step}, ambiguous_dates: allow", "date", [*clear, "03/04/2026"]
+    )
+    assert result == ([*clear, "2026-03-04"], "", "")
+    stored, error, _ = await written(server, step, "date", [*clear, "03/04/2026"])
     assert (stored, "`ambiguous_dates: allow`" in error) == (clear, True)
 
 
@@ -118,12 +113,11 @@ async def test_only_version_1_lets_the_database_order_a_date(server, step, count
         ),
     ],
 )
-async def test_version_2_refuses_other_ambiguous_dates(server, step, type_, value):
-    stored, error, _ = await written(server, 2, step, type_, [value])
+async def test_other_ambiguous_dates_are_refused(server, step, type_, value):
+    stored, error, _ = await written(server, step, type_, [value])
     assert (stored, "can be read in two ways" in error) == ([], True)
 
 
-@pytest.mark.parametrize("language", [1, 2])
 @pytest.mark.parametrize(
     ("setting", "type_", "value", "expected"),
     [
@@ -132,32 +126,19 @@ async def test_version_2_refuses_other_ambiguous_dates(server, step, type_, valu
         ("", "timestamp", "3 Apr 2026 10:11:12", "2026-04-03 10:11:12"),
         ("", "text", "03/04/2026", "03/04/2026"),
         ("ambiguous_dates: allow", "date", "03/04/2026", "2026-03-04"),
-        ("time_offsets: drop", "timestamp", ZONED, "2026-03-01 10:00:00"),
         ("rounding: allow", "numeric(3,1)", "1.26", "1.3"),
     ],
 )
 async def test_clear_values_and_explicit_choices_cause_no_warning(
-    server, *, language, setting, type_, value, expected
+    server, setting, type_, value, expected
 ):
-    result = await written(server, language, f"{INSERT}, {setting}", type_, [value])
+    result = await written(server, f"{INSERT}, {setting}", type_, [value])
     assert result == ([expected], "", "")
 
 
-async def test_version_1_reads_a_limited_statement_with_a_cursor(server):
-    read = "{id: r, type: sql.query, connection: db, statement: SELECT 7 AS n LIMIT 5, cursor: n}"
-    load = Load(f"steps: [{read}]", {"db": ("sql", server.settings())}, language=1)
-    assert (await load.outcome()).values == [{"n": 7}]
-    assert "remove LIMIT" in load.warnings
-
-
 @pytest.mark.parametrize("count", [1, 1_100])
-@pytest.mark.parametrize(
-    ("language", "is_mapped", "content"),
-    [(1, True, b"YWJj"), (1, False, b"abc"), (2, True, b"abc")],
-)
-async def test_version_1_hashes_and_signs_mapped_bytes_as_text(
-    server, count, language, is_mapped, content
-):
+@pytest.mark.parametrize("is_mapped", [True, False])
+async def test_copied_bytes_are_hashed_and_signed_as_bytes(server, count, is_mapped):
     select = f"SELECT 'abc'::bytea AS b FROM generate_series(1, {count})"
     steps = [
         f'{{id: r, type: sql.query, connection: db, statement: "{select}"}}',
@@ -166,41 +147,29 @@ async def test_version_1_hashes_and_signs_mapped_bytes_as_text(
         "{id: s, type: data.sign, connection: key, from: b, encoding: hex, output: {into: mac}}",
     ]
     connections = {"db": ("sql", server.settings()), "key": ("data", "{credential: 'env:WORD'}")}
-    load = Load(f"steps: [{', '.join(steps)}]", connections, language=language)
-    mac = hmac.digest(SECRETS["env:WORD"].encode(), content, "sha256").hex()
+    load = Load(f"steps: [{', '.join(steps)}]", connections)
+    mac = hmac.digest(SECRETS["env:WORD"].encode(), b"abc", "sha256").hex()
     results = [(row["hash"], row["mac"]) for row in (await load.outcome()).values]
-    assert results == [(hashlib.sha256(content).hexdigest(), mac)] * count
-    warned = [one for one in load.node.timeline if "`mapped_binary`" in one.detail]
-    assert len(warned) == (2 if content == b"YWJj" else 0)
+    assert results == [(hashlib.sha256(b"abc").hexdigest(), mac)] * count
 
 
-@pytest.mark.parametrize(("step", "count"), [(INSERT, 1), (UPSERT, 1_100), (EXECUTE, 1)])
-async def test_version_1_does_not_swap_the_dates_of_a_day_first_column(server, step, count):
-    clear = ["2027-03-02"] * count
-    values = ["01.03.2027", *clear, "25.03.2027"]
-    assert (await written(server, 1, f"{step}, on_error: drop", "date", values))[0] == clear
-
-
-async def test_version_1_keeps_month_first_dates_beside_a_bad_one(server):
-    values = ["01/03/2027", "25/03/2027", "03/25/2027"]
-    stored, _, _ = await written(server, 1, f"{UPSERT}, on_error: drop", "date", values)
-    assert stored == ["2027-01-03", "2027-03-25"]
-
-
-async def test_version_1_keeps_day_first_dates_on_a_day_first_server(server):
+async def test_an_allowed_date_is_read_in_the_servers_order(server):
     await server.run("ALTER SYSTEM SET DateStyle = 'ISO, DMY'", "SELECT pg_reload_conf()")
     try:
-        stored, _, _ = await written(server, 1, UPSERT, "date", ["01.03.2027", "25.03.2027"])
+        stored, _, _ = await written(
+            server, f"{UPSERT}, ambiguous_dates: allow", "date", ["01.03.2027", "25.03.2027"]
+        )
     finally:
         await server.run("ALTER SYSTEM RESET DateStyle", "SELECT pg_reload_conf()")
     assert stored == ["2027-03-01", "2027-03-25"]
 
 
-@pytest.mark.parametrize(("language", "expected"), [(1, [(1, None)]), (2, [])])
-async def test_only_version_1_writes_rows_that_lack_a_mapped_column(server, language, expected):
+@pytest.mark.parametrize(("missing", "expected"), [("warn", [(1, None)]), ("fail", [])])
+async def test_rows_that_lack_a_mapped_column_are_written_only_by_choice(server, missing, expected):
     await server.run("DROP TABLE IF EXISTS t", "CREATE TABLE t (id int PRIMARY KEY, v int)")
     read = "{id: r, type: sql.query, connection: db, statement: 'SELECT 1 AS id, 9 AS price'}"
     write = f"{{id: w, connection: db, type: {UPSERT}, values: {{id: id, v: cost}}}}"
-    load = Load(f"steps: [{read}, {write}]", {"db": ("sql", server.settings())}, language=language)
+    process = f"options: {{missing_fields: {missing}}}\nsteps: [{read}, {write}]"
+    load = Load(process, {"db": ("sql", server.settings())})
     assert "`price`" in (await load.outcome()).error + load.warnings
     assert list(map(tuple, (await server.run("SELECT * FROM t"))[0])) == expected
