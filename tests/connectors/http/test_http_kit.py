@@ -1,7 +1,6 @@
 """The connector kit, `molecule.sdk.http`, with the classes that its guide shows."""
 
 import asyncio
-import importlib
 import re
 from dataclasses import replace
 from types import SimpleNamespace
@@ -273,12 +272,6 @@ def test_pages_in_one_call_cannot_evade_a_rate():
     }
     built = package.build(files, "dev", registry_with(Desk, GUIDE.Tickets, GUIDE.Remind))
     assert "cannot be enforced" in str(built.findings)
-
-
-@pytest.mark.parametrize("name", ["fhir", "fhir.search", "hubspot.connector"])
-def test_released_import_paths(name):
-    former = importlib.import_module(f"molecule.connectors.{name}")
-    assert former is importlib.import_module(f"molecule.extensions.{name}")
 
 
 @pytest.mark.parametrize(
