@@ -14,14 +14,12 @@ from typing import Final, NamedTuple
 from molecule.component import registry
 from molecule.component.registry import Component
 from molecule.component.spec import ConnectorSpec, Field, FieldKind, Spec
-from molecule.definition.process import language_versions
 from molecule.design.manual_links import heading_of, page_of
 from molecule.model.effect import Effect
 from tools.markdown_format import code_list, default_value, slug, table
 
 INDEX_PAGE: Final = "reference/components.md"
 """Links in the descriptions of specs are relative to this page."""
-COMPATIBILITY_PAGE: Final = "upgrading/compatibility.md"
 _INPUT: Final = {
     "document": "",
     "list": "Receives all documents at once.",
@@ -93,18 +91,6 @@ def index() -> str:
     return table(("Page", "Triggers", "Steps"), rows)
 
 
-def compatibility_settings() -> str:
-    """Return the fields that exist to keep the behavior of language version 1."""
-    owners: dict[FieldDoc, list[str]] = {}
-    for components in pages().values():
-        for component in components:
-            for doc in _fields(component):
-                if _is_for_compatibility(component, doc.name):
-                    owners.setdefault(doc, []).append(component.type)
-    lines = (f"{_bullet(doc)} A field of {code_list(owners[doc])}." for doc in sorted(owners))
-    return _with_links_from(COMPATIBILITY_PAGE, "\n".join(lines))
-
-
 def former_names() -> str:
     """Return the table of renamed fields and values."""
     owners: dict[tuple[str, str], list[str]] = {}
@@ -123,7 +109,7 @@ def former_names() -> str:
 
 
 def _is_without_history(component: Component) -> bool:
-    return registry.is_release_from(component.since, language_versions.NO_HISTORY_SINCE)
+    return registry.is_release_from(component.since, "0.8.0")
 
 
 @cache
@@ -144,12 +130,9 @@ def _entry(component: Component, first_use: dict[str, Component]) -> str:
     if spec.example is not None:
         parts.append(f"```yaml\n{inspect.cleandoc(spec.example.config)}\n```")
     fields = sorted(_fields(component), key=lambda doc: doc.default != "required")
-    folded = [doc.name for doc in fields if _is_for_compatibility(component, doc.name)]
-    parts.append("\n".join(_bullet(doc) for doc in fields if doc.name not in folded))
+    parts.append("\n".join(_bullet(doc) for doc in fields))
     if isinstance(spec, ConnectorSpec) and spec.addresses:
         parts.append(f"Set only in an environment file: {code_list(spec.addresses)}.")
-    if folded:
-        parts.append(f"[Compatibility settings](../{COMPATIBILITY_PAGE}): {code_list(folded)}.")
     if isinstance(spec, Spec):
         for label, text in (("Errors", spec.errors), ("Failover", spec.across_failover)):
             first = first_use.setdefault(f"{label} {text}", component)
@@ -165,23 +148,13 @@ def _bullet(doc: FieldDoc) -> str:
     return f"- `{doc.name}` ({doc.kind}{'; ' if default else ''}{default}): {doc.description}"
 
 
-def _is_for_compatibility(component: Component, name: str) -> bool:
-    row = language_versions.of_component(component).get(name)
-    return row is not None and row.is_for_compatibility
-
-
 def _fields(component: Component) -> list[FieldDoc]:
     spec = component.spec
     fields = dict(spec.fields)
     if isinstance(spec, Spec):
         for name, field in spec.path_fields.items():
             fields[f"{spec.named_paths}.NAME.{name}"] = field
-    docs = {name: describe_field(name, field) for name, field in fields.items()}
-    for path, row in language_versions.of_component(component).items():
-        if path in docs:
-            latest = language_versions.as_text(row.value_in(language_versions.LATEST))
-            docs[path] = docs[path]._replace(default=f"`{latest}`")
-    return list(docs.values())
+    return [describe_field(name, field) for name, field in fields.items()]
 
 
 def _facts(component: Component, spec: Spec) -> list[str]:

@@ -30,7 +30,6 @@ from tools import (
     chart_values,
     cli_reference,
     component_reference,
-    language_reference,
     metric_reference,
     operation_reference,
     performance_page,
@@ -94,10 +93,8 @@ GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
     **component_reference.generators(),
     "component index": component_reference.index,
     "connector maturity": connector_maturity,
-    "compatibility settings": component_reference.compatibility_settings,
     "former field names": component_reference.former_names,
     "commands": cli_reference.reference,
-    "language defaults": language_reference.defaults,
     **{
         f"rest {name}": partial(operation_reference.routes, name)
         for name in operation_reference.SECTIONS

@@ -193,8 +193,6 @@ class CoreCapabilities(Capabilities):
     """The only table that the operation writes, if its `writes` names no target."""
     later_writes: "tuple[Writes, ...] | None" = None
     """Unless it is None, the parser sets it to the writes of later steps on the connection."""
-    may_cascade: bool = False
-    """Set on an operation with `later_writes` if its process had one before release 0.7.0."""
 
     # The meaning of settings
     result_setting: str = ""

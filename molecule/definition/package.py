@@ -6,6 +6,7 @@ version's ID is the SHA-256 of its package, so the same sources give the same ve
 file order.
 """
 
+import hashlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import PurePosixPath
@@ -16,12 +17,10 @@ import orjson
 from molecule.component.contract import Table
 from molecule.component.registry import Registry
 from molecule.config import Limits
-from molecule.definition import package_marks
-from molecule.definition.analysis import later_writes
 from molecule.definition.analysis.record_safety import guarantees, resent_requests
 from molecule.definition.imported import packaging
 from molecule.definition.imported.components import ImportedConnectors
-from molecule.definition.process import accepted_warnings, guard_steps, language_versions
+from molecule.definition.process import accepted_warnings, guard_steps
 from molecule.definition.process.checks import (
     rate_limit_checks,
     volatile_checks,
@@ -31,7 +30,6 @@ from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.process.parser import parse_process
 from molecule.definition.process.subprocess_calls import ProcessIndex
 from molecule.definition.resources import (
-    changed_behavior,
     connection_fit,
     key_tables,
     route_checks,
@@ -61,7 +59,7 @@ from molecule.definition.resources.connection_and_environment_files import (
 from molecule.definition.resources.lookup_tables import read_table
 from molecule.definition.resources.process_settings import ProcessSettings, connections_in
 from molecule.definition.resources.user_functions import by_precedence, files_of, read_functions
-from molecule.definition.syntax import ignored_files, safe_yaml
+from molecule.definition.syntax import ignored_files
 from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode, as_node
 from molecule.expression.custom_function import NEWER_FUNCTIONS, Function
@@ -72,7 +70,9 @@ from molecule.formats import records_function
 from molecule.formats.schemas.json_schema import NAMED_SCHEMAS, Schema
 from molecule.formats.xml.schema import XmlSchema
 from molecule.formats.xml.stylesheet import Stylesheet
+from molecule.migrations import process_packages
 from molecule.model.errors import DamagedData, Finding, InvalidConfig, InvalidInput, InvalidProcess
+from molecule.model.naming.ids import VersionId
 from molecule.model.settings.connection_gate_policy import GatePolicy
 
 _FORMAT: Final = 1
@@ -87,8 +87,6 @@ class Deployed:
     settings: bytes
     """Empty if the environment does not exist yet."""
     files: Mapping[str, bytes]
-    pinned: frozenset[str] = frozenset()
-    """The processes that keep the defaults of release 0.5.0."""
 
 
 def build(
@@ -100,7 +98,7 @@ def build(
     *,
     parsed: Mapping[str, ParsedProcess] | None = None,
     increment: Increment | None = None,
-    pinned: frozenset[str] = frozenset(),
+    is_stored: bool = False,
 ) -> BuildResult:
     """Build every process in `processes/` for an environment, reporting all errors at once.
 
@@ -110,10 +108,10 @@ def build(
     their environment file, which is then optional, adds to the stored settings.
 
     The processes in `parsed`, from a `read` of the same files, are not checked again. With
-    `increment`, the result omits the versions of unchanged processes. The `pinned` processes keep
-    the defaults of release 0.5.0.
+    `increment`, the result omits the versions of unchanged processes. With `is_stored`, the
+    files are those of stored versions, so admission errors are ignored.
     """
-    builder = _Builder(files, environment, registry, limits, deployed=deployed, pinned=pinned)
+    builder = _Builder(files, environment, registry, limits, deployed=deployed, is_stored=is_stored)
     builder.parsed.update(parsed or {})
     settings = builder.environment()
     builder.load_shared_files()
@@ -137,14 +135,13 @@ def read(
     limits: Limits = _LIMITS,
     deployed: Deployed | None = None,
     *,
-    is_pinned: bool = False,
+    is_stored: bool = False,
 ) -> ParsedRepository:
     """Parse every process in `processes/` without an environment.
 
-    `files` and `deployed` are the same as for `build`. `is_pinned` says that the files are those of
-    a pinned package.
+    The arguments are the same as for `build`.
     """
-    builder = _Builder(files, "", registry, limits, deployed=deployed, is_pinned=is_pinned)
+    builder = _Builder(files, "", registry, limits, deployed=deployed, is_stored=is_stored)
     builder.load_shared_files()
     definitions = builder.definitions()
     return ParsedRepository(
@@ -224,16 +221,14 @@ def open_package(
         registry,
         limits,
         is_built=True,
-        is_pinned=package_marks.is_pinned(package),
+        is_stored=True,
     )
     builder.load_shared_files()
     definition = builder.process(content["file"])
     connections = builder.connect(definition.connections, environment) if definition else {}
     if definition is None or builder.findings:
         raise InvalidProcess(tuple(builder.findings))
-    if package_marks.allows_cascades(package):
-        later_writes.allow_cascades(definition.steps)
-    version = package_marks.version_of(package)
+    version = version_of(package)
     return RunnableProcess(
         definition,
         version,
@@ -253,7 +248,13 @@ def open_package(
             reruns_at_once=resent_requests.reruns_at_once(definition),
             ignores_body=resent_requests.ignores_body(definition),
         ),
+        hold=process_packages.hold(content, _urls(connections)),
     )
+
+
+def _urls(connections: Mapping[str, Connection]) -> dict[str, str]:
+    with_url = {name: one.config for name, one in connections.items() if one.config.has("url")}
+    return {name: str(config.anything("url")) for name, config in with_url.items()}
 
 
 @dataclass(slots=True)
@@ -269,9 +270,8 @@ class _Builder:
     that a later release gave to built-in functions.
     """
     deployed: Deployed | None = None
-    is_pinned: bool = False
-    pinned: frozenset[str] = frozenset()
-    """The processes that are pinned even without `is_pinned`."""
+    is_stored: bool = False
+    """True if the files are those of stored versions, so that admission errors are ignored."""
     process_files: list[str] = field(init=False)
     """The processes to parse. Deployed ones are parsed only as part of a caller."""
     findings: list[Finding] = field(default_factory=list)
@@ -296,7 +296,6 @@ class _Builder:
         self.process_files = self._files_under("processes", ".yaml")
         if self.deployed is not None:
             self.files = {**self.deployed.files, **self.files}
-            self.pinned |= self.deployed.pinned
         self.process_index = ProcessIndex(self.files, self.limits)
         self.imported = ImportedConnectors(self.registry)
 
@@ -403,9 +402,7 @@ class _Builder:
             self.findings.extend(finding for finding in undeclared if finding.file == file)
             # A called process is part of its callers and has no version of its own.
             if not record.is_called:
-                built = self._build_version(file, definition, environment)
-                changed = changed_behavior.find(definition, self._root, connections, self.limits)
-                versions[definition.name] = replace(built, changed_steps=tuple(changed))
+                versions[definition.name] = self._build_version(file, definition, environment)
             del self.parsed[file]  # A large repository would not fit in memory once compiled.
         if self.deployed is None and not increment.is_partial:
             self._check_repository(environment, increment.records)
@@ -417,7 +414,7 @@ class _Builder:
         """Yield each valid process with its file. An unchanged one has no definition."""
         stored = preserve_literal_strings(environment, self.connection_nodes, self.connection_files)
         extensions = self.registry.extension_modules
-        inputs = BuildInputs(self.files, stored, self.named_connections, extensions, self.pinned)
+        inputs = BuildInputs(self.files, stored, self.named_connections, extensions)
         built = 0
         for file in self.process_files:
             record, warned = increment.earlier.get(file), len(self.warnings)
@@ -445,7 +442,7 @@ class _Builder:
             for name, warning in database_mistakes.on_sql_server(definition)
             for _, settings in self._connection_settings(name, environment)
             if (url := settings.items.get("url"))
-            and url.text.startswith(changed_behavior.SQL_SERVER)
+            and url.text.startswith(database_mistakes.SQL_SERVER)
         }
         file = definition.file
         self.warnings += self._unaccepted(warnings, file, self.parsed[file].root)
@@ -525,7 +522,7 @@ class _Builder:
             tables=self.named_tables,
             processes=self.process_index,
             files=self.files,
-            is_pinned=self._is_pinned(file),
+            is_stored=self.is_stored,
         )
         self._reject_invalid_scripts(engine.called)
         self.findings.extend(parsed.findings)
@@ -583,13 +580,6 @@ class _Builder:
             findings = self._new_findings(definition.file)
             findings.add((named.line, named.column), "trigger", error.message)
             self.findings.extend(findings.in_order())
-
-    def _is_pinned(self, file: str) -> bool:
-        if self.is_pinned or not self.pinned:
-            return self.is_pinned
-        root = safe_yaml.load(self.files[file], self._new_findings(file), self.limits)
-        name = root.items.get("process") if root else None
-        return name is not None and name.text in self.pinned
 
     def connect(self, names: Iterable[str], environment: Environment) -> dict[str, Connection]:
         """Return the named connections, combined with their settings from the environment."""
@@ -649,11 +639,6 @@ class _Builder:
             *_schema_files(definition),
         )
 
-    def _root(self, file: str) -> YamlNode | None:
-        if file in self.parsed:
-            return self.parsed[file].root
-        return safe_yaml.load(self.files.get(file, b""), Findings(file, limit=1), self.limits)
-
     def _build_version(
         self, file: str, definition: ProcessDefinition, environment: Environment
     ) -> BuiltVersion:
@@ -680,11 +665,6 @@ class _Builder:
                     "(package_bytes_max)",
                 )
             )
-        sources = (self.files[path] for path in (file, *definition.calls))
-        if definition.name in self.pinned and language_versions.any_in_version_1(
-            sources, self.limits
-        ):
-            package = package_marks.pin(package)
         built_in = self.parsed[file].called_functions - self.functions.keys()
         types = (*types, *(f"${name}" for name in NEWER_FUNCTIONS if name in built_in))
         if "records" in built_in:
@@ -700,12 +680,13 @@ class _Builder:
             types = (*types, VARIABLES_FEATURE)
         trigger = definition.trigger
         switched_on = environment.triggers.get(definition.name, False)
-        volatile_checks.check_gates(definition, self._gates(definition), self.findings)
-        rate_limit_checks.check(definition, self._gates(definition), self.findings)
-        guard_steps.check(definition, self._gates(definition), self.findings)
+        if not self.is_stored:
+            volatile_checks.check_gates(definition, self._gates(definition), self.findings)
+            rate_limit_checks.check(definition, self._gates(definition), self.findings)
+            guard_steps.check(definition, self._gates(definition), self.findings)
         return BuiltVersion(
             definition.name,
-            package_marks.version_of(package),
+            version_of(package),
             BuiltOptions.from_definition(
                 definition,
                 self._gates(definition),
@@ -714,9 +695,6 @@ class _Builder:
             package,
             trigger_on=switched_on and (trigger.consumes or trigger.listening is not None),
             components=(*types, *self.imported.features(types, definition.profiles)),
-            differs_if_pinned=any(
-                each.value != each.default.release_0_5 for each in definition.omitted_settings
-            ),
             guarantees=guarantees.describe(definition),
         )
 
@@ -733,7 +711,7 @@ class _Builder:
         )
 
     def _new_findings(self, file: str) -> Findings:
-        return Findings(file, limit=self.limits.findings_max)
+        return Findings(file, limit=self.limits.findings_max, is_stored=self.is_stored)
 
 
 def _by_name(paths: Iterable[str], findings: list[Finding]) -> list[tuple[str, str]]:
@@ -778,6 +756,26 @@ def _merge(stored: Environment, added: Environment) -> Environment:
     )
 
 
+def version_of(package: bytes) -> VersionId:
+    """Return a version's ID, which is the SHA-256 of its package as it was built."""
+    return VersionId(hashlib.sha256(process_packages.as_built(package)).hexdigest())
+
+
+def as_stored(package: bytes) -> bytes:
+    """Return the bytes that another cluster must store to have the same version."""
+    return process_packages.as_stored(package)
+
+
+def migration_notes(package: bytes) -> list[str]:
+    """Return the changes that were made to a stored version's files when it was read."""
+    return process_packages.notes(package)
+
+
+def may_be_held(package: bytes) -> bool:
+    """Return False if a stored version may run in every environment."""
+    return process_packages.may_be_held(package)
+
+
 def contents(package: bytes) -> dict[str, Any]:
     """Decode a package into a dict with the keys `process`, `file` and `files`.
 
@@ -785,7 +783,7 @@ def contents(package: bytes) -> dict[str, Any]:
     `DamagedData` if the bytes are not a package.
     """
     try:
-        content = orjson.loads(package)
+        content = orjson.loads(process_packages.migrate(package))
         if content["format"] == _FORMAT and isinstance(content["files"], dict):
             return dict(content)
     except orjson.JSONDecodeError, KeyError, TypeError:

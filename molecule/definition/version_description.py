@@ -18,12 +18,10 @@ from molecule.component.registry import Registry
 from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.config import Limits
 from molecule.definition import package as packages
-from molecule.definition import package_marks
 from molecule.definition.analysis.record_safety import guarantees
 from molecule.definition.authoring import database_mistakes
 from molecule.definition.imported import packaging
 from molecule.definition.process import accepted_warnings
-from molecule.definition.process.language_versions import as_text
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.resources import process_systems, route_checks, shared_tables
 from molecule.definition.resources.build_results import Connection, ParsedRepository
@@ -84,8 +82,6 @@ class Description:
     guarantees: tuple[GuaranteeLine, ...] = field(default=(), kw_only=True)
     openapi: str = ""
     """The OpenAPI description of its `http.listen` trigger, as JSON."""
-    versioned_settings: Mapping[str, Mapping[str, object]] = field(default_factory=dict)
-    """The `value`, `is_omitted` and `effect` of each versioned setting, by its name in messages."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,6 +107,8 @@ class Fit:
     findings: tuple[Finding, ...] = ()
     credentials_by_connection: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     systems: ProcessSystems = field(default_factory=ProcessSystems)
+    hold: str = ""
+    """Why the version must not run there, or "" if it may."""
 
 
 def of_repository(
@@ -131,9 +129,7 @@ def of_package(
     """Describe a stored version. If this release cannot parse it, only its files are listed."""
     content = packages.contents(package)
     name, sources = ProcessName(content["process"]), dict(sorted(content["files"].items()))
-    read = packages.read(
-        _encode_files(sources), registry, limits, is_pinned=package_marks.is_pinned(package)
-    )
+    read = packages.read(_encode_files(sources), registry, limits, is_stored=True)
     definition = read.definitions.get(name)
     if definition is None:
         return Description(name, sources)
@@ -147,9 +143,8 @@ def coded_warnings(package: bytes, registry: Registry, limits: Limits) -> dict[s
     for the warnings that depend on other processes, and `on_sql_server` depend on a connection.
     """
     content = packages.contents(package)
-    files, is_pinned = _encode_files(content["files"]), package_marks.is_pinned(package)
-    parsed = packages.read(files, registry, limits, is_pinned=is_pinned).by_file
-    cascades = package_marks.allows_cascades(package)
+    files = _encode_files(content["files"])
+    parsed = packages.read(files, registry, limits, is_stored=True).by_file
 
     def at(step: str, file: str, line: int, column: int) -> dict[str, Any]:
         codes = (
@@ -173,9 +168,6 @@ def coded_warnings(package: bytes, registry: Registry, limits: Limits) -> dict[s
     on_sql_server = []
     for process in parsed.values():
         definition, root = process.definition, process.root
-        for warning in database_mistakes.inherited_cascades(definition) if cascades else ():
-            if not accepted_warnings.is_accepted(warning, root):
-                warnings[warning] = accepted_warnings.step_of(warning, definition, root)
         on_sql_server += [
             (connection, asdict(warning), accepted_warnings.step_of(warning, definition, root))
             for connection, warning in database_mistakes.on_sql_server(definition)
@@ -191,6 +183,12 @@ def coded_warnings(package: bytes, registry: Registry, limits: Limits) -> dict[s
             for write in (shared_tables.of_process(main.definition, main.root) if main else ())
         ],
     }
+
+
+def refusals(package: bytes, registry: Registry, limits: Limits) -> list[str]:
+    """List the errors for which a new deployment of a stored version's files would be refused."""
+    files = _encode_files(packages.contents(package)["files"])
+    return [str(finding) for finding in packages.read(files, registry, limits).findings]
 
 
 def _writes(definition: ProcessDefinition) -> Iterator[dict[str, Any]]:
@@ -235,6 +233,7 @@ def in_environment(package: bytes, settings: bytes, registry: Registry, limits: 
             values=values,
             trigger_values=_environment_values(triggers),
         ),
+        hold=opened.hold,
     )
 
 
@@ -283,24 +282,7 @@ def _describe(
         openapi=_openapi(definition) if with_openapi and declared.serves_api else "",
         batching=definition.batching.explanation,
         guarantees=guarantees.describe(definition),
-        versioned_settings=dict(_versioned_settings(definition, roots)),
     )
-
-
-def _versioned_settings(
-    definition: ProcessDefinition, roots: Mapping[str, YamlNode]
-) -> Iterator[tuple[str, Mapping[str, object]]]:
-    for setting in definition.versioned_settings:
-        process = roots[setting.file].items["process"].text
-        owner = setting.subject + ("" if process == definition.name else f" of {process}")
-        yield (
-            f"{owner}: `{setting.default.path}`",
-            {
-                "value": as_text(setting.value),
-                "is_omitted": setting.is_omitted,
-                "effect": setting.default.effect,
-            },
-        )
 
 
 def _openapi(definition: ProcessDefinition) -> str:

@@ -2,7 +2,6 @@
 
 import inspect
 import re
-from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any, Final
 
@@ -11,7 +10,6 @@ from molecule.component.registry import Component, Registry
 from molecule.component.spec import ConnectorSpec, Spec
 from molecule.definition.authoring import process_schema
 from molecule.definition.authoring.process_schema import Schema
-from molecule.definition.process import language_versions
 from molecule.definition.process.model import Options
 from molecule.design import expression_reference, manual_links
 from molecule.design.task_input import TaskInput
@@ -42,8 +40,6 @@ def list_components(task: TaskInput) -> dict[str, Any]:
             **options["properties"][name],
             "default": getattr(defaults, name),
         }
-    rows = language_versions.defaults_of("options", "", options["properties"])
-    _mark_compatibility(options["properties"], rows)
     return {
         "items": [describe(component, registry) for component in registry.components()],
         "common": _object(process_schema.common_field_schemas(), ["id"]),
@@ -56,14 +52,6 @@ def list_components(task: TaskInput) -> dict[str, Any]:
 
 def _object(properties: dict[str, Schema], required: list[str]) -> Schema:
     return {"type": "object", "properties": properties, "required": required}
-
-
-def _mark_compatibility(
-    fields: dict[str, Schema], rows: Iterable[language_versions.Default]
-) -> None:
-    for row in rows:
-        if row.is_for_compatibility and row.path in fields:
-            fields[row.path] = {**fields[row.path], "x-compatibility": True}
 
 
 def describe(component: Component, registry: Registry) -> dict[str, Any]:
@@ -200,7 +188,6 @@ def _fields(component: Component) -> Schema:
             fields[name]["x-applies-if"] = dict(declared.applies_if)
         if declared.of_answer:
             fields[name]["x-of-response"] = True
-    _mark_compatibility(fields, language_versions.of_component(component).values())
     if isinstance(spec, Spec):
         first = component.connector if spec.connection else spec.may_name
         for name, connector in (("connection", first), ("to_connection", spec.second)):

@@ -16,7 +16,7 @@ import yaml
 
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.data.rows.long_results import SUMMARY_MEDIA_TYPE
-from molecule.definition import package, package_marks
+from molecule.definition import package
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import Environment, ParsedRepository
 from molecule.definition.resources.environment_export import PortableDumper
@@ -40,8 +40,7 @@ def build(task: TaskInput) -> dict[str, Any]:
     process = execution["process"]
     sources: Mapping[str, str] = package.contents(task.files["package"])["files"]
     files = {path: text.encode() for path, text in sources.items()}
-    is_pinned = package_marks.is_pinned(task.files["package"])
-    repository = package.read(files, task.registry, task.limits, is_pinned=is_pinned)
+    repository = package.read(files, task.registry, task.limits, is_stored=True)
     steps = case_files.steps_by_name(repository.definitions[process])
     values = {
         name: value

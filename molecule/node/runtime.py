@@ -14,6 +14,7 @@ import structlog
 
 from molecule import __version__
 from molecule.cluster.rules.scheduling import maintenance_mode
+from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Outcome
 from molecule.config import NodeConfig
 from molecule.hybrid.residency import Residency
@@ -25,6 +26,7 @@ from molecule.node.access.peer_access import PeerAccess
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.rights_directory import RightsDirectory
 from molecule.node.access.work_credentials import WorkCredentials
+from molecule.node.actions.deployments.version_holds import VersionHolds
 from molecule.node.agent.graceful_shutdown import GracefulShutdown
 from molecule.node.agent.in_process_leader_session import LocalSession
 from molecule.node.agent.registration import wait_for_replica
@@ -47,6 +49,7 @@ from molecule.node.monitoring.readiness import readiness_report
 from molecule.node.monitoring.token_expiry import TokenExpiryMonitor
 from molecule.node.network.probe_messages import with_probe_switch
 from molecule.node.queries.connection_sessions import SessionsClient
+from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.freshness import ReplicaFreshness
 from molecule.node.replication.member_addresses import MemberAddresses
@@ -171,6 +174,7 @@ class Runtime:
         self._build_network()
         self._build_scrubber()
         self._build_keyed_scanner()
+        self._build_version_holds()
         self._build_servers()
         self.hand_over = GracefulShutdown(
             node=config.id,
@@ -408,6 +412,19 @@ class Runtime:
         )
         self._replica.add_listener(self._keyed_scanner.entry_applied)
 
+    def _build_version_holds(self) -> None:
+        def state() -> ClusterState:
+            return self._replica.state
+
+        self._version_holds = VersionHolds(
+            state=state,
+            sources=SourceQueries(
+                state=state, read=self._stored_packages.read, ask_worker=self._ask_worker
+            ),
+            forwarder=self._forwarder,
+            is_leader=lambda: self._driver.is_leader,
+        )
+
     def _build_network(self) -> None:
         self._test = cluster_tester(self._config.id, self._leader_id, self._leader, self._clients)
         self._network = NetworkComponents(
@@ -616,6 +633,7 @@ class Runtime:
                 group.create_task(self._scrubber.run())
                 group.create_task(self._keyed_scanner.run())
                 group.create_task(self._token_expiry.run())
+                group.create_task(self._version_holds.run())
                 group.create_task(self._network.monitor.run())
                 group.create_task(self._opened.failed())
                 group.create_task(follow_master_key(self._vault, self._opened.storage_key))

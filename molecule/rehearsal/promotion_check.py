@@ -15,7 +15,6 @@ import orjson
 from molecule.component.registry import Registry, discover
 from molecule.config import Limits
 from molecule.definition import package as packages
-from molecule.definition import package_marks
 from molecule.definition.authoring.lint import lint
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import load
@@ -33,8 +32,7 @@ def find_problems(
     """Return the reasons why one version fails the `checks`: `tests`, `lint` or `owner`."""
     content = packages.contents(package)
     files = {path: text.encode() for path, text in content["files"].items()}
-    is_pinned = package_marks.is_pinned(package)
-    repository = packages.read(files, registry, limits, is_pinned=is_pinned)
+    repository = packages.read(files, registry, limits, is_stored=True)
     if repository.findings:
         return [str(finding) for finding in repository.findings]
     definition = next(
@@ -52,7 +50,7 @@ def find_problems(
         result = lint(files, registry, limits)
         problems += (f"lint: {finding}" for finding in (*result.faults, *result.warnings))
     if "tests" in checks:
-        report = asyncio.run(suite.run(own_tests | files, registry, limits, is_pinned=is_pinned))
+        report = asyncio.run(suite.run(own_tests | files, registry, limits, is_stored=True))
         problems += (f"tests: {problem}" for problem in _test_problems(report, definition.name))
     return problems
 

@@ -71,10 +71,10 @@ async def run(
     *,
     only: str = "",
     crash_everywhere: bool = False,
-    is_pinned: bool = False,
+    is_stored: bool = False,
 ) -> Report:
     """Run the test cases whose name or process is `only`, or all of them if it is empty."""
-    repository = package.read(files, registry, limits, is_pinned=is_pinned)
+    repository = package.read(files, registry, limits, is_stored=is_stored)
     if repository.findings and only in repository.definitions:
         used = repository.files[ProcessName(only)]
         files = {
@@ -82,7 +82,7 @@ async def run(
             for path, content in files.items()
             if path in used or (path.startswith("tests/") and _may_test(only, content, limits))
         }
-        repository = package.read(files, registry, limits, is_pinned=is_pinned)
+        repository = package.read(files, registry, limits, is_stored=is_stored)
     if repository.findings:
         return Report(repository.findings)
     cases, findings = read_cases(files, repository, registry, limits)

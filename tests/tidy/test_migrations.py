@@ -11,6 +11,11 @@ START_UP = """
 RESTORE = """
 """
 DECODERS = """
+cli.authoring.language_upgrade
+definition.package
+node.documents.package_cache
+node.services.peer_service
+node.tenants.hub_source_files
 """
 
 

@@ -18,8 +18,7 @@ class ChoicesBody(Body):
     )
     overwrite: bool | None = Field(
         None,
-        description="Discard the others' changes. This is the default in language version 1, "
-        "unless the request names a base or settles a conflict.",
+        description="Discard the others' changes instead of keeping them.",
     )
 
 

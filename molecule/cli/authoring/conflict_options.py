@@ -20,12 +20,12 @@ class ConflictOptions:
     theirs: Annotated[tuple[str, ...], Parameter(negative=())] = ()
     """ID of a conflict that the environment's change wins. Can be repeated."""
     merge: bool = False
-    """Keep the changes that others made in the environment, as language version 2 does."""
+    """Keep the changes that others made in the environment. This is the default."""
     overwrite: bool = False
     """Discard the changes that others made in the environment, instead of keeping them."""
 
     def body(self) -> dict[str, Any]:
-        """Return the request's fields. Unused ones are omitted, because old nodes reject them."""
+        """Return the request's fields. Unused ones are omitted."""
         if both := set(self.mine) & set(self.theirs):
             raise Failure(
                 f"conflict {min(both)} is given to both --mine and --theirs",
@@ -40,8 +40,7 @@ class ConflictOptions:
             )
         choices = dict.fromkeys(self.mine, "mine") | dict.fromkeys(self.theirs, "theirs")
         fields = {"on_conflict": self.on_conflict, "choices": choices, "overwrite": self.overwrite}
-        used = {name: value for name, value in fields.items() if value}
-        return used | {"overwrite": False} if self.merge else used
+        return {name: value for name, value in fields.items() if value}
 
 
 UNSETTLED: Final = ConflictOptions()

@@ -1,23 +1,24 @@
-"""The `molecule process upgrade` command: rewrite files to the latest language version."""
+"""The `molecule process upgrade` command: rewrite a repository's files in today's language."""
 
-import re
 import shutil
-from collections.abc import Sequence
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Annotated
 
 from cyclopts import Parameter
 
-from molecule import __version__
 from molecule.cli.client import output, repository_files
 from molecule.cli.client.failures import Failure
 from molecule.component.registry import discover
 from molecule.config import Limits
-from molecule.definition.authoring import language_upgrade
-from molecule.definition.authoring.language_upgrade import UpgradedFile
-from molecule.definition.process.language_versions import LATEST, VersionedSetting, as_text
-from molecule.model.errors import InvalidProcess
+from molecule.definition import package
+from molecule.definition.process.parser import LANGUAGE_VERSION
+from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.safe_yaml import YamlNode, load
+from molecule.migrations import process_files
+from molecule.model.errors import Finding
 
 
 def upgrade(
@@ -29,73 +30,52 @@ def upgrade(
         ),
     ] = Path(),
     *,
-    written_for: Annotated[
-        str,
-        Parameter(
-            help="The release that deployed the files. The command writes out the defaults of "
-            "that release, and lists the later changes that need a choice."
-        ),
-    ] = "",
-    process: Annotated[
-        list[str] | None, Parameter(help="Upgrade only this process. Repeatable.", negative=())
-    ] = None,
     dry_run: Annotated[bool, Parameter(help="List the changes without writing them.")] = False,
     form: output.OutputOption = "table",
 ) -> None:
-    """Rewrite process files to the latest language version. No cluster is needed."""
-    release, files, registry = _number(written_for), repository_files.read(folder), discover()
-    try:
-        upgraded = language_upgrade.upgrade(
-            files,
-            registry,
-            Limits(),
-            is_pinned=release == (0, 5),
-            cascades=() < release < (0, 7),
-            only=process or (),
-        )
-    except InvalidProcess as error:
-        raise Failure(
-            f"cannot upgrade {folder}, so no file was changed",
-            why="\n".join(repository_files.format_finding(one, folder) for one in error.findings),
-            hint="fix the listed errors, and run the command again",
-        ) from None
-    if not dry_run:
-        for each in upgraded:
-            _replace(folder / each.file, each.content)
-    # Without a release, only the original files show which of them are old.
-    checked = {**files, **{one.file: one.content for one in upgraded if release}}
-    choices = [
-        {"process": name, "step": step, "since": one.release, "change": one.what, "fix": one.choice}
-        for name, step, one in language_upgrade.open_choices(
-            checked, registry, Limits(), release=release
-        )
-        if not process or name in process
-    ]
-    if form == "table" and not upgraded:
-        which = "These" if process else "All"
-        output.print_status(f"{which} process files already use language version {LATEST}.")
-    elif form == "table":
-        _print(upgraded, folder, dry_run=dry_run, knows_release=bool(written_for))
+    """Rewrite process and connection files in today's language. No cluster is needed."""
+    files = repository_files.read(folder)
+    texts, urls = dict(_texts(files)), _urls(files)
+    upgraded = {
+        path: migrated
+        for path, text in texts.items()
+        if process_files.may_be_old(path, text)
+        and (migrated := process_files.migrate(path, texts, urls=urls)).changes
+    }
+    contents = {path: one.text.encode() for path, one in upgraded.items()}
+    remaining = package.read(files | contents, discover(), Limits()).findings
+    for path, content in () if dry_run else contents.items():
+        _replace(folder / path, content)
+    if form == "table":
+        _print(upgraded, folder, dry_run=dry_run, is_complete=not remaining)
     else:
-        views = [{"file": one.file, "settings": list(map(_view, one.settings))} for one in upgraded]
-        output.show(
-            {"language_version": LATEST, "dry_run": dry_run, "files": views, "choices": choices},
-            form=form,
-        )
-    for one in choices if form == "table" else ():
-        where = f"{one['process']} (step {one['step']})" if one["step"] else one["process"]
-        print(f"{where}: since {one['since']}, {one['change']}. {one['fix']}")
+        views = [{"file": path, "changes": one.changes} for path, one in upgraded.items()]
+        view = {"language_version": LANGUAGE_VERSION, "dry_run": dry_run, "files": views}
+        output.show(view | {"remaining": list(map(str, remaining))}, form=form)
+    if remaining:
+        raise _needs_edits(remaining, folder, dry_run=dry_run)
 
 
-def _number(release: str) -> tuple[int, ...]:
-    match = re.fullmatch(r"(\d+)\.(\d+)(\.\d+(\.dev\d+)?)?", release)
-    number = tuple(map(int, match.group(1, 2))) if match else ()
-    if release and not (0, 1) <= number <= tuple(map(int, __version__.split(".")[:2])):
-        raise Failure(
-            f"--written-for {release} names no release",
-            hint=f"name one from 0.1.0 to {__version__}, such as 0.5.0",
-        )
-    return number
+def _texts(files: Mapping[str, bytes]) -> Iterator[tuple[str, str]]:
+    for path, content in files.items():
+        with suppress(UnicodeDecodeError):  # Reading the repository reports it.
+            yield path, content.decode()
+
+
+def _urls(files: Mapping[str, bytes]) -> dict[str, list[str]]:
+    """Return the URLs that each connection has in the environments and at their sites."""
+    urls: dict[str, list[str]] = defaultdict(list)
+
+    def collect(name: str, node: YamlNode) -> None:
+        if "url" in node.items:
+            urls[name].append(node.items["url"].text)
+        for key, item in node.items.items():
+            collect(key, item)
+
+    for path in (path for path in files if path.startswith("environments/")):
+        if root := load(files[path], Findings(path, limit=1), Limits()):
+            collect("", root)
+    return urls
 
 
 def _replace(path: Path, content: bytes) -> None:
@@ -116,35 +96,27 @@ def _replace(path: Path, content: bytes) -> None:
         ) from None
 
 
-def _view(setting: VersionedSetting) -> dict[str, object]:
-    return {
-        "where": setting.subject,
-        "setting": setting.default.path,
-        "value": setting.value,
-        "new_default": setting.default.value_in(LATEST),
-        "effect": setting.default.effect,
-    }
-
-
 def _print(
-    upgraded: Sequence[UpgradedFile], folder: Path, *, dry_run: bool, knows_release: bool
+    upgraded: Mapping[str, process_files.MigratedFile],
+    folder: Path,
+    *,
+    dry_run: bool,
+    is_complete: bool,
 ) -> None:
-    for each in upgraded:
-        print((folder / each.file).as_posix())
-        for setting in each.settings:
-            print(f"  {setting.subject}: {setting.yaml}")
-    if settings := [setting for each in upgraded for setting in each.settings]:
-        print(f"\nRemove a setting to get the default of version {LATEST}:")
-    for row in dict.fromkeys(setting.default for setting in settings):
-        print(f"  {row.path}: {as_text(row.value_in(LATEST))}. {row.effect}")
-    strict = {one.default.path for one in settings if one.value != one.default.release_0_5}
-    if strict and not knows_release:
-        print(
-            f"\nRelease 0.5.0 had other defaults for {', '.join(sorted(strict))}. If it deployed "
-            "these processes, upgrade the original files with `--written-for 0.5.0` instead."
-        )
-    output.print_status(
-        f"{'Would upgrade' if dry_run else 'Upgraded'} {output.pluralize(len(upgraded), 'file')} "
-        f"to language version {LATEST}, with {output.pluralize(len(settings), 'old default')} "
-        "written out."
+    for path, one in upgraded.items():
+        print((folder / path).as_posix(), *one.changes, sep="\n  ")
+    if upgraded:
+        verb = "Would upgrade" if dry_run else "Upgraded"
+        output.print_status(f"{verb} {output.pluralize(len(upgraded), 'file')}.")
+    elif is_complete:
+        output.print_status("The files need no upgrade.")
+
+
+def _needs_edits(remaining: tuple[Finding, ...], folder: Path, *, dry_run: bool) -> Failure:
+    return Failure(
+        f"{output.pluralize(len(remaining), 'line')} must be changed by hand",
+        why="\n".join(repository_files.format_finding(one, folder) for one in remaining),
+        hint="run the command without --dry-run, and then change these lines"
+        if dry_run
+        else "change these lines, and apply the files",
     )

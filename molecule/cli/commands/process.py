@@ -44,9 +44,9 @@ for _place, _name, _help in (
         "molecule.cli.authoring.language_upgrade:upgrade",
         "upgrade",
         (
-            "Rewrite process files to the latest language version.\n\n"
-            "Behavior and comments stay the same: each default that the new version changes is "
-            "written into the file and listed. If a file has errors, no file is changed."
+            "Rewrite a repository's files in today's language.\n\n"
+            "Behavior and comments stay the same, and each change is listed. Exits with 1 if a "
+            "line must be changed by hand."
         ),
     ),
     (

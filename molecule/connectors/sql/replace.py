@@ -144,8 +144,8 @@ class SqlReplace(CoreCapabilities, standard=True):
 
     @property
     def table_rules(self) -> str:
-        """The step's setting, or its default, which is `cascade` in a process from before 0.7.0."""
-        return self._table_rules or ("cascade" if self.may_cascade else "check")
+        """The step's setting, or its default."""
+        return self._table_rules or "check"
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Describe the rows of one document."""

@@ -22,13 +22,6 @@ def connect(steps: Sequence[StepNode]) -> None:
             )
 
 
-def allow_cascades(steps: Sequence[StepNode]) -> None:
-    """Let the replacements clear every child table, whichever writer refills it."""
-    for step in _with_members(steps):
-        if step.capabilities.later_writes is not None:
-            step.component.may_cascade = True
-
-
 def _with_members(steps: Sequence[StepNode]) -> Iterator[StepNode]:
     for step in step_roles.nested(steps):
         yield step

@@ -1,14 +1,16 @@
 """Warn about SQL steps whose result depends on a session, a foreign key or a return status."""
 
 from collections.abc import Iterator
-from typing import Protocol, runtime_checkable
+from typing import Final, Protocol, runtime_checkable
 
 from molecule.definition.analysis import step_roles
 from molecule.definition.process.model import ProcessDefinition, StepNode
-from molecule.definition.resources import changed_behavior
 from molecule.definition.syntax.findings import Findings, OptionalAdvisory
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.errors import Finding
+
+SQL_SERVER: Final = "sqlserver:"
+"""The start of the URLs of SQL Server."""
 
 
 @runtime_checkable
@@ -56,15 +58,6 @@ def on_sql_server(definition: ProcessDefinition) -> Iterator[tuple[str, Finding]
         fix = own.unchecked_procedure if isinstance(own, _MayCallProcedure) else ""
         if fix and step.place.file == definition.file:
             yield step.connection or "", _risk(WarningCode.UNCHECKED_PROCEDURE, step, what, fix)
-
-
-def inherited_cascades(definition: ProcessDefinition) -> Iterator[Finding]:
-    """Yield the warnings for a version whose replacements keep the default of release 0.6.0."""
-    what = "as before 0.7.0, this step deletes child rows by cascade even if nothing refills them"
-    hint = "set `table_rules` to `keep`, or to `cascade` if another writer refills them"
-    for step in changed_behavior.replacements(definition):
-        if step.place.file == definition.file:
-            yield _risk(WarningCode.INHERITED_CASCADE, step, what, hint)
 
 
 def _risk(code: WarningCode, step: StepNode, what: str, hint: str) -> Finding:

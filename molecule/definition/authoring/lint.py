@@ -17,7 +17,7 @@ from molecule.definition.analysis.record_safety import own_source, turns
 from molecule.definition.authoring import hardcoded_secrets
 from molecule.definition.authoring.likely_mistakes import KnownFields, MistakeChecker
 from molecule.definition.mistakes import lint_warnings
-from molecule.definition.process import accepted_warnings, fast_failover, language_versions
+from molecule.definition.process import accepted_warnings, fast_failover
 from molecule.definition.process.checks.volatile_checks import VOLATILE
 from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.resources import key_tables
@@ -114,7 +114,6 @@ def lint_parsed(
         *_suggest_fast_failover(read.definitions.values(), roots),
         *_suggest_verify(read.definitions.values(), roots),
         *_suggest_key_tables(read.definitions.values(), roots),
-        *_suggest_newer_defaults(read.definitions.values()),
     ]
     with_schemas = {each.file for each in read.definitions.values() if each.schemas}
     other_warnings: list[Finding] = []
@@ -218,21 +217,6 @@ def _suggest_key_tables(
             what = "key tables are not declared, so a misspelled name would create a new table"
             hint = f"check these names, and add `{key_tables.FIELD}: [{', '.join(names)}]`"
             yield Finding(path, root.line, root.column, "", what, hint)
-
-
-def _suggest_newer_defaults(definitions: Iterable[ProcessDefinition]) -> Iterator[Finding]:
-    """Point out each default of an older language version, unless it warns when it matters."""
-    for definition in definitions:
-        for setting in definition.omitted_settings:
-            row = setting.default
-            newest = row.value_in(language_versions.LATEST)
-            if setting.value not in ("warn", newest):
-                what = f"this language version implies `{setting.yaml}`. {row.effect.rstrip('.')}"
-                hint = (
-                    f"set `{row.path}` to `{language_versions.as_text(newest)}`, "
-                    f"or to `{language_versions.as_text(setting.value)}` to hide this suggestion"
-                )
-                yield Finding(setting.file, *setting.position, setting.subject, what, hint)
 
 
 def _load_root(files: Mapping[str, bytes], path: str, limits: Limits) -> YamlNode | None:

@@ -4,7 +4,6 @@ from collections.abc import Iterator
 
 from molecule.component.purposes import Purpose
 from molecule.definition.analysis import repeated_reads, step_roles
-from molecule.definition.authoring import new_warnings
 from molecule.definition.mistakes import multiplied_rows
 from molecule.definition.process.model import (
     OnError,
@@ -26,7 +25,7 @@ def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> N
             continue
         is_unset = (step.place.line, step.place.column) not in with_each
         if step.config.catches and is_unset and not step.capabilities.each:
-            _check_try(step, new_warnings.about_lists(definition, findings), many=receives_many)
+            _check_try(step, findings, many=receives_many)
         _check_sorts(step, findings)
     for read, cause in repeated_reads.find(definition):
         if read.place.file == definition.file:
@@ -34,7 +33,7 @@ def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> N
             findings.risk(code, (read.place.line, read.place.column), read.path, what, hint)
 
 
-def _check_try(step: StepNode, report: new_warnings.Report, *, many: bool) -> None:
+def _check_try(step: StepNode, findings: Findings, *, many: bool) -> None:
     body = list(_walk(step.paths["body"], many=many))
     if not any(has_many and _fails_for_one_document(inner) for inner, has_many in body):
         return
@@ -45,7 +44,7 @@ def _check_try(step: StepNode, report: new_warnings.Report, *, many: bool) -> No
         what = "if one of the documents produced in `body` fails, the later ones are not processed"
         hint = "produce the documents before the `try` and set `each: true`"
     position = (step.place.line, step.place.column)
-    report(
+    findings.warn(
         position,
         step.path,
         what,

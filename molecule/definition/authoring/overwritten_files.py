@@ -12,7 +12,6 @@ from typing import Final
 from molecule.component.data_flow import Extent, Records, declared_by
 from molecule.component.file_path_conflicts import SAME_PATH, WritesFiles
 from molecule.definition.analysis import step_roles
-from molecule.definition.authoring import new_warnings
 from molecule.definition.process.checks.paged_sources import ReadsPages
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
@@ -60,7 +59,6 @@ class _OverwriteChecker:
         has_many_files: bool,
     ) -> None:
         self._file = definition.file
-        self._warn = new_warnings.about_lists(definition, findings)
         self._findings = findings
         self._is_per_record = is_per_record
         self._has_many_files = has_many_files
@@ -85,7 +83,7 @@ class _OverwriteChecker:
         path = step.config.template(operation.path_field)
         if _ends_in_slash(path):
             return  # A move into a folder keeps each file's name.
-        report, code = self._warn, WarningCode.OVERWRITTEN_FILE.value
+        report, code = self._findings.warn, WarningCode.OVERWRITTEN_FILE.value
         if many and _uses_only(path, _SAME_IN_EXECUTION):
             what = "every document is written to the same file, so the step fails if they differ"
             hint = "combine the documents first, or put a document field in the path with ${...}"

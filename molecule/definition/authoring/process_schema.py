@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from molecule.component.registry import Component, Registry
 from molecule.component.spec import Field, FieldKind, Spec
-from molecule.definition.process import accepted_warnings, language_versions, parser
+from molecule.definition.process import accepted_warnings, parser
 from molecule.definition.process import options as process_options
 from molecule.definition.process.common_step_fields import (
     INTENTS_PER_COMMIT_MAX,
@@ -327,8 +327,8 @@ def process_schema(registry: Registry) -> Schema:
     triggers = {name: _component_schema(entry) for name, entry in sorted(registry.triggers.items())}
     properties: dict[str, Schema] = {
         "molecule": {
-            "enum": list(language_versions.RELEASES),
-            "description": "The version of the process language, which selects defaults.",
+            "enum": [parser.LANGUAGE_VERSION],
+            "description": "The version of the process language.",
         },
         "process": {
             "type": "string",
@@ -431,12 +431,6 @@ def own_fields_schema(component: Component) -> Schema:
         }
         required.append("connection")
     fields |= _field_schemas(spec.fields)
-    for path, row in language_versions.of_component(component).items():
-        if path in fields:
-            fields[path] |= {
-                "default": row.value_in(language_versions.LATEST),
-                "x-defaults": {str(one): row.value_in(one) for one in language_versions.RELEASES},
-            }
     if isinstance(spec, Spec) and component.kind != "trigger":
         fields |= _path_schemas(spec)
         required += [*spec.required_paths, *((spec.named_paths,) if spec.named_paths else ())]

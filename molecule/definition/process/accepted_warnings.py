@@ -12,11 +12,11 @@ from molecule.definition.process.model import ProcessDefinition
 from molecule.definition.syntax.findings import did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
-from molecule.definition.syntax.warning_codes import CHANGED_BEHAVIOR, WarningCode
+from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.model.errors import Finding
 
 FIELD: Final = "accept_warnings"
-_CODES: Final = frozenset({CHANGED_BEHAVIOR, *(code.value for code in WarningCode)})
+_CODES: Final = frozenset(code.value for code in WarningCode)
 
 
 def check(node: YamlNode, where: str, reader: ValueReader) -> None:
@@ -26,7 +26,8 @@ def check(node: YamlNode, where: str, reader: ValueReader) -> None:
         if (code := reader.text(entry, where)) is not None and code not in _CODES:
             hint = did_you_mean(code, _CODES, or_all=False)
             hint = hint or "copy the code from the brackets at the end of the warning"
-            reader.report(entry, where, f"unknown warning code {code}", hint)
+            position = (entry.line, entry.column)
+            reader.findings.refuse(position, where, f"unknown warning code {code}", hint)
 
 
 def codes_at(root: YamlNode, line: int, column: int) -> set[str]:

@@ -20,7 +20,6 @@ from molecule.component.purposes import Purpose
 from molecule.component.spec import Spec
 from molecule.component.writes import UNDECLARED, Writes
 from molecule.definition.process.field_checks import FieldChecks
-from molecule.definition.process.language_versions import VersionedSetting
 from molecule.expression.expression import Expression, Expressions
 from molecule.formats.schema_field import record_schema_of
 from molecule.formats.schemas.json_schema import Schema
@@ -741,8 +740,6 @@ class ProcessDefinition:
     empty_replacements: Mapping[str, str] = field(default_factory=dict, kw_only=True)
     """The warning of each replacement for a run in which an empty list leaves its old rows."""
     row_shape: RowShape | None = field(default=None, kw_only=True)
-    versioned_settings: tuple[VersionedSetting, ...] = ()
-    """The settings whose defaults depend on the language version, also in called processes."""
     has_undo: bool = field(init=False, compare=False, repr=False)
     """Whether any step has a compensation. Every checkpoint asks."""
     sync_step: StepNode | None = field(init=False, compare=False, repr=False)
@@ -752,11 +749,6 @@ class ProcessDefinition:
         object.__setattr__(self, "has_undo", any(step.undo for step in self.all_steps()))
         syncs = (step for step in self.steps if step.capabilities.synchronizes)
         object.__setattr__(self, "sync_step", next(syncs, None))
-
-    @property
-    def omitted_settings(self) -> tuple[VersionedSetting, ...]:
-        """The versioned settings that the files leave at their defaults."""
-        return tuple(setting for setting in self.versioned_settings if setting.is_omitted)
 
     @property
     def written_steps(self) -> tuple[StepNode, ...]:

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -43,12 +44,6 @@ from molecule.definition.process.checks import (
     transaction_checks,
     volatile_checks,
 )
-from molecule.definition.process.language_versions import (
-    LATEST,
-    FileDefaults,
-    declared_version,
-    keeps_types_by_value,
-)
 from molecule.definition.process.model import (
     Options,
     ProcessDefinition,
@@ -56,20 +51,21 @@ from molecule.definition.process.model import (
     StepNode,
     TriggerNode,
 )
-from molecule.definition.process.options import OPTION_NAMES, read_options, with_default_outage_wait
+from molecule.definition.process.options import read_options, with_default_outage_wait
 from molecule.definition.process.replication import checks as replication_checks
 from molecule.definition.process.replication import row_shape
 from molecule.definition.process.step_parser import StepParser
 from molecule.definition.process.step_scope import StepScope
 from molecule.definition.process.subprocess_calls import ProcessIndex
 from molecule.definition.process.sync import checks as sync_checks
-from molecule.definition.syntax import keywords, type_suggestions
+from molecule.definition.syntax import keywords, removed_settings, type_suggestions
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode, load
 from molecule.definition.syntax.value_reader import ValueReader
 from molecule.model.errors import Finding, UnknownComponent
 from molecule.model.naming.ids import ProcessName
 
+LANGUAGE_VERSION: Final = 2
 PROCESS_NAME: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
 TOP_LEVEL_FIELDS: Final = (
     "molecule",
@@ -104,36 +100,29 @@ def parse_process(
     tables: Collection[str] | None = None,
     processes: ProcessIndex | None = None,
     files: Mapping[str, bytes] | None = None,
-    is_pinned: bool = False,
+    is_stored: bool = False,
 ) -> ParseResult:
     """Parse one process file.
 
     `connections` (name to connector type) and `tables` are those that the repository defines. If
     they are None, references are not checked. `processes` are the processes that this one may call.
-    `files` are the repository's files, in which XSD schemas are looked up. With `is_pinned`, the
-    process gets the defaults of release 0.5.0.
+    `files` are the repository's files, in which XSD schemas are looked up. With `is_stored`, the
+    file belongs to a stored version, and admission errors are ignored.
     """
     index = processes or ProcessIndex({}, limits)
 
     def parse(*, auto_batches: bool) -> ParseResult:
-        findings = Findings(file, limit=limits.findings_max)
+        findings = Findings(file, limit=limits.findings_max, is_stored=is_stored)
         definition = None
         root = load(content, findings, limits)
         if root is not None:
-            defaults = FileDefaults(file, declared_version(root) or LATEST, is_pinned)
-            by_value = keeps_types_by_value(root, defaults.version)
-            engine = registry.expressions.keeping_types(by_value=by_value)
+            engine = registry.expressions.keeping_types(by_value=False)
             reader = ValueReader(findings, engine, limits, tables, files)
-            steps = StepParser(reader, registry, file, connections, defaults, index)
+            steps = StepParser(reader, registry, file, connections, index)
             definition = _ProcessParser(root, reader, steps, auto_batches).read()
         if definition is not None and not findings.errors:
-            if partial_writes := partial_replacements.check(definition, findings):
-                definition = replace(definition, partial_writes=partial_writes)
-            if warnings := skipped_replacements.check(definition, findings):
-                definition = replace(definition, empty_replacements=warnings)
-            paged_sources.require_whole_lists(definition)
-            replacement_checks.check_blocks(definition, findings)
-            source_version_checks.check(definition, findings)
+            with nullcontext() if auto_batches else findings.admission():
+                definition = _with_checked_writes(definition, findings)
         errors = findings.in_order()
         if definition is not None and not errors:
             not_found_checks.warn(definition, findings)
@@ -159,6 +148,17 @@ def parse_process(
     return replace(result, definition=replace(single, batching=message_batches.unbatched(reason)))
 
 
+def _with_checked_writes(definition: ProcessDefinition, findings: Findings) -> ProcessDefinition:
+    if partial_writes := partial_replacements.check(definition, findings):
+        definition = replace(definition, partial_writes=partial_writes)
+    if warnings := skipped_replacements.check(definition, findings):
+        definition = replace(definition, empty_replacements=warnings)
+    paged_sources.require_whole_lists(definition)
+    replacement_checks.check_blocks(definition, findings)
+    source_version_checks.check(definition, findings)
+    return definition
+
+
 def _is_automatic(trigger: TriggerNode) -> bool:
     return trigger.has_messages and trigger.config.text("per") == "auto"
 
@@ -180,10 +180,7 @@ class _ProcessParser:
         name = self._name()
         trigger = self._trigger()
         is_called = trigger is not None and trigger.capabilities.is_called
-        filled = self.steps.defaults.fill(
-            self.root, "options", "", () if is_called else OPTION_NAMES
-        )
-        options = read_options(filled.items.get("options"), self.reader)
+        options = read_options(self.root.items.get("options"), self.reader)
         if is_called and "options" in self.root.items:
             what = "a called process cannot have options"
             self.reader.report(
@@ -202,26 +199,15 @@ class _ProcessParser:
         self.steps.accepted_in_file = accepted_warnings.codes_of(self.root)
         is_batch = trigger is not None and trigger.batches_messages
         steps = self.steps.steps(field_node, "steps", StepScope(message_batch=is_batch))
-        if is_batch:
-            message_batches.check(filled, self.reader, options, steps)
-        compensation.check_options(filled, self.reader, options, steps)
-        _check_collect(filled, self.reader, options, steps)
-        sync_checks.check_process(filled, self.reader, options, steps)
-        spread_checks.check(filled, self.reader, options=options, steps=steps, file=self.steps.file)
-        fast_failover.check(filled, self.reader, options=options, trigger=trigger, steps=steps)
-        replication_checks.check(filled, self.reader, options=options, trigger=trigger, steps=steps)
-        volatile_checks.check(
-            filled,
-            self.reader,
-            options=options,
-            trigger=trigger,
-            steps=steps,
-            file=self.steps.file,
-        )
-        if trigger is None:
-            return None
-        options = with_default_outage_wait(options, filled.items.get("options"), trigger, steps)
-        steps, shape = row_shape.apply(trigger, steps, self.steps)
+        # An error must end the optional attempt to batch, also in a stored version.
+        with nullcontext() if self.auto_batches else self.reader.findings.admission():
+            self._admit(options, trigger, steps)
+            if trigger is None:
+                return None
+            options = with_default_outage_wait(
+                options, self.root.items.get("options"), trigger, steps
+            )
+            steps, shape = row_shape.apply(trigger, steps, self.steps)
         row_reports.connect(trigger, steps)
         later_writes.connect(steps)
         ordered_reads.connect(steps)
@@ -241,7 +227,6 @@ class _ProcessParser:
             retries_bodies=any(step.retries_body for top in steps for step in top.all_steps()),
             schemas=tuple(self.reader.schemas.values()),
             profiles=tuple(sorted(self.steps.used_profiles)),
-            versioned_settings=tuple(dict.fromkeys(self.steps.defaults.settings)),
             row_shape=shape,
             rereads=rereads.plan(steps),
             flow=record_flow.plan(steps, trigger),
@@ -257,21 +242,42 @@ class _ProcessParser:
             definition = replace(definition, batching=batching)
         return replace(definition, write_order=write_order.plan(definition))
 
+    def _admit(
+        self, options: Options, trigger: TriggerNode | None, steps: tuple[StepNode, ...]
+    ) -> None:
+        root, reader, file = self.root, self.reader, self.steps.file
+        if trigger is not None and trigger.batches_messages:
+            message_batches.check(root, reader, options, steps)
+        compensation.check_options(root, reader, options, steps)
+        _check_collect(root, reader, options, steps)
+        sync_checks.check_process(root, reader, options, steps)
+        spread_checks.check(root, reader, options=options, steps=steps, file=file)
+        fast_failover.check(root, reader, options=options, trigger=trigger, steps=steps)
+        replication_checks.check(root, reader, options=options, trigger=trigger, steps=steps)
+        volatile_checks.check(
+            root, reader, options=options, trigger=trigger, steps=steps, file=file
+        )
+
     def _check_language_version(self) -> None:
         field_node = self.root.items.get("molecule")
-        hint = f"set `molecule: {LATEST}`"
+        hint = f"set `molecule: {LANGUAGE_VERSION}`"
         if field_node is None:
             self.reader.report(self.root, "molecule", "the language version is missing", hint)
-        elif isinstance(field_node.value, int) and field_node.value > LATEST:
+        elif isinstance(field_node.value, int) and field_node.value > LANGUAGE_VERSION:
             what = (
                 f"language version {field_node.text} needs a release of Molecule later than "
-                f"{__version__}, which reads versions up to {LATEST}"
+                f"{__version__}, which reads version {LANGUAGE_VERSION}"
             )
             self.reader.report(field_node, "molecule", what, f"upgrade Molecule, or {hint}")
         elif isinstance(field_node.value, str) and field_node.text.isdecimal():
             what = "the language version must be a number, not a string"
             self.reader.report(field_node, "molecule", what, "remove the quotes")
-        elif declared_version(self.root) is None:
+        elif field_node.text == "1":
+            hint = (
+                f"run `molecule process upgrade` to rewrite the files to version {LANGUAGE_VERSION}"
+            )
+            self.reader.report(field_node, "molecule", "language version 1 was removed", hint)
+        elif field_node.value != LANGUAGE_VERSION:
             self.reader.report(
                 field_node, "molecule", f"unsupported language version {field_node.text}", hint
             )
@@ -338,7 +344,8 @@ class _ProcessParser:
         self.reader.reject_unknown_fields(
             node, allowed, "trigger", former=former_names(spec.fields)
         )
-        node = self.steps.defaults.fill(node, "trigger", type_, spec.fields, since=component.since)
+        if "shape" in spec.fields:
+            node = removed_settings.without_removed_value(node, self.reader.findings)
         has_messages = spec.fields.get("per") is PER_MESSAGE
         if self.auto_batches:
             position = (node.line, node.column)

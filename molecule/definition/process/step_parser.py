@@ -35,7 +35,6 @@ from molecule.definition.process.common_step_fields import (
     OPERATION_FIELDS,
     CommonFieldReader,
 )
-from molecule.definition.process.language_versions import FileDefaults
 from molecule.definition.process.model import (
     OnError,
     Output,
@@ -85,7 +84,6 @@ class StepParser:
     file: str
     connections: Mapping[str, str] | None
     """The connector type of each connection, by name. If None, names are not checked."""
-    defaults: FileDefaults
     processes: ProcessIndex
     """The processes that may be called."""
     ids: dict[str, int] = field(default_factory=dict)
@@ -244,14 +242,6 @@ class StepParser:
         spec = component.spec
         if scope.transaction is not None and spec.connection:
             node = replace(node, items={"connection": scope.transaction, **node.items})
-        node = self.defaults.fill(
-            node,
-            "step",
-            component.type,
-            (*COMMON_FIELDS, *spec.fields),
-            keeps_input=component.keeps_input,
-            since=component.since,
-        )
         path = f"{scope.path}/{id_}" if scope.path else id_
         fields = CommonFieldReader(self.reader, _without_own_fields(node, spec), where)
         self._check_fields(node, spec, where, scope)
@@ -551,12 +541,11 @@ class StepParser:
             return None
         file, root = self.processes.by_name()[name]
         # A called process has its own step IDs and findings.
-        findings = Findings(file, limit=1)
+        findings = Findings(file, limit=1, is_stored=self.reader.findings.is_stored)
         inner = replace(
             self,
             reader=replace(self.reader, findings=findings),
             file=file,
-            defaults=self.defaults.for_called(file, root),
             ids={},
         )
         paths = parse_called(root, inner.reader, inner.steps, scope.for_called_process())

@@ -77,9 +77,8 @@ class BuildInputs:
         environment: Environment,
         connectors: Mapping[str, str],
         extensions: Iterable[str],
-        pinned: frozenset[str],
     ) -> None:
-        self._environment, self._pinned = environment, pinned
+        self._environment = environment
         self._files = {path: hashlib.sha256(content).hexdigest() for path, content in files.items()}
         shared = [
             (path, "" if path.startswith(_LOOKED_UP_BY_NAME) else digest)
@@ -104,7 +103,6 @@ class BuildInputs:
             [self._connections.get(name) for name in record.connections],
             record.has_connection_patterns and self._connectors,
             self._environment.triggers.get(record.process),
-            record.process in self._pinned,
         )
 
 

@@ -181,15 +181,6 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
 
 
 @dataclass(frozen=True, slots=True)
-class ChangedStep:
-    """A step that an earlier release ran differently. Mirrors the protobuf message."""
-
-    change: str
-    step: str
-    is_always_noted: bool
-
-
-@dataclass(frozen=True, slots=True)
 class BuiltVersion:
     """One immutable process version. `version` is the SHA-256 of `package`."""
 
@@ -200,10 +191,7 @@ class BuiltVersion:
     trigger_on: bool
     components: tuple[str, ...] = ()
     """The types of the process's trigger and steps, sorted."""
-    differs_if_pinned: bool = False
-    """Whether the process relies on a default that was different in release 0.5.0."""
     guarantees: tuple[GuaranteeLine, ...] = ()
-    changed_steps: tuple[ChangedStep, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -406,6 +394,8 @@ class RunnableProcess:
     connections: Mapping[str, Connection]
     tables: Mapping[str, Table]
     stamper: ProcessStamper
+    hold: str = ""
+    """Why the version must not run until a new one replaces it, or "" if it may run."""
 
 
 def _is_pure(definition: ProcessDefinition) -> bool:

@@ -2,7 +2,8 @@
 
 import difflib
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 
 from molecule.definition.syntax.warning_codes import WarningCode
@@ -10,15 +11,11 @@ from molecule.model.errors import Finding
 
 
 class Advisory(Finding):
-    """A warning that an earlier release did not give for the same file.
-
-    An upgrade must not fail an unchanged process. Lint therefore lists this as a suggestion, unless
-    the process names a schema, which no process of that release could.
-    """
+    """A warning that fails lint only in a process that names a schema."""
 
 
 class OptionalAdvisory(Advisory):
-    """An advisory that is newer than schemas, so that lint always lists it as a suggestion."""
+    """A warning that lint always lists as a suggestion."""
 
     __slots__ = ()
 
@@ -28,10 +25,15 @@ class Findings:
 
     Each list holds up to `limit` entries, followed by one that notes the overflow, and by the
     remaining warnings that have a code.
+
+    An error either makes a file unreadable, or is an *admission* error, which only refuses a new
+    deployment. With `is_stored`, the file belongs to a stored version, which must always open, so
+    admission errors are ignored.
     """
 
-    def __init__(self, file: str, *, limit: int) -> None:
+    def __init__(self, file: str, *, limit: int, is_stored: bool = False) -> None:
         self.file = file
+        self.is_stored = is_stored
         self._limit = limit
         self.errors: list[Finding] = []
         self.warnings: list[Finding] = []
@@ -39,6 +41,19 @@ class Findings:
     def add(self, position: tuple[int, int], where: str, what: str, hint: str = "") -> None:
         """Record an error. Nothing is built from a file that has one."""
         self._append(self.errors, Finding(self.file, *position, where, what, hint))
+
+    def refuse(self, position: tuple[int, int], where: str, what: str, hint: str = "") -> None:
+        """Record an admission error."""
+        with self.admission():
+            self.add(position, where, what, hint)
+
+    @contextmanager
+    def admission(self) -> Iterator[None]:
+        """Treat the errors of the block as admission errors."""
+        count = len(self.errors)
+        yield
+        if self.is_stored:
+            del self.errors[count:]
 
     def warn(
         self, position: tuple[int, int], where: str, what: str, hint: str = "", code: str = ""

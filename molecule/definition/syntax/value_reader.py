@@ -13,7 +13,13 @@ from molecule.component.config import Config
 from molecule.component.sort_key import KINDS, ORDERS, SortKey
 from molecule.component.spec import Field, FieldKind
 from molecule.config import Limits
-from molecule.definition.syntax import durations, expression_hints, literal_types, misread_numbers
+from molecule.definition.syntax import (
+    durations,
+    expression_hints,
+    literal_types,
+    misread_numbers,
+    removed_settings,
+)
 from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.expression.backend import ExpressionError
@@ -154,6 +160,8 @@ class ValueReader:
                 self.findings.add(
                     position, at, f"{key} is not supported in this release", unsupported[key]
                 )
+            elif removed_settings.is_removed(node, key):
+                removed_settings.refuse_field(self.findings, position, at, key)
             else:
                 self.findings.add(position, at, f"unknown field {key}", did_you_mean(key, allowed))
 

@@ -4,10 +4,6 @@ Invariant: a released code is never renamed or removed, because process files na
 """
 
 from enum import StrEnum, auto
-from typing import Final
-
-CHANGED_BEHAVIOR: Final = "changed_behavior"
-"""Accepts a plan's notes about earlier releases. No environment refuses those."""
 
 
 class WarningCode(StrEnum):
@@ -32,7 +28,6 @@ class WarningCode(StrEnum):
     EARLY_BOOKMARK = auto()
     IGNORED_TRANSACTION = auto()
     INCOMPLETE_LIST = auto()
-    INHERITED_CASCADE = auto()
     MISSING_SOURCE_VERSION = auto()
     OVERTAKEN_WRITE = auto()
     OVERWRITTEN_FILE = auto()

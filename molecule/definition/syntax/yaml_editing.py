@@ -1,5 +1,6 @@
-"""Set a value in YAML text, keeping its comments, layout and line endings."""
+"""Edit the values and keys in YAML text, keeping its comments, layout and line endings."""
 
+import functools
 import json
 import re
 from collections.abc import Sequence
@@ -22,7 +23,7 @@ def set_value(text: str, path: KeyPath, value: object) -> str:
     if text.startswith(_BOM):
         return _BOM + set_value(text[1:], path, value)
     source = _Source(text)
-    node: Any = yaml.compose(text, yaml.CSafeLoader if yaml.__with_libyaml__ else yaml.SafeLoader)
+    node = _compose(text)
     is_json = bool(node.flow_style) and node.value[0][0].style == '"'
     rest = list(path)
     while rest and (child := _child(node, rest[0])) is not None:
@@ -32,6 +33,36 @@ def set_value(text: str, path: KeyPath, value: object) -> str:
         return source.replace_scalar(node, written)
     entry = written[1:-1]
     return source.add_to_flow(node, entry) if node.flow_style else source.add_to_block(node, entry)
+
+
+def rename_key(text: str, path: KeyPath, name: str) -> str:
+    """Return the text with another name for the existing key at `path`."""
+    if text.startswith(_BOM):
+        return _BOM + rename_key(text[1:], path, name)
+    parent, index = _entry(text, path)
+    key = parent.value[index][0]
+    return _Source(text).replace_scalar(key, json.dumps(name) if key.style else name)
+
+
+def delete_key(text: str, path: KeyPath) -> str:
+    """Return the text without the existing scalar at `path`, and without a map that it empties."""
+    if text.startswith(_BOM):
+        return _BOM + delete_key(text[1:], path)
+    parent, index = _entry(text, path)
+    while len(parent.value) == 1 and len(path) > 1:
+        path = path[:-1]
+        parent, index = _entry(text, path)
+    return _Source(text).delete_entry(parent, index)
+
+
+def _compose(text: str) -> Any:
+    return yaml.compose(text, yaml.CSafeLoader if yaml.__with_libyaml__ else yaml.SafeLoader)
+
+
+def _entry(text: str, path: KeyPath) -> tuple[Any, int]:
+    """Return the map that has the key at `path`, and the key's position in it."""
+    parent = functools.reduce(_child, path[:-1], _compose(text))
+    return parent, [key.value for key, _ in parent.value].index(path[-1])
 
 
 def _child(node: Any, key: str | int) -> Any:
@@ -80,6 +111,20 @@ class _Source:
         if values := [value for _, value in node.value if _is_inline(value)]:
             return self._insert(self._line_ends[values[-1].end_mark.line], new_line + entry)
         return self._insert(self._offset(node.start_mark), entry + new_line)
+
+    def delete_entry(self, node: Any, index: int) -> str:
+        key, value = node.value[index]
+        while isinstance(value, yaml.MappingNode) and not value.flow_style:
+            value = value.value[-1][1]
+        start, line = self._offset(key.start_mark), self._line_starts[key.start_mark.line]
+        if not node.flow_style and not self._text[line:start].strip():
+            after = value.end_mark.line + (value.end_mark.column > 0)
+            start, end = line, [*self._line_starts, len(self._text)][after]
+        elif index + 1 < len(node.value):
+            end = self._offset(node.value[index + 1][0].start_mark)
+        else:
+            start, end = (self._offset(one.end_mark) for one in (node.value[index - 1][1], value))
+        return self._text[:start] + self._text[end:]
 
     def _offset(self, mark: Any) -> int:
         return int(self._line_starts[mark.line] + mark.column)

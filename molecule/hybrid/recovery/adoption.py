@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.definition import package_marks
+from molecule.definition.package import as_stored, version_of
 from molecule.definition.resources import environment_export
 from molecule.hybrid.deployment.releases import Release
 from molecule.hybrid.feature_interface import HybridContext
@@ -68,7 +68,7 @@ async def fetch(
     packages = {}
     for name, each in inventory.processes.items():
         if version := stored.get((ProcessName(name), VersionId(each.version))):
-            packages[name] = await context.sources.package(version)
+            packages[name] = as_stored(await context.sources.package(version))
     lacking = tuple(inventory.processes.keys() - packages.keys())
     if lacking or settings is None:
         request = FetchRequest(
@@ -82,7 +82,7 @@ async def fetch(
         settings = settings or content["settings"]
         packages |= {name: text.encode() for name, text in content["packages"].items()}
         for name in lacking:
-            version_id = package_marks.version_of(packages.get(name, b""))
+            version_id = version_of(packages.get(name, b""))
             if version_id != inventory.processes[name].version:
                 raise Conflict(f"{name} has just changed at site {site}; try again")
     return SiteDeployment(inventory, settings, packages)

@@ -12,6 +12,7 @@ import orjson
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.credential import Credential, CredentialName
+from molecule.definition.package import as_stored
 from molecule.definition.resources import stored_connections
 from molecule.hybrid.deployment import held_triggers, site_policy
 from molecule.hybrid.feature_interface import HybridContext
@@ -175,7 +176,8 @@ class SiteInventory:
             stored = lossless_json.loads_stored(await context.sources.settings(environment))
             content["settings"] = stored_connections.without_files(stored)
         content["packages"] = {
-            str(each.process): (await context.sources.package(each)).decode() for each in versions
+            str(each.process): as_stored(await context.sources.package(each)).decode()
+            for each in versions
         }
         return FetchReply(body=lossless_json.dumps(content))
 

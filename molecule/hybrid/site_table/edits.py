@@ -182,3 +182,12 @@ def _setting(text: str, was: Any, type_: CellType, *, is_from_sheet: bool) -> An
         raise InvalidInput("the number has too many digits; for text, write ' before it")
     is_same = was is not ABSENT and lossless_json.dumps(value) == lossless_json.dumps(was)
     return was if is_same else value
+
+
+def next_apply(environment: str) -> str:
+    """Describe what the next `apply` from files does with the edits of the table."""
+    return (
+        "The next `molecule apply` from files keeps these edits. It stops if the files change the "
+        "same setting, and --overwrite discards the edits. "
+        f"`molecule export --environment {environment} -f FOLDER` writes them to files."
+    )

@@ -13,7 +13,7 @@ from molecule.hybrid.deployment.actions import attached_sites
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.monitoring import site_facts
 from molecule.hybrid.moves import dropped_sites
-from molecule.hybrid.site_table import next_apply, rows, sheet
+from molecule.hybrid.site_table import edits, rows, sheet
 from molecule.hybrid.site_table.columns import Columns
 from molecule.model.codec import lossless_json
 from molecule.model.design_tasks import Task
@@ -95,7 +95,7 @@ class SiteTable:
             "environment": environment,
             "attached": environment in context.records.all(ATTACHMENTS),
             "settings_hidden": not may_export,
-            "next_apply": await next_apply.describe(context, environment),
+            "next_apply": edits.next_apply(environment),
             "columns": list(map(columns.view, shown)),
             "other_columns": list(map(columns.view, columns.others)) if may_export else [],
             "rows": items,

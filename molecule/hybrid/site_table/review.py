@@ -14,7 +14,7 @@ from molecule.definition.resources import settings_tree
 from molecule.hybrid.deployment import site_credentials
 from molecule.hybrid.deployment.site_placement import list_sites
 from molecule.hybrid.records import SITES
-from molecule.hybrid.site_table import edits, next_apply
+from molecule.hybrid.site_table import edits
 from molecule.hybrid.site_table.columns import ABSENT, Columns
 from molecule.hybrid.site_table.edits import Change, Edit, Row
 from molecule.hybrid.site_table.queries import SiteTable
@@ -280,7 +280,7 @@ class Review:
             "needs_approval": False,
             "new_destinations": [],
             "warnings": list(dict.fromkeys(edit.warnings)),
-            "next_apply": await next_apply.describe(self.table.context, self.call.name),
+            "next_apply": edits.next_apply(self.call.name),
         }
 
 

@@ -139,14 +139,10 @@ class Limits(Settings):
     # ---- Process definitions
     package_bytes_max: int = 16 * 1024 * 1024
     """Size of the files in one deployment, and of one packaged process version."""
-    deployed_processes_max: int | None = None
-    """Deployed processes in all environments that run on this cluster. If this is unset, the limit
-    is 20,000, and an apply without language version 2 files only gets a warning.
-    """
-    enabled_triggers_max: int | None = None
-    """Enabled triggers in those environments. HTTP listeners do not count. If this is unset, the
-    limit is 12,000, with the same exception.
-    """
+    deployed_processes_max: int = 20_000
+    """Deployed processes in all environments that run on this cluster."""
+    enabled_triggers_max: int = 12_000
+    """Enabled triggers in those environments. HTTP listeners do not count."""
     files_per_package_max: int = 10_000
     """Files in one deployment."""
     yaml_bytes_max: int = 2 * 1024 * 1024

@@ -7,11 +7,10 @@ from typing import Final
 
 import structlog
 
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.views import credential_views
 from molecule.config import Limits
-from molecule.definition import package_marks
+from molecule.migrations import process_packages
 from molecule.model.design_tasks import LIVE_TASKS
 from molecule.model.errors import DamagedData, MoleculeError, NotFound
 from molecule.model.naming.ids import ProcessName, VersionId
@@ -75,17 +74,15 @@ class StoredPackages:
         row = await self._store.payload(owner, slot)
         if row is None:
             raise NotFound(f"{owner} has not been replicated to this node yet")
-        return self._with_marks(owner, await self._payloads.read_row(row))
-
-    def _with_marks(self, owner: str, content: bytes) -> bytes:
+        content = await self._payloads.read_row(row)
         process, _, id_ = owner.removeprefix("version/").partition("/")
         state = self._state()
-        version = state.versions.get((ProcessName(process), VersionId(id_)))
-        if version is None or not feature_gates.was_stored_before_release_0_7(state, version):
+        if (version := state.versions.get((ProcessName(process), VersionId(id_)))) is None:
             return content
-        if feature_gates.was_stored_by_release_0_5(state, version):
-            content = package_marks.pin(content)
-        return package_marks.allow_cascades(content)
+        upgrades = {rules: one.at_ms for rules, one in state.upgrades.items()}
+        return await migrated(
+            process_packages.with_marks_of_age(content, version.put_at_ms, upgrades)
+        )
 
     def environment_digest(self, name: str) -> str:
         """Return the digest of the environment's current settings, or '' if it is unknown."""
@@ -95,6 +92,13 @@ class StoredPackages:
     def credentials_version(self) -> int:
         """Return the version of the latest credential change that this replica has applied."""
         return self._state().credentials_version
+
+
+async def migrated(package: bytes) -> bytes:
+    """Return a stored package with its files in today's language."""
+    if not process_packages.may_be_old(package):
+        return package
+    return await asyncio.to_thread(process_packages.migrate, package)
 
 
 def with_remote_fallback(read_local: ReadPackage, read_remote: ReadPackage) -> ReadPackage:

@@ -102,7 +102,9 @@ def run_message(
     deadline_ms = child_executions.deadline_ms(state, execution)
     is_awaited = _has_waiting_caller(state, execution)
     whole = child_executions.parent_or_self(state, execution)
+    active = state.deployments.get((execution.environment, execution.process))
     run = w.RunExecution(
+        is_version_replaced=active is None or active.version != execution.version,
         execution=execution.id,
         token=execution.token,
         attempt=execution.attempts,

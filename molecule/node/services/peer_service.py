@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from molecule.config import Limits
-from molecule.definition import package_marks
+from molecule.migrations import process_packages
 from molecule.model.errors import (
     Forbidden,
     InvalidInput,
@@ -23,6 +23,7 @@ from molecule.model.errors import (
 )
 from molecule.model.naming.locations import DEFAULT_LOCATION, location_name, stored_location
 from molecule.node.access.peer_access import PeerAccess
+from molecule.node.documents.package_cache import migrated
 from molecule.node.leader.service import LeaderService
 from molecule.node.leader.standby_barrier import AskStandby
 from molecule.node.membership.manager import MembershipManager
@@ -196,11 +197,11 @@ class PeerService(peer_pb2_grpc.PeerServicer):
             return p.PackageReply(content=content)
         await self._access.require_package(self._caller(), request.owner, request.slot)
         content = await self._handlers.package(request.owner, request.slot)
-        # A node of release 0.5.0 would take the mark for a part of the version's ID.
+        is_pinned, cascades = process_packages.marks_of(content)
         return p.PackageReply(
-            content=package_marks.unpin(content),
-            has_language_defaults=not package_marks.is_pinned(content),
-            checks_cascades=not package_marks.allows_cascades(content),
+            content=process_packages.as_built(content),
+            has_language_defaults=not is_pinned,
+            checks_cascades=not cascades,
         )
 
     async def Group(self, request: p.GroupRequest, _context: Any) -> p.GroupReply:  # noqa: N802
@@ -384,8 +385,10 @@ class PeerClients:
         content = bytes(reply.content)
         if request.slot != "package":
             return content
-        content = content if reply.has_language_defaults else package_marks.pin(content)
-        return content if reply.checks_cascades else package_marks.allow_cascades(content)
+        is_pinned, cascades = not reply.has_language_defaults, not reply.checks_cascades
+        return await migrated(
+            process_packages.with_marks(content, is_pinned=is_pinned, cascades=cascades)
+        )
 
     async def package_of_any(self, voters: Iterable[str], request: p.PackageRequest) -> bytes:
         """Fetch a packaged process version or an environment's settings from any voter.

@@ -4,6 +4,7 @@ One folder is not always enough. After a rollback, two active versions may conta
 of the same connection or table.
 """
 
+import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import PurePosixPath
@@ -11,7 +12,7 @@ from typing import Final
 
 import orjson
 
-from molecule.definition import package_marks
+from molecule.migrations import process_packages
 from molecule.model.errors import Finding, InvalidProcess
 from molecule.wire.v1 import worker_pb2 as w
 
@@ -19,7 +20,7 @@ Versions = Sequence[Mapping[str, str]]
 """For each folder, the version that each of its processes must have."""
 
 _PINNED: Final = "pinned/"
-"""Precedes the ID of a pinned version, in the path of an empty file outside the folders."""
+"""Precedes the ID of a version with that mark, in the path of an empty file outside the folders."""
 
 
 @dataclass(slots=True)
@@ -39,9 +40,9 @@ def pack(
     folders = [_Folder(_by_name(route_files))]
     pins = {}
     for version, package in packages:
-        if package_marks.is_pinned(package):
+        if process_packages.marks_of(package)[0]:
             pins[_PINNED + version] = ""
-        content = orjson.loads(package)
+        content = orjson.loads(process_packages.as_stored(package))
         files = _by_name(content["files"])
         folder = next((each for each in folders if _agree(each.files, files)), None)
         if folder is None:
@@ -74,12 +75,10 @@ async def build(
     environment: str,
     files: Mapping[str, bytes],
     folders: Versions,
-    *,
-    may_mark: bool,
 ) -> w.WorkerReply:
     """Build each folder with the environment file, and return the expected versions as one build.
 
-    `may_mark` says that every node of the site understands the marks of packages.
+    The versions are already stored at the hub, so admission errors do not refuse them.
 
     Raises `InvalidProcess` if a folder is invalid or does not yield the expected versions.
     """
@@ -91,27 +90,28 @@ async def build(
         own[settings_file] = files[settings_file]
         # With `deployed`, the folder need not contain every process that the settings name.
         part = w.Deployed(environment=environment)
-        part.pinned.extend(name for name in expected if _PINNED + expected[name] in files)
+        is_pinned = any(_PINNED + version in files for version in expected.values())
+        migrated = await asyncio.to_thread(
+            process_packages.migrate_folder, own, is_pinned=is_pinned
+        )
+        changed = {path for path in own if migrated[path] != own[path]}
         reply = await build_folder(
-            w.BuildPackage(environment=environment, files=own, deployed=part)
+            w.BuildPackage(environment=environment, files=migrated, deployed=part, is_stored=True)
         )
         built = {version.process: version for version in reply.versions}
         for process, version in expected.items():
-            if process in built:
-                _mark_as_at_hub(built[process], version, may_mark=may_mark)
-            if process not in built or built[process].version != version:
+            own_build = built.get(process)
+            stored = own_build and process_packages.restore(
+                own_build.package, own, changed, version
+            )
+            if not stored:
                 what = f"the files of {process} do not build version {version[:12]} at this site"
                 hint = "upgrade the site to the hub's release, and finalize the upgrade"
                 raise InvalidProcess((Finding("processes", 1, 1, "", what, hint),))
+            built[process].version = version
+            built[process].package = process_packages.with_marks(
+                stored, is_pinned=_PINNED + version in files, cascades=False
+            )
             combined.versions.append(built[process])
         combined.environment_settings = combined.environment_settings or reply.environment_settings
     return combined
-
-
-def _mark_as_at_hub(built: w.BuiltVersion, version: str, *, may_mark: bool) -> None:
-    """Give the build the hub's ID, if the two differ only in their marks."""
-    unpinned = package_marks.unpin(built.package)
-    marked = (built.package, *map(package_marks.reissue, (built.package, unpinned)))
-    for package in marked if may_mark else [unpinned]:
-        if package_marks.version_of(package) == version:
-            built.package, built.version = package, version

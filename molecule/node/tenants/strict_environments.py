@@ -7,9 +7,9 @@ from collections.abc import Collection, Mapping
 from typing import Final, NamedTuple
 
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.definition.authoring.database_mistakes import SQL_SERVER
 from molecule.definition.process import accepted_warnings
 from molecule.definition.resources import shared_tables
-from molecule.definition.resources.changed_behavior import SQL_SERVER
 from molecule.definition.resources.environment_codec import decode, is_strict
 from molecule.definition.resources.shared_tables import TableWrite
 from molecule.definition.syntax.warning_codes import WarningCode

@@ -637,6 +637,7 @@ def _build_upgrade_actions(
         replica_locator=deps.replica_locator,
         admission=deps.retention.admission,
         recheck=recheck,
+        sources=sources,
         certificates=deps.certificates.expiries,
         stalled=deps.stalled_voters,
     )

@@ -43,5 +43,4 @@ def describe(process: RunnableProcess, files: dict[str, str], limits: Limits) ->
             sources[file] = plain(file, root, is_root=True)
     environment = process.environment
     settings = [environment.values, *map(environment.connections.get, definition.connections)]
-    defaults = [setting.value for setting in definition.versioned_settings]
-    return sources, lossless_json.dumps(settings), defaults
+    return sources, lossless_json.dumps(settings)

@@ -1355,9 +1355,8 @@ class PackageReply(_message.Message):
     CHECKS_CASCADES_FIELD_NUMBER: _builtins.int
     content: _builtins.bytes
     has_language_defaults: _builtins.bool
-    """False: the package has the defaults of release 0.5.0, as every package has on a voter of it."""
+    """The inverse of two marks of a process package; see molecule/migrations/process_packages.py."""
     checks_cascades: _builtins.bool
-    """False: its replacements cascade, as those of every package do on a voter before release 0.7.0."""
     def __init__(
         self,
         *,

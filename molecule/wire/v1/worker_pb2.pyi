@@ -1758,6 +1758,7 @@ class RunExecution(_message.Message):
     MAY_OVERWRITE_FIELD_NUMBER: _builtins.int
     SET_ASIDE_FROM_FIELD_NUMBER: _builtins.int
     INPUT_MS_FIELD_NUMBER: _builtins.int
+    IS_VERSION_REPLACED_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     attempt: _builtins.int
@@ -1824,6 +1825,8 @@ class RunExecution(_message.Message):
     """See `DataAge`."""
     input_ms: _builtins.int
     """See `DataAge`; 0 if it is `submitted_at_ms`."""
+    is_version_replaced: _builtins.bool
+    """The process has been given another version since."""
     @_builtins.property
     def input_ref(self) -> _commands_pb2.Payload: ...
     @_builtins.property
@@ -1889,10 +1892,11 @@ class RunExecution(_message.Message):
         may_overwrite: _builtins.bool = ...,
         set_aside_from: _builtins.str = ...,
         input_ms: _builtins.int = ...,
+        is_version_replaced: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["input_ref", b"input_ref", "position_ref", b"position_ref"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "counted_writes", b"counted_writes", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "doubts_unknown_keys", b"doubts_unknown_keys", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_counted_writes", b"has_counted_writes", "has_new_keys", b"has_new_keys", "input", b"input", "input_ms", b"input_ms", "input_ref", b"input_ref", "keys_lost_at_ms", b"keys_lost_at_ms", "may_overwrite", b"may_overwrite", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "set_aside_from", b"set_aside_from", "signals", b"signals", "skipped", b"skipped", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version", "waits_for_targets", b"waits_for_targets", "workload", b"workload", "writes_exclusively", b"writes_exclusively"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "counted_writes", b"counted_writes", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "doubts_unknown_keys", b"doubts_unknown_keys", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_counted_writes", b"has_counted_writes", "has_new_keys", b"has_new_keys", "input", b"input", "input_ms", b"input_ms", "input_ref", b"input_ref", "is_version_replaced", b"is_version_replaced", "keys_lost_at_ms", b"keys_lost_at_ms", "may_overwrite", b"may_overwrite", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "set_aside_from", b"set_aside_from", "signals", b"signals", "skipped", b"skipped", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version", "waits_for_targets", b"waits_for_targets", "workload", b"workload", "writes_exclusively", b"writes_exclusively"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2309,27 +2313,21 @@ class Deployed(_message.Message):
     ENVIRONMENT_FIELD_NUMBER: _builtins.int
     SETTINGS_FIELD_NUMBER: _builtins.int
     FILES_FIELD_NUMBER: _builtins.int
-    PINNED_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     settings: _builtins.bytes
     """Empty: the environment does not exist yet."""
     @_builtins.property
     def files(self) -> _containers.ScalarMap[_builtins.str, _builtins.bytes]: ...
-    @_builtins.property
-    def pinned(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
-        """The processes that keep the defaults of release 0.5.0."""
-
     def __init__(
         self,
         *,
         environment: _builtins.str = ...,
         settings: _builtins.bytes = ...,
         files: _abc.Mapping[_builtins.str, _builtins.bytes] | None = ...,
-        pinned: _abc.Iterable[_builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment", b"environment", "files", b"files", "pinned", b"pinned", "settings", b"settings"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment", b"environment", "files", b"files", "settings", b"settings"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2597,11 +2595,13 @@ class BuildPackage(_message.Message):
     DEPLOYED_FIELD_NUMBER: _builtins.int
     BUILT_MAX_FIELD_NUMBER: _builtins.int
     RECORDS_FIELD_NUMBER: _builtins.int
-    PINNED_FIELD_NUMBER: _builtins.int
+    IS_STORED_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     built_max: _builtins.int
     """If set, skip the processes that `records` shows to be unchanged, and build this many others."""
     records: _builtins.bytes
+    is_stored: _builtins.bool
+    """The files are those of stored versions; admission errors are ignored."""
     @_builtins.property
     def files(self) -> _containers.ScalarMap[_builtins.str, _builtins.bytes]:
         """File contents by repository-relative path."""
@@ -2609,10 +2609,6 @@ class BuildPackage(_message.Message):
     @_builtins.property
     def deployed(self) -> Global___Deployed:
         """Absent: `files` is a whole repository."""
-
-    @_builtins.property
-    def pinned(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
-        """As in `Deployed`, which adds to these."""
 
     def __init__(
         self,
@@ -2622,11 +2618,11 @@ class BuildPackage(_message.Message):
         deployed: Global___Deployed | None = ...,
         built_max: _builtins.int = ...,
         records: _builtins.bytes = ...,
-        pinned: _abc.Iterable[_builtins.str] | None = ...,
+        is_stored: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["deployed", b"deployed"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["built_max", b"built_max", "deployed", b"deployed", "environment", b"environment", "files", b"files", "pinned", b"pinned", "records", b"records"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["built_max", b"built_max", "deployed", b"deployed", "environment", b"environment", "files", b"files", "is_stored", b"is_stored", "records", b"records"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2673,6 +2669,7 @@ class DescribeVersion(_message.Message):
     RECEIVERS_ONLY_FIELD_NUMBER: _builtins.int
     OPENAPI_ONLY_FIELD_NUMBER: _builtins.int
     WARNINGS_ONLY_FIELD_NUMBER: _builtins.int
+    REFUSALS_ONLY_FIELD_NUMBER: _builtins.int
     package: _builtins.bytes
     environment_settings: _builtins.bytes
     """Empty: describe it without an environment."""
@@ -2682,6 +2679,8 @@ class DescribeVersion(_message.Message):
     """Describe only the version's listener."""
     warnings_only: _builtins.bool
     """List only the coded warnings, and those that the version accepts."""
+    refusals_only: _builtins.bool
+    """List only the errors that would refuse a new deployment."""
     def __init__(
         self,
         *,
@@ -2690,10 +2689,11 @@ class DescribeVersion(_message.Message):
         receivers_only: _builtins.bool = ...,
         openapi_only: _builtins.bool = ...,
         warnings_only: _builtins.bool = ...,
+        refusals_only: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment_settings", b"environment_settings", "openapi_only", b"openapi_only", "package", b"package", "receivers_only", b"receivers_only", "warnings_only", b"warnings_only"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment_settings", b"environment_settings", "openapi_only", b"openapi_only", "package", b"package", "receivers_only", b"receivers_only", "refusals_only", b"refusals_only", "warnings_only", b"warnings_only"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -3254,16 +3254,12 @@ class BuiltVersion(_message.Message):
     PACKAGE_FIELD_NUMBER: _builtins.int
     TRIGGER_ON_FIELD_NUMBER: _builtins.int
     COMPONENTS_FIELD_NUMBER: _builtins.int
-    DIFFERS_IF_PINNED_FIELD_NUMBER: _builtins.int
     GUARANTEES_FIELD_NUMBER: _builtins.int
     REFUSALS_FIELD_NUMBER: _builtins.int
-    CHANGED_STEPS_FIELD_NUMBER: _builtins.int
     process: _builtins.str
     version: _builtins.str
     package: _builtins.bytes
     trigger_on: _builtins.bool
-    differs_if_pinned: _builtins.bool
-    """It relies on a default that was different in release 0.5.0."""
     guarantees: _builtins.bytes
     """A JSON list of `GuaranteeLine`."""
     @_builtins.property
@@ -3276,8 +3272,6 @@ class BuiltVersion(_message.Message):
     def refusals(self) -> _containers.RepeatedCompositeFieldContainer[Global___FoundFault]:
         """Only release 0.7.0 sets it."""
 
-    @_builtins.property
-    def changed_steps(self) -> _containers.RepeatedCompositeFieldContainer[Global___ChangedStep]: ...
     def __init__(
         self,
         *,
@@ -3287,48 +3281,16 @@ class BuiltVersion(_message.Message):
         package: _builtins.bytes = ...,
         trigger_on: _builtins.bool = ...,
         components: _abc.Iterable[_builtins.str] | None = ...,
-        differs_if_pinned: _builtins.bool = ...,
         guarantees: _builtins.bytes = ...,
         refusals: _abc.Iterable[Global___FoundFault] | None = ...,
-        changed_steps: _abc.Iterable[Global___ChangedStep] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["options", b"options"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["changed_steps", b"changed_steps", "components", b"components", "differs_if_pinned", b"differs_if_pinned", "guarantees", b"guarantees", "options", b"options", "package", b"package", "process", b"process", "refusals", b"refusals", "trigger_on", b"trigger_on", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["components", b"components", "guarantees", b"guarantees", "options", b"options", "package", b"package", "process", b"process", "refusals", b"refusals", "trigger_on", b"trigger_on", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___BuiltVersion: _TypeAlias = BuiltVersion  # noqa: Y015
-
-@_typing.final
-class ChangedStep(_message.Message):
-    """A step that an earlier release ran differently."""
-
-    DESCRIPTOR: _descriptor.Descriptor
-
-    CHANGE_FIELD_NUMBER: _builtins.int
-    STEP_FIELD_NUMBER: _builtins.int
-    IS_ALWAYS_NOTED_FIELD_NUMBER: _builtins.int
-    change: _builtins.str
-    """A key of `changed_behavior.CHANGES`."""
-    step: _builtins.str
-    """Empty for the trigger."""
-    is_always_noted: _builtins.bool
-    """The plan names it even if the process is new to the cluster."""
-    def __init__(
-        self,
-        *,
-        change: _builtins.str = ...,
-        step: _builtins.str = ...,
-        is_always_noted: _builtins.bool = ...,
-    ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
-    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["change", b"change", "is_always_noted", b"is_always_noted", "step", b"step"]  # noqa: Y015
-    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    def WhichOneof(self, oneof_group: _Never) -> None: ...
-
-Global___ChangedStep: _TypeAlias = ChangedStep  # noqa: Y015
 
 @_typing.final
 class DoorStamp(_message.Message):

@@ -47,7 +47,7 @@ from molecule.engine.state.run_state import ExecutionFacts
 from molecule.model import error_text
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding.key_sets import KEEP_RULES
-from molecule.model.errors import Forbidden, MoleculeError, StepError
+from molecule.model.errors import Forbidden, MoleculeError, StepError, Unavailable
 from molecule.model.naming import part_ids
 from molecule.model.records import write_claims
 from molecule.model.runtime import scheduling_reasons
@@ -91,6 +91,7 @@ from molecule.worker.write_order.write_guard import Send, WriteGuard
 _log = structlog.get_logger()
 
 _READING: Final = -1
+_HELD_S: Final = 3.0
 _TURN_S: Final = 0.005
 """After this much local work, the attempt yields to other executions, requests and lease
 renewal.
@@ -302,7 +303,15 @@ class ExecutionRunner:
         order = self._order
         await self._services.packages.wait_for_turn(order.version, order.environment)
         with self._services.packages.using(order.version, order.environment) as opened:
-            await self._run_opened(opened)
+            if not opened.process.hold or order.is_version_replaced:
+                await self._run_opened(opened)
+            elif self._is_durable:
+                # The leader is about to pause the process. The delay keeps it from assigning the
+                # execution again and again until then.
+                await asyncio.sleep(_HELD_S)
+                await self._checkpoint_and_hand_back()
+            else:
+                raise Unavailable(opened.process.hold)
 
     async def _run_opened(self, opened: OpenedProcess) -> None:
         facts = attempt_start.execution_facts(

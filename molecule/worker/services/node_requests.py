@@ -105,15 +105,15 @@ async def handle_request(
 
 
 def _build(request: w.BuildPackage, registry: Registry, limits: Limits) -> w.WorkerReply:
-    files, deployed, pinned = dict(request.files), deployed_of(request), frozenset(request.pinned)
+    files, deployed = dict(request.files), deployed_of(request)
     if not request.built_max:
         return _build_reply(
-            packages.build(files, request.environment, registry, limits, deployed, pinned=pinned)
+            packages.build(
+                files, request.environment, registry, limits, deployed, is_stored=request.is_stored
+            )
         )
     increment = build_records.Increment(build_records.decode(request.records), request.built_max)
-    built = packages.build(
-        files, request.environment, registry, limits, increment=increment, pinned=pinned
-    )
+    built = packages.build(files, request.environment, registry, limits, increment=increment)
     reply = _build_reply(built)
     if not built.findings:
         reply.increment.records = build_records.encode(increment.records)
@@ -131,9 +131,7 @@ def deployed_of(request: w.BuildPackage | w.DesignTask) -> packages.Deployed | N
     if not request.HasField("deployed"):
         return None
     deployed = request.deployed
-    return packages.Deployed(
-        deployed.environment, deployed.settings, dict(deployed.files), frozenset(deployed.pinned)
-    )
+    return packages.Deployed(deployed.environment, deployed.settings, dict(deployed.files))
 
 
 def _describe(
@@ -151,6 +149,9 @@ def _describe(
     if request.warnings_only:
         warnings = version_description.coded_warnings(package, registry, limits)
         return w.WorkerReply(description=orjson.dumps(warnings))
+    if request.refusals_only:
+        refusals = version_description.refusals(package, registry, limits)
+        return w.WorkerReply(description=orjson.dumps({"refusals": refusals}))
     if request.receivers_only:
         receivers = deployment_destinations.receivers(package, settings, registry, limits)
         return w.WorkerReply(description=orjson.dumps({"receivers": receivers}))
@@ -197,9 +198,7 @@ def _build_reply(built: BuildResult) -> w.WorkerReply:
                 package=version.package,
                 trigger_on=version.trigger_on,
                 components=version.components,
-                differs_if_pinned=version.differs_if_pinned,
                 guarantees=orjson.dumps(version.guarantees),
-                changed_steps=[w.ChangedStep(**asdict(one)) for one in version.changed_steps],
             )
             for version in built.versions
         ],

@@ -48,6 +48,7 @@ from molecule.model.errors import (
     Overloaded,
     StepError,
     StorageFull,
+    Unavailable,
 )
 from molecule.model.naming import queue_names
 from molecule.model.naming.ids import Digest
@@ -172,6 +173,8 @@ class TriggerRunner(TriggerContext):
 
     async def _run_once(self) -> None:
         with self._packages.using(self._order.version, self._order.environment) as opened:
+            if opened.process.hold:
+                raise Unavailable(opened.process.hold)
             node = opened.process.definition.trigger
             self._takes_tags = node.capabilities.takes_tagged_values
             self._polls_regularly = node.capabilities.polls_regularly

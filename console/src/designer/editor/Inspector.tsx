@@ -182,7 +182,6 @@ export function Inspector(props: Props) {
             <StepForm
               {...{ kind, value, onChange, environment, problems }}
               sought={sought?.selection === snapshot.selectionKey ? sought : undefined}
-              language={snapshot.process.data.molecule}
               placement={step && { step, store: editing.store }}
               next={step?.list.steps[step.index + 1]?.data}
             />

@@ -21,7 +21,6 @@ import { appendProblem, fileForm, writesFiles } from "./files/fileSteps";
 import { Fold } from "./Fold";
 import { FormField } from "./FormField";
 import styles from "./forms.module.css";
-import { withLanguageDefaults } from "./languageDefaults";
 import { followPath, useListenerFields } from "./listener/useListenerFields";
 import { refine } from "./refinements";
 import { ScheduleForm } from "./schedule/ScheduleForm";
@@ -42,8 +41,6 @@ export interface StepFormProps {
   next?: Record<string, unknown>;
   problems?: readonly FieldProblem[];
   placement?: Placement;
-  /** The file's language version, on which some defaults depend. */
-  language?: unknown;
   /** A setting to unfold and focus. Each request is a new object. */
   sought?: { name: string };
 }
@@ -99,7 +96,7 @@ function FormSection({ section, ...form }: StepFormProps & { section: Section })
 
 function Sections({ catalog, ...given }: StepFormProps & { catalog: Catalog }) {
   const { kind, placement } = given;
-  const component = withLanguageDefaults(findComponent(catalog, kind, given.value), given.language);
+  const component = findComponent(catalog, kind, given.value);
   const form = {
     ...given,
     ...(component && fileForm(component, given)),
@@ -145,7 +142,7 @@ function Sections({ catalog, ...given }: StepFormProps & { catalog: Catalog }) {
     });
   const sections = refined
     ? componentSections(catalog, refined, value, pinned)
-    : processSections(catalog, value, pinned);
+    : processSections(catalog, value);
   const isMap = kind === "step" && component?.type === "map";
   return (
     <>

@@ -32,7 +32,6 @@ const COMMON_SECTIONS = {
   "Error handling": ["timeout", "retry", "on_error"],
 };
 const CONDITIONS = /^(if|when|until|that|(paginate_)?more|others|tombstone|(not_)?done_if)$/;
-const COMPATIBILITY = "Compatibility with earlier releases";
 const OUTPUT: FieldSchema = {
   isOutput: true,
   description: "By default, a read replaces the document, and most writes keep it.",
@@ -86,14 +85,6 @@ export function findComponent(catalog: Catalog, kind: FormKind, value: Record<st
   return catalog.items.find((item) => item.type === type && kinds.includes(item.kind));
 }
 
-/** Split fields into the usual ones, and those that only keep an earlier release's behaviour. */
-function byCompatibility(fields: FormField[], pinned: readonly string[]) {
-  const old = fields.filter(
-    ({ key, schema }) => schema["x-compatibility"] && !pinned.includes(key),
-  );
-  return [fields.filter((field) => !old.includes(field)), old] as const;
-}
-
 /** Split fields into those shown at once and the rest. Fields in `pinned` are always shown. */
 function fold(fields: FormField[], component: Component, pinned: readonly string[]) {
   const optional = fields.filter((field) => !field.isRequired);
@@ -135,10 +126,7 @@ export function componentSections(
     (f) => !component.addresses.includes(f.name),
   );
   const isSection = ({ key, schema }: FormField) => schema.isSection && isRecord(value[key] ?? {});
-  const [usual, old] = byCompatibility(
-    own.filter((field) => !isSection(field)),
-    pinned,
-  );
+  const usual = own.filter((field) => !isSection(field));
   const [main, more] = fold(usual, component, pinned);
   const common = fieldsOf(catalog.common, value).filter(
     ({ name }) => component.common_fields.includes(name) && !component.fields.properties?.[name],
@@ -178,23 +166,17 @@ export function componentSections(
       title: "Effects",
       fields: common.filter(({ name }) => !grouped.includes(name)).map(labelled(component)),
     },
-    { title: COMPATIBILITY, fields: old },
   ].filter((section) => section.fields.length);
 }
 
 export function processSections(
   catalog: Catalog,
   value: Record<string, unknown>,
-  pinned: readonly string[],
 ): Section[] {
-  const [usual, old] = byCompatibility(
-    fieldsOf(catalog.options, value.options).map(labelled({ type: "options", kind: "options" })),
-    pinned,
-  );
+  const usual = fieldsOf(catalog.options, value.options).map(labelled({ type: "options", kind: "options" }));
   const options = [...usual, ...unknownFields(value.options, [catalog.options])];
   return [
     { fields: fieldsOf(catalog.process, value) },
     { title: "Options", under: "options", fields: options },
-    { title: COMPATIBILITY, under: "options", fields: old },
   ].filter((section) => section.fields.length);
 }

@@ -40,17 +40,6 @@ class FieldSchema(Shape):
     former_name: str | None = Field(
         None, alias="x-former-name", description="An earlier name that files may still use."
     )
-    defaults: dict[str, Any] | None = Field(
-        None,
-        alias="x-defaults",
-        description="The default in each language version, if they differ. `default` is that of "
-        "the latest version.",
-    )
-    compatibility: bool | None = Field(
-        None,
-        alias="x-compatibility",
-        description="Only a process that keeps the behaviour of an earlier release sets it.",
-    )
     applies_if: dict[str, list[str]] | None = Field(
         None,
         alias="x-applies-if",

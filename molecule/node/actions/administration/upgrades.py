@@ -28,6 +28,8 @@ from molecule.node.certificates.expiry import ExpiryByNode, FetchExpiries
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.documents.replica_locator import ReplicaLocator
 from molecule.node.operation_handlers import ActionCall, View, handles_action
+from molecule.node.queries.deployed import held_versions
+from molecule.node.queries.deployed.source_files import SourceQueries, short_version
 from molecule.node.replication import protobuf_conversion, rejections, upgrade_guard
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.member_addresses import MemberAddresses
@@ -60,6 +62,25 @@ class Check:
     then: str = ""
 
 
+def _check_version(environment: str, outdated: held_versions.OutdatedVersion) -> Check:
+    version = outdated.version
+    name = f"{version.process} {short_version(version.id)} in {environment}"
+    export = f"`molecule export --environment {environment} -f FOLDER`"
+    lines = "; ".join(outdated.refusals or outdated.migrated)
+    if not outdated.is_active:
+        differs = " and may write other values" if outdated.hold else ""
+        message = (
+            f"its unfinished executions continue without the removed settings{differs}: {lines}"
+        )
+        return Check(name, None, message, "cancel the executions that must not continue")
+    if not outdated.refusals:
+        advice = f"run `molecule process upgrade` on your files, or take them from {export}"
+        return Check(name, None, f"it runs with migrated files: {lines}", advice)
+    state = "it is held until a new version replaces it" if outdated.hold else "it runs"
+    message = f"{state}, and a deployment would refuse its files: {lines}"
+    return Check(name, False, message, f"run {export}, change these lines, and apply the files")
+
+
 class UpgradeActions:
     """Handles the status, preflight and finalize requests of an upgrade."""
 
@@ -73,6 +94,7 @@ class UpgradeActions:
         replica_locator: ReplicaLocator,
         admission: Admission,
         recheck: Recheck,
+        sources: SourceQueries,
         certificates: FetchExpiries,
         now_ms: Callable[[], int] = wall_ms,
         stalled: Callable[[], StalledVoters] = dict,
@@ -85,6 +107,7 @@ class UpgradeActions:
         self._replica_locator = replica_locator
         self._admission = admission
         self._recheck = recheck
+        self._sources = sources
         self._certificates = certificates
         self._now_ms = now_ms
 
@@ -138,7 +161,11 @@ class UpgradeActions:
             await self._check_documents(call.within_s),
             self._check_disks(),
             *self._check_certificates(await self._certificates()),
-            *[await self._check_processes(call.actor, name) for name in self._environments()],
+            *[
+                check
+                for name in self._environments()
+                for check in await self._check_environment(call.actor, name)
+            ],
             self._check_backup(),
         ]
         return {
@@ -282,6 +309,15 @@ class UpgradeActions:
     def _environments(self) -> list[str]:
         state = self._state()
         return sorted(name for name in state.environments if state.deployed_in(name))
+
+    async def _check_environment(self, actor: Actor, environment: str) -> list[Check]:
+        together = await self._check_processes(actor, environment)
+        versions = held_versions.outdated(
+            self._state(), self._sources, environment, is_accepted=together.ok is True
+        )
+        checks = [_check_version(environment, one) async for one in versions]
+        is_explained = any(one.ok is False for one in checks)
+        return checks if is_explained else [together, *checks]
 
     async def _check_processes(self, actor: Actor, environment: str) -> Check:
         name = f"processes of {environment}"

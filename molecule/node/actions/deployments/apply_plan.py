@@ -27,7 +27,6 @@ from molecule.node.access import site_attachment_records, visibility
 from molecule.node.access.apply_checks import ApplyChanges
 from molecule.node.actions.deployments import (
     affected_processes,
-    changed_defaults,
     changed_guarantees,
     drift,
     forgotten_keys,
@@ -225,7 +224,6 @@ class ApplyPlanner:
             + await runs_at_warnings.for_build(state, self._sources, environment, reply)
             + (await self._gate.moves.of_build(environment, reply)).sentences()
             + await forgotten_keys.for_build(state, self._sources, actor, environment, reply)
-            + await changed_defaults.for_build(state, self._sources, environment, reply)
             + await site_send_warnings.for_build(state, self._sources, environment, reply)
             + (await self._site_warnings(actor, environment, reply) if self._site_warnings else [])
             + (

@@ -2,24 +2,18 @@
 
 A deployment that does not increase a number is always allowed, so a cluster that is past a limit
 can still redeploy and remove processes. Environments that run only at sites do not count.
-
-Release 0.5.0 had no such limits, so a default limit refuses only files with language version 2.
 """
 
 from collections.abc import Iterable, Mapping
-from typing import Final
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
-from molecule.definition.process.language_versions import is_after_version_1
 from molecule.definition.process.subprocess_calls import CALLED_TRIGGER
 from molecule.model.errors import LimitExceeded
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 
-_PROCESSES_DEFAULT: Final = 20_000
-_TRIGGERS_DEFAULT: Final = 12_000
 _Deployed = dict[tuple[str, str], bool]
 """Whether each deployed process has an enabled trigger that runs in a worker."""
 
@@ -36,7 +30,7 @@ def check_files(
         for path, content in files.items()
     )
     after = own + sum(name[0] != environment for name in before)
-    _check_processes(limits, len(before), after, files)
+    _check_processes(limits, len(before), after)
 
 
 def check_build(
@@ -44,35 +38,12 @@ def check_build(
     limits: Limits,
     environment: str,
     versions: Iterable[w.BuiltVersion],
-    files: Mapping[str, bytes],
     *,
     prune: bool,
 ) -> None:
     """Raise `LimitExceeded` if these versions cannot be deployed."""
     before = _deployed(state)
-    _check(limits, before, _with_build(state, before, environment, versions, prune=prune), files)
-
-
-def warnings(
-    state: ClusterState,
-    limits: Limits,
-    environment: str,
-    versions: Iterable[w.BuiltVersion] = (),
-    *,
-    prune: bool = False,
-) -> list[str]:
-    """Return a warning for each default limit that the cluster exceeds with these versions."""
-    after = _with_build(state, _deployed(state), environment, versions, prune=prune)
-    counts = (
-        ("deployed_processes", limits.deployed_processes_max, _PROCESSES_DEFAULT, len(after)),
-        ("enabled_triggers", limits.enabled_triggers_max, _TRIGGERS_DEFAULT, sum(after.values())),
-    )
-    return [
-        f"{count:,} {name.replace('_', ' ')} exceed the {default:,} that one cluster is sized for; "
-        f"run an environment at a site, or set limits.{name}_max on every voter"
-        for name, configured, default, count in counts
-        if configured is None and count > default
-    ]
+    _check(limits, before, _with_build(state, before, environment, versions, prune=prune))
 
 
 def _with_build(
@@ -101,7 +72,7 @@ def check_commands(state: ClusterState, limits: Limits, commands: Iterable[c.Com
         version = state.versions.get((ProcessName(wanted.process), VersionId(wanted.version)))
         if version is not None and state.would_run_here(wanted.environment, version.traits):
             after[wanted.environment, wanted.process] = wanted.trigger_on and version.has_trigger
-    _check(limits, before, after, {})
+    _check(limits, before, after)
 
 
 def _deployed(state: ClusterState) -> _Deployed:
@@ -112,12 +83,11 @@ def _deployed(state: ClusterState) -> _Deployed:
     }
 
 
-def _check(limits: Limits, before: _Deployed, after: _Deployed, files: Mapping[str, bytes]) -> None:
-    _check_processes(limits, len(before), len(after), files)
+def _check(limits: Limits, before: _Deployed, after: _Deployed) -> None:
+    _check_processes(limits, len(before), len(after))
     triggers = sum(after.values())
-    configured = limits.enabled_triggers_max
-    allowed = _TRIGGERS_DEFAULT if configured is None else configured
-    if triggers > max(allowed, sum(before.values())) and _is_enforced(configured, files, limits):
+    allowed = limits.enabled_triggers_max
+    if triggers > max(allowed, sum(before.values())):
         raise LimitExceeded(
             limit="enabled_triggers_max",
             allowed=allowed,
@@ -126,24 +96,15 @@ def _check(limits: Limits, before: _Deployed, after: _Deployed, files: Mapping[s
         )
 
 
-def _check_processes(limits: Limits, before: int, after: int, files: Mapping[str, bytes]) -> None:
-    configured = limits.deployed_processes_max
-    allowed = _PROCESSES_DEFAULT if configured is None else configured
-    if after > max(allowed, before) and _is_enforced(configured, files, limits):
+def _check_processes(limits: Limits, before: int, after: int) -> None:
+    allowed = limits.deployed_processes_max
+    if after > max(allowed, before):
         raise LimitExceeded(
             limit="deployed_processes_max",
             allowed=allowed,
             asked=after,
             hint=_hint("processes", "Delete unused processes"),
         )
-
-
-def _is_enforced(configured: int | None, files: Mapping[str, bytes], limits: Limits) -> bool:
-    return configured is not None or any(
-        is_after_version_1(content, limits)
-        for path, content in files.items()
-        if path.startswith("processes/") and path.endswith(".yaml")
-    )
 
 
 def _hint(counted: str, remedy: str) -> str:

@@ -50,7 +50,6 @@ from molecule.node.access import (
 )
 from molecule.node.access.record_store import RecordStore
 from molecule.node.actions.deployments import (
-    changed_defaults,
     changed_guarantees,
     cluster_capacity,
     deploy_batches,
@@ -232,9 +231,6 @@ class Deployer:
             folders=folders,
             merge=merge,
         )
-        defaults = await changed_defaults.for_build(
-            self._state(), self._sources, environment, reply
-        )
         guarantees = await changed_guarantees.for_build(self._state(), environment, reply)
         moves = await runs_at_warnings.for_build(self._state(), self._sources, environment, reply)
         moves += (await self._gate.moves.of_build(environment, reply)).sentences()
@@ -346,7 +342,6 @@ class Deployer:
             + at_sites
             + tolerated
             + forgotten
-            + defaults
             + moves
             + unchecked
             + await site_send_warnings.for_build(self._state(), self._sources, environment, reply)
@@ -446,15 +441,8 @@ class Deployer:
                 if merge and merge.actor.kind is not ActorKind.HUB
                 else self._build_local(environment, files, single)
             )
-            versions = [*reply.versions, *(merge.unmerged.values() if merge else ())]
-            await changed_defaults.assign_ids(self._state(), self._sources, environment, versions)
         else:
-            may_mark = self._state().rules_version >= feature_gates.LANGUAGE_DEFAULTS
-            reply = await hub_source_files.build(
-                self._build_folder, environment, files, folders, may_mark=may_mark
-            )
-            versions = list(reply.versions)
-        await changed_defaults.inherit_cascades(self._state(), self._sources, environment, versions)
+            reply = await hub_source_files.build(self._build_folder, environment, files, folders)
         reply.environment_settings = stored_connections.carry_over(
             await self._sources.settings(environment),
             reply.environment_settings,
@@ -468,7 +456,7 @@ class Deployer:
             reply = single.narrow(self._state(), reply)
         await pause_after(reply.versions)
         cluster_capacity.check_build(
-            self._state(), self._limits, environment, reply.versions, files, prune=prune
+            self._state(), self._limits, environment, reply.versions, prune=prune
         )
         await pause_after(reply.versions)
         upgrade_guard.check_components(self._state(), reply.versions)
@@ -546,7 +534,6 @@ class Deployer:
         )
 
     async def _build_folder(self, build: w.BuildPackage) -> w.WorkerReply:
-        build.pinned[:] = await self._sources.pinned_processes(build.environment)
         reply = await self._ask_worker(w.WorkerRequest(build=build))
         if reply.findings:
             raise InvalidProcess(_findings(reply.findings))
@@ -642,9 +629,6 @@ class Deployer:
         via_hub = [built.process for built in reply.versions if built.options.listener.via_hub]
         return [
             *map(str, _findings(reply.warnings)),
-            *cluster_capacity.warnings(
-                self._state(), self._limits, environment, reply.versions, prune=prune
-            ),
             *site_send_warnings.for_listeners(self._state(), self._site, environment, via_hub),
             *([] if prune else self._missing_connection_warnings(environment, reply)),
         ]

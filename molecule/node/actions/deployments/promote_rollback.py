@@ -37,7 +37,6 @@ from molecule.model.operations.deployments import (
 from molecule.node.access import site_attachment_records, version_permissions
 from molecule.node.actions import change_reason
 from molecule.node.actions.deployments import (
-    changed_defaults,
     cluster_capacity,
     drift,
     forgotten_keys,
@@ -291,13 +290,11 @@ class VersionActions:
         fit: JsonObject = description["fit"]
         if fit["findings"]:
             raise InvalidProcess(tuple(Finding(**finding) for finding in fit["findings"]))
-        defaults = await changed_defaults.for_version(
-            state, self._sources, environment, activation.version.process, package
-        )
+        if fit["hold"]:
+            raise Conflict(f"nothing was deployed, because {fit['hold']}")
         return {
             **fit,
             "destinations": description["destinations"],
-            "changed_defaults": defaults,
             "coded_warnings": await self._coded_warnings(activation, package),
         }
 
@@ -383,13 +380,11 @@ class VersionActions:
         clusters = site_attachment_records.attached_clusters(state, activation.environment)
         return [
             *fit["coded_warnings"],
-            *fit["changed_defaults"],
             *(
                 ()
                 if clusters is None
                 else runs_at_warnings.describe(version.process, version.traits, clusters)
             ),
-            *cluster_capacity.warnings(self._state(), self._limits, activation.environment),
             *site_send_warnings.for_listeners(
                 self._state(), self._site, activation.environment, via_hub
             ),

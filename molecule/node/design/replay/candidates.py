@@ -14,7 +14,7 @@ from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.config import Limits
-from molecule.definition import package_marks
+from molecule.definition.package import version_of
 from molecule.definition.resources.process_settings import ProcessSettings, connections_in
 from molecule.model.errors import Conflict, InvalidInput, NotFound
 from molecule.model.naming.ids import ProcessName
@@ -58,8 +58,8 @@ class Side:
         content = orjson.loads(self.package)
         files = content["files"]
         settings = ProcessSettings(self.settings).digest(content["process"], connections_in(files))
-        parts = orjson.dumps([files, package_marks.is_pinned(self.package), settings])
-        version = package_marks.version_of(self.package)
+        parts = orjson.dumps([files, settings])
+        version = version_of(self.package)
         return {"version": version, "digest": hashlib.sha256(parts).hexdigest()}
 
     @property
@@ -198,7 +198,6 @@ class Candidates:
         )
 
     async def _ask(self, request: w.BuildPackage) -> w.WorkerReply:
-        request.pinned[:] = await self._sources.pinned_processes(request.environment)
         return await self._tasks.ask(w.WorkerRequest(build=request))
 
     async def _promoted(self, change: Change, source: str, environment: str) -> Side:

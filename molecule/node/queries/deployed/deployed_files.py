@@ -60,8 +60,7 @@ class DeployedFiles:
         settings = await self._sources.settings(environment)
         available = await self._available(actor, environment, own, settings)
         selected = await asyncio.to_thread(_select, own, available)
-        pinned = await self._sources.pinned_processes(environment)
-        return w.Deployed(environment=environment, settings=settings, files=selected, pinned=pinned)
+        return w.Deployed(environment=environment, settings=settings, files=selected)
 
     async def replaced_by(
         self, actor: Actor, environment: str, files: Mapping[str, bytes]

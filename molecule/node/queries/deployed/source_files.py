@@ -10,7 +10,6 @@ import orjson
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
-from molecule.definition import package_marks
 from molecule.definition.imported import packaging
 from molecule.definition.imported.connector_file import is_connector_file
 from molecule.definition.resources import environment_export, stored_connections
@@ -29,7 +28,6 @@ from molecule.node.clocks.time_slices import in_slices
 from molecule.node.documents.package_cache import ReadPackage
 from molecule.node.operation_handlers import handles_read
 from molecule.node.queries.deployed import setting_origin, version_origin
-from molecule.node.queries.deployed.version_cache import VersionCache
 from molecule.node.submission.submitter import AskWorker
 from molecule.support.sized_cache import SizedCache
 from molecule.wire.v1 import worker_pb2 as w
@@ -52,30 +50,10 @@ class SourceQueries:
         self._ask_worker = ask_worker
         self._destinations: SizedCache[bytes, bytes] = SizedCache(_DESTINATIONS_BYTES_MAX)
         """Lists of destinations as JSON, by a digest of what they were computed from."""
-        self._pins = VersionCache(state, self._read_pin)
 
     async def package(self, version: Version) -> bytes:
         """Return the package of a stored version."""
         return await self._read(f"version/{version.process}/{version.id}", "package")
-
-    async def pinned_processes(self, environment: str) -> list[str]:
-        """Return the processes whose next versions keep the defaults of release 0.5.0.
-
-        A deleted process counts, so that deploying it again does not change its results.
-        """
-        state = self._state()
-        deployments = (
-            each for each in state.deployments.values() if each.environment == environment
-        )
-        versions = [state.versions.get((each.process, each.version)) for each in deployments]
-        return [each.process for each in versions if each and await self.is_pinned(each)]
-
-    async def is_pinned(self, version: Version) -> bool:
-        """Return whether a stored version has the defaults of release 0.5.0."""
-        return await self._pins.get(version)
-
-    async def _read_pin(self, version: Version) -> bool:
-        return package_marks.is_pinned(await self.package(version))
 
     async def settings(self, environment: str) -> bytes:
         """Return an environment's current settings, or empty bytes if it does not exist."""
@@ -173,6 +151,11 @@ class SourceQueries:
         described: JsonObject = orjson.loads(encoded)
         return described
 
+    async def refusals(self, package: bytes) -> list[str]:
+        """Have a worker list why a new deployment of a package's files would be refused."""
+        described = await self._ask(w.DescribeVersion(package=package, refusals_only=True))
+        return list(described["refusals"])
+
     async def openapi(self, version: Version) -> JsonObject:
         """Have a worker describe a version's listener. The result is empty if it cannot."""
         request = w.DescribeVersion(package=await self.package(version), openapi_only=True)
@@ -214,7 +197,7 @@ class SourceQueries:
     async def environment(self, name: str, query: Mapping[str, str]) -> JsonObject:
         """Export the files of everything that is active in an environment.
 
-        Applying the exported files changes nothing, except for the defaults of pinned versions.
+        Applying the exported files changes nothing, unless a version was migrated.
 
         Raises `Conflict` if active versions contain different contents for the same file, because
         one folder cannot hold both. With `newest`, the newest content is exported instead, and

@@ -22,7 +22,6 @@ class VersionCache[T]:
 
     async def get(self, version: Version) -> T:
         """Return the value of a version."""
-        # A version that was purged and stored again may have other defaults.
         key = (version.process, version.id, version.put_at_ms)
         if key not in self._values:
             async with self._loading.setdefault(key, asyncio.Lock()):

@@ -1,7 +1,7 @@
 """Hold the options and the results of the merges of one deployment request."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -13,7 +13,6 @@ from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.config import Limits
-from molecule.definition.process.language_versions import is_after_version_1
 from molecule.definition.resources import three_way_merge
 from molecule.definition.resources.three_way_merge import Contents, Difference
 from molecule.model.errors import Conflict, InvalidProcess
@@ -95,16 +94,10 @@ class DeploymentMerge:
         stored = self.state().versions.get((ProcessName(process), VersionId(version)))
         return await self.sources.package(stored) if stored else b""
 
-    async def keeps_others(self, packages: Iterable[bytes]) -> bool:
-        """Return whether a repository or a promotion with these packages is merged.
-
-        Pipelines in language version 1 rely on deploying exactly what they send.
-        """
-        if (overwrite := self.options.get("overwrite")) is not None:
-            return not overwrite
-        if self.has_base or self.options.get("on_conflict") or self.options.get("choices"):
-            return True
-        return await asyncio.to_thread(any, (is_merged(each, self.limits) for each in packages))
+    @property
+    def keeps_others(self) -> bool:
+        """Whether a repository or a promotion is merged with the changes that others made."""
+        return not self.options.get("overwrite")
 
     async def combine(
         self, base: Contents, mine: Contents, theirs: Contents, process: str = ""
@@ -189,12 +182,6 @@ class DeploymentMerge:
                 for side, text in values.items()
             },
         }
-
-
-def is_merged(package: bytes, limits: Limits) -> bool:
-    """Return whether a deployment of this package keeps others' changes by default."""
-    content = orjson.loads(package)
-    return is_after_version_1(content["files"][content["file"]].encode(), limits)
 
 
 def texts_of(files: Mapping[str, bytes]) -> dict[str, str]:

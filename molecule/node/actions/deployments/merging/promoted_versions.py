@@ -1,6 +1,5 @@
 """Merge a promoted version with the changes made in its target since the last promotion."""
 
-import asyncio
 import contextlib
 import re
 from dataclasses import dataclass
@@ -9,12 +8,8 @@ from typing import Any, Final
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
-from molecule.config import Limits
-from molecule.definition import package_marks
-from molecule.definition.process.language_versions import any_in_version_1
 from molecule.node.access import saved_tests, version_bases
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
-from molecule.node.actions.deployments import changed_defaults
 from molecule.node.actions.deployments.merging import process_tests, versions
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge
 from molecule.node.queries.deployed import setting_origin
@@ -70,43 +65,21 @@ async def prepare(merge: DeploymentMerge, source: Deployment, checker: VersionCh
 async def merge_version(
     merge: DeploymentMerge, source: Deployment, package: bytes
 ) -> w.BuiltVersion | None:
-    """Build the source's package with the target's changes and defaults, if it lacks any."""
+    """Build the source's package with the target's changes, if it lacks any."""
     process = source.process
     if (target := merge.active(process)) is None:
         return None
     theirs = await merge.package(process, target.version)
     files = await _merged_files(merge, source, target, package, theirs)
-    has_other_defaults = await asyncio.to_thread(_defaults_differ, package, theirs, merge.limits)
-    if files is None and not has_other_defaults:
+    if files is None:
         return None
     settings = await merge.sources.settings(merge.environment)
     # A connection that the target lacks must be reported as such, and not as a conflict.
     fits = not (await merge.sources.describe(package, settings))["fit"]["findings"]
-    with merge.validating() if files and fits else contextlib.nullcontext():
-        reply = await versions.build(merge, process, files or files_of(package), settings)
-    await changed_defaults.assign_ids(
-        merge.state(), merge.sources, merge.environment, reply.versions
-    )
-    if (built := reply.versions[0]).version == source.version:
-        return None
-    if has_other_defaults:
-        pinned = source.environment if package_marks.is_pinned(package) else merge.environment
-        merge.notes.append(
-            f"{process} keeps the defaults that it has in {merge.environment}, and only {pinned} "
-            "has those of release 0.5.0; to use the same in both, run `molecule process upgrade`, "
-            "with `--written-for 0.5.0` to choose those"
-        )
-    return built
-
-
-def _defaults_differ(mine: bytes, theirs: bytes, limits: Limits) -> bool:
-    if package_marks.is_pinned(mine) == package_marks.is_pinned(theirs):
-        return False
-    processes = (
-        [text.encode() for path, text in files_of(each).items() if path.startswith("processes/")]
-        for each in (mine, theirs)
-    )
-    return all(any_in_version_1(each, limits) for each in processes)
+    with merge.validating() if fits else contextlib.nullcontext():
+        reply = await versions.build(merge, process, files, settings)
+    built = reply.versions[0]
+    return None if built.version == source.version else built
 
 
 async def _merged_files(
@@ -116,10 +89,10 @@ async def _merged_files(
     base = await merge.package(source.process, start)
     if base and files_of(base) == files_of(theirs):
         return None
-    if not await merge.keeps_others([package]):
+    if not merge.keeps_others:
         merge.notes.append(
             f"this replaces changes that were made in {merge.environment}; to keep them, roll back "
-            "and promote with --merge"
+            "and promote without --overwrite"
         )
         return None
     return await versions.merge_files(merge, base, package, theirs)

@@ -78,7 +78,7 @@ async def _merge_settings(
     stale = {f"triggers.{process}" for process in built if merge.active(process) is None}
     base = _base({name: marks[name] for name in marks.keys() - stale}, mine, theirs, exported)
     old, new, active = (Contents({}, settings_tree.of_leaves(s)) for s in (base, mine, theirs))
-    if base != theirs and await merge.keeps_others([each.package for each in reply.versions]):
+    if base != theirs and merge.keeps_others:
         new = await merge.combine(old, new, active)
     result = settings_tree.leaves(new.settings)
 
@@ -180,7 +180,7 @@ async def _merge_version(
     applied = version_bases.of(state, active).applied
     if active is None or active.version in (applied, built.version):
         return
-    if not await merge.keeps_others([built.package]):
+    if not merge.keeps_others:
         return
     edits = version_bases.edits_since_apply(state, active)
     start = next((each for each in edits if short_version(each) in exported), applied)

@@ -1,0 +1,60 @@
+"""The settings that release 0.9.0 removed, each with its upgrade step.
+
+A deployment refuses them. A stored version may still have one, and then opens without it.
+"""
+
+from dataclasses import replace
+from typing import Final
+
+from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.safe_yaml import YamlNode
+
+FIELDS: Final = {
+    "detect_refresh": "set `write_kind: clear` on the statement that empties the table",
+    "if_error_detected": "set `detect_errors: false` if later steps handle the errors",
+    "if_limited": "remove `LIMIT` and similar clauses from a statement with a `cursor`",
+    "if_subject_encrypted": "publish only to subjects that do not require encryption",
+    "if_unreadable": "correct the unreadable rows of a file that replaces a table",
+    "invalid_characters": "set `characters: any` on the connection if the partner accepts them",
+    "keep_types": "check the targets of variables and key tables, whose values now keep their types",
+    "leftover_files": "list the files that the target may leave in `scratch_files`",
+    "mapped_binary": "copy the field with `$string(...)` if the step must read its base64 text",
+    "outdated_writes": "apply the files again",
+    "pool_scope": "raise the connection's `pool` if calls wait for it",
+    "repeated_keys": "let unfinished batches end before you apply the files",
+    "row_lists": "set `intents_per_commit: 1` if each document needs its own transaction",
+    "time_offsets": (
+        "pass a time without its offset if a PostgreSQL `timestamp` must keep the local time "
+        "instead of UTC"
+    ),
+    "types": "cast a column to `VARCHAR` if the statement must read it as text",
+    "version_from": "set `version` on the step if `GS08` must differ from the message's guide",
+    "whole_numbers": "give the step a `schema` if the target must have integer columns",
+}
+"""What to do for each field after deleting it."""
+
+_SHAPE_STEP: Final = (
+    "write `shape: events` if the steps read change events, and otherwise delete the line; "
+    "replace an `sql.upsert` of captured changes with `sql.write`"
+)
+
+
+def is_removed(node: YamlNode, name: str) -> bool:
+    """Return whether a map's unknown field is a removed setting."""
+    is_transform = "type" in node.items and node.items["type"].text == "sql.transform"
+    return name in FIELDS and (name != "types" or is_transform)
+
+
+def refuse_field(findings: Findings, position: tuple[int, int], where: str, name: str) -> None:
+    """Record the admission error for one of `FIELDS`."""
+    findings.refuse(position, where, f"{name} was removed", f"delete the line, and {FIELDS[name]}")
+
+
+def without_removed_value(trigger: YamlNode, findings: Findings) -> YamlNode:
+    """Return a trigger without `shape: auto`, and record the admission error for that value."""
+    items = dict(trigger.items)
+    if (shape := items.pop("shape", None)) is None or shape.text != "auto":
+        return trigger
+    position = (shape.line, shape.column)
+    findings.refuse(position, "trigger.shape", "shape: auto was removed", _SHAPE_STEP)
+    return replace(trigger, items=items)

@@ -1,0 +1,243 @@
+"""Rewrite the process and connection files of releases up to 0.8.0 in today's language.
+
+A default of language version 1 is written out, and a renamed field gets its present name. A removed
+setting is deleted, unless that could change keys or written values. Such a setting stays in the
+file, so that a deployment refuses it until the owner deletes the line.
+"""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Final, NamedTuple
+
+from molecule.config import Limits
+from molecule.definition.syntax import removed_settings, yaml_editing
+from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.safe_yaml import YamlNode, load
+from molecule.migrations import process_settings
+from molecule.migrations.process_settings import RENAMED, SETTINGS, Part, Setting, Value
+
+# A stored file has passed the limits of its own cluster, which may be higher than the defaults.
+_LIMITS: Final = Limits(yaml_bytes_max=2**31, yaml_depth_max=200, yaml_events_max=2**31)
+_PATH_FIELDS: Final = (
+    *("steps", "then", "else", "body", "finally", "default", "rejected", "source"),
+    *("verify", "undo", "catch"),
+)
+_CONNECTION_NAMES: Final = {"refuses_by_503": "treat_503_as_definite", "written": "encoding"}
+_OLD_NAMES: Final = {
+    *(name for name, _ in RENAMED),
+    *_CONNECTION_NAMES,
+    *removed_settings.FIELDS,
+}
+_OLD_VALUES: Final = {value for setting in SETTINGS for value in setting.respelled} | {"auto"}
+_MAY_BE_OLD: Final = re.compile(
+    rf"""\b(molecule["']?\s*:(?!\s*2\b)|({"|".join(sorted(_OLD_NAMES))})["']?\s*:)"""
+    rf"""|:\s*["']?({"|".join(sorted(_OLD_VALUES))})\b"""
+)
+_OTHER_DATABASES: Final = ("sqlite", "mysql", "mariadb", "sqlserver", "oracle")
+
+
+class Hold(NamedTuple):
+    """A removed setting whose deletion could change keys or written values."""
+
+    description: str
+    on_postgresql: str
+    """The step's connection, if the setting matters only for PostgreSQL."""
+
+    def applies(self, urls: Mapping[str, Sequence[str]]) -> bool:
+        """Return whether the setting may matter, given the known URLs of each connection."""
+        known = urls.get(self.on_postgresql) or [""]
+        return not all(url.startswith(_OTHER_DATABASES) for url in known)
+
+
+@dataclass(slots=True)
+class MigratedFile:
+    """The new text of a file, with a line for each change."""
+
+    text: str
+    changes: list[str] = field(default_factory=list)
+    holds: list[Hold] = field(default_factory=list)
+    is_version_1: bool = False
+
+
+def may_be_old(path: str, text: str) -> bool:
+    """Return False if a file certainly needs no migration, without parsing it."""
+    is_definition = path.startswith(("processes/", "connections/", "environments/"))
+    return is_definition and path.endswith(".yaml") and _MAY_BE_OLD.search(text) is not None
+
+
+def migrate(
+    path: str,
+    folder: Mapping[str, str],
+    *,
+    has_defaults_of_0_5: bool = False,
+    cascades: bool = False,
+    urls: Mapping[str, Sequence[str]] | None = None,
+) -> MigratedFile:
+    """Return one of a folder's files in today's language. An invalid file is returned unchanged.
+
+    `cascades` keeps the `sql.replace` of releases before 0.7.0. `urls` are those of each connection
+    in all environments, if they are known.
+    """
+    editor, root = _Editor(MigratedFile(folder[path])), _load(folder[path])
+    if root is None or root.kind != "map":
+        return editor.file
+    if path.startswith("processes/"):
+        _migrate_process(
+            editor,
+            root,
+            _with_called(root, folder),
+            has_defaults_of_0_5=has_defaults_of_0_5,
+            cascades=cascades,
+            urls=urls or {},
+        )
+    else:
+        _migrate_connections(editor, root, is_environment=path.startswith("environments/"))
+    return editor.file
+
+
+def _load(text: str) -> YamlNode | None:
+    return load(text.encode(), Findings("", limit=1), _LIMITS)
+
+
+def _with_called(root: YamlNode, folder: Mapping[str, str]) -> list[YamlNode]:
+    """Return a process with those that it may call, which cannot call others."""
+    calls = [one for one in process_settings.steps_in(root) if one.items["type"].text == "call"]
+    if not calls:
+        return [root]
+    names = " ".join(str(one.plain()) for one in calls)
+    files = (text for path, text in folder.items() if path.startswith("processes/"))
+    others = filter(None, map(_load, (text for text in files if "called" in text)))
+    return [root, *(one for one in others if process_settings.text(one, "process") in names)]
+
+
+@dataclass(frozen=True, slots=True)
+class _Editor:
+    file: MigratedFile
+
+    def set(self, part: Part, keys: Sequence[str], value: Value) -> None:
+        self.file.text = yaml_editing.set_value(self.file.text, (*part.path, *keys), value)
+        self._note(part, f"wrote `{'.'.join(keys)}: {_as_text(value)}`")
+
+    def delete(self, part: Part, name: str) -> None:
+        self.file.text = yaml_editing.delete_key(self.file.text, (*part.path, name))
+        self._note(part, f"deleted `{name}`")
+
+    def rename(self, part: Part, name: str, new: str) -> None:
+        if name in part.node.items:
+            self.file.text = yaml_editing.rename_key(self.file.text, (*part.path, name), new)
+            self._note(part, f"renamed `{name}` to `{new}`")
+
+    def _note(self, part: Part, change: str) -> None:
+        self.file.changes.append(f"{part.name}: {change}".removeprefix(": "))
+
+
+def _migrate_process(
+    editor: _Editor,
+    root: YamlNode,
+    related: Sequence[YamlNode],
+    *,
+    has_defaults_of_0_5: bool,
+    cascades: bool,
+    urls: Mapping[str, Sequence[str]],
+) -> None:
+    is_version_1 = "molecule" in root.items and root.items["molecule"].value == 1
+    if is_version_1:
+        editor.file.is_version_1 = True
+        editor.set(Part("", "", (), root, root), ("molecule",), 2)
+    for found in _parts(root):
+        part = replace(found, related=related)
+        for (name, new), types in RENAMED.items():
+            if part.type in types:
+                editor.rename(part, name, new)
+        for setting in SETTINGS:
+            if not setting.types or part.type in setting.types:
+                old = setting.default(is_of_0_5=has_defaults_of_0_5) if is_version_1 else None
+                _migrate_setting(editor, part, setting, old, urls)
+        if cascades and part.type == "sql.replace" and "table_rules" not in part.node.items:
+            editor.set(part, ("table_rules",), "cascade")
+
+
+def _migrate_setting(
+    editor: _Editor,
+    part: Part,
+    setting: Setting,
+    old_default: Value | None,
+    urls: Mapping[str, Sequence[str]],
+) -> None:
+    keys = setting.name.split(".")
+    written = part.value(*keys)
+    value = written if written is not None else old_default if setting.applies(part) else None
+    if value in setting.held and setting.matters(part):
+        line = f"`{setting.name}: {_as_text(value)}`"
+        hold = Hold(f"{line} in {part.name}", part.connection if setting.is_postgresql else "")
+        if hold.applies(urls):
+            editor.file.holds.append(hold)
+            if written is None and value is not None:
+                editor.set(part, keys, value)
+            return
+    respell = setting.respelled.get(str(value))
+    new = respell(part) if respell else value
+    if new is None or (setting.name in removed_settings.FIELDS):
+        if setting.name in part.node.items:
+            editor.delete(part, setting.name)
+    elif new != written:
+        editor.set(part, keys, new)
+
+
+def _parts(root: YamlNode) -> Iterator[Part]:
+    """Yield the trigger, each step at any depth, and the options."""
+    if (trigger := root.items.get("trigger")) is not None:
+        yield Part("trigger", process_settings.text(trigger, "type"), ("trigger",), trigger, root)
+    steps = list(_steps(root.items.get("steps"), ("steps",), root, ""))
+    yield from steps
+    if trigger is None or process_settings.text(trigger, "type") != "called":
+        options = root.items.get("options", YamlNode("map", 0, 0))
+        yield Part("options", "options", ("options",), options, root)
+
+
+def _steps(
+    node: YamlNode | None, path: tuple[str | int, ...], root: YamlNode, connection: str
+) -> Iterator[Part]:
+    """Yield the steps in a step, a list of steps, or a map that holds them as `steps`."""
+    if node is None:
+        return
+    for index, element in enumerate(node.elements):
+        yield from _steps(element, (*path, index), root, connection)
+    if type_ := process_settings.text(node, "type"):
+        # The members of a transaction use its connection.
+        connection = process_settings.text(node, "connection") or connection
+        name = f"step {process_settings.text(node, 'id')}".strip()
+        yield Part(name, type_, path, node, root, connection)
+        if type_ not in process_settings.BLOCKS:
+            names: Sequence[str] = ("verify", "undo")
+        else:
+            names = _PATH_FIELDS
+            for label, one in node.items["paths"].items.items() if "paths" in node.items else ():
+                yield from _steps(one, (*path, "paths", label), root, connection)
+    else:
+        names = ("steps",)
+    for name in names:
+        yield from _steps(node.items.get(name), (*path, name), root, connection)
+
+
+def _migrate_connections(editor: _Editor, root: YamlNode, *, is_environment: bool) -> None:
+    if is_environment:
+        sites = root.items["sites"].items if "sites" in root.items else {}
+        owners = {(): root} | {("sites", name): node for name, node in sites.items()}
+        settings = {
+            (*path, "connections", name): node
+            for path, owner in owners.items()
+            if "connections" in owner.items
+            for name, node in owner.items["connections"].items.items()
+        }
+    else:
+        editor.rename(Part("", "", (), root, root), "at_once", "concurrency")
+        settings = {("options",): root.items["options"]} if "options" in root.items else {}
+    for path, node in settings.items():
+        for name, new in _CONNECTION_NAMES.items():
+            editor.rename(Part(".".join(path), "", path, node, root), name, new)
+
+
+def _as_text(value: Value | None) -> str:
+    return str(value).lower() if isinstance(value, bool) else str(value)

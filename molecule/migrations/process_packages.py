@@ -1,0 +1,175 @@
+"""Open the process packages of releases up to 0.8.0, whose bytes and IDs never change.
+
+A migrated package has its files in today's language, and contains the stored package. It exists
+only in memory.
+
+Some releases gave the same files other defaults, and recorded that by marks in the package's JSON.
+The first two marks are not part of the version's ID:
+
+* `"defaults":"0.5.0"` selects that release's stricter defaults for language version 1.
+* `"cascades":true` lets `sql.replace` cascade, as it did before 0.7.0.
+* `"defaults":"language"` and `"reissued":true` only give the same files a second ID.
+"""
+
+import functools
+import hashlib
+from collections.abc import Collection, Mapping
+from typing import Any, Final
+
+import orjson
+
+from molecule.migrations import process_files
+from molecule.migrations.process_files import Hold
+
+_RULES_OF_0_5: Final = 9
+_RULES_OF_0_7: Final = 11
+
+# The keys of a package are sorted, so each mark is at its start or at its end.
+_UNMARKED: Final = b'{"file":'
+_PINNED: Final = b'{"defaults":"0.5.0","file":'
+_REISSUED: Final = b'{"defaults":"language","file":'
+_REISSUED_PINNED: Final = b',"reissued":true}'
+_CASCADING: Final = b',"cascades":true}'
+_MIGRATED: Final = b'{"migration":'
+_CASCADES_NOTE: Final = (
+    "`sql.replace` now fails rather than cascade to a table that no later step fills; if another "
+    "writer refills such a table, add `table_rules: cascade`"
+)
+
+
+def with_marks(package: bytes, *, is_pinned: bool, cascades: bool) -> bytes:
+    """Return a package with these marks, in addition to those that it has."""
+    if is_pinned:
+        package = _replace_start(package, _UNMARKED, _PINNED)
+    if cascades and b"sql.replace" in package and not package.endswith(_CASCADING):
+        package = package[:-1] + _CASCADING
+    return package
+
+
+def with_marks_of_age(package: bytes, put_at_ms: int, upgrades_at_ms: Mapping[int, int]) -> bytes:
+    """Return a package with the marks that follow from the rules under which it was stored."""
+    rules = max((one for one, at_ms in upgrades_at_ms.items() if at_ms <= put_at_ms), default=0)
+    return with_marks(package, is_pinned=rules == _RULES_OF_0_5, cascades=rules < _RULES_OF_0_7)
+
+
+def marks_of(package: bytes) -> tuple[bool, bool]:
+    """Return whether a package has the defaults of 0.5.0, and whether its replacements cascade."""
+    stored = as_stored(package)
+    return stored.startswith(_PINNED), stored.endswith(_CASCADING)
+
+
+def as_stored(package: bytes) -> bytes:
+    """Return the package from which this one was migrated, or else the package itself."""
+    if not package.startswith(_MIGRATED):
+        return package
+    stored: str = orjson.loads(package)["migration"]["stored"]
+    return stored.encode()
+
+
+def as_built(package: bytes) -> bytes:
+    """Return the bytes whose digest is the version's ID."""
+    stored = as_stored(package)
+    if stored.endswith(_CASCADING):
+        stored = stored.removesuffix(_CASCADING) + b"}"
+    return _replace_start(stored, _PINNED, _UNMARKED)
+
+
+def may_be_old(package: bytes) -> bool:
+    """Return False if `migrate` would return the package unchanged, without parsing any YAML."""
+    if not package.startswith((_UNMARKED, _PINNED, _REISSUED)):
+        return False
+    try:
+        files = orjson.loads(package)["files"].items()
+        return package.endswith(_CASCADING) or any(process_files.may_be_old(*one) for one in files)
+    except orjson.JSONDecodeError, KeyError, AttributeError, TypeError:
+        return False  # The package's decoder reports the damage.
+
+
+def migrate(package: bytes) -> bytes:
+    """Return a package with its files in today's language."""
+    return _migrate(package) if may_be_old(package) else package
+
+
+@functools.lru_cache(maxsize=64)
+def _migrate(package: bytes) -> bytes:
+    content, (is_pinned, cascades) = orjson.loads(package), marks_of(package)
+
+    def migrated(*, cascades: bool) -> dict[str, process_files.MigratedFile]:
+        return {
+            path: process_files.migrate(
+                path, content["files"], has_defaults_of_0_5=is_pinned, cascades=cascades
+            )
+            for path, text in content["files"].items()
+            if process_files.may_be_old(path, text) or path.startswith("processes/")
+        }
+
+    files, notes = migrated(cascades=False), []
+    if cascades and (cascading := migrated(cascades=True)) != files:
+        # Files in version 2 can be deployed again under the same ID, and must then behave as they
+        # do on a new cluster.
+        if any(one.is_version_1 for one in files.values()):
+            files = cascading
+        else:
+            notes.append(_CASCADES_NOTE)
+    holds = [
+        (f"{description} of {path}", connection)
+        for path, one in files.items()
+        for description, connection in one.holds
+    ]
+    notes += [f"{path}: {change}" for path, one in files.items() for change in one.changes]
+    if not notes and not holds:
+        return package
+    content["files"] |= {path: one.text for path, one in files.items()}
+    migration = {"stored": package.decode(), "notes": notes, "holds": holds}
+    return orjson.dumps({"migration": migration} | content)
+
+
+def notes(package: bytes) -> list[str]:
+    """Return the changes that the migration has made to a package's files."""
+    return orjson.loads(package)["migration"]["notes"] if package.startswith(_MIGRATED) else []
+
+
+def may_be_held(package: bytes) -> bool:
+    """Return whether a migrated package has a setting that holds it in some environment."""
+    return package.startswith(_MIGRATED) and bool(orjson.loads(package)["migration"]["holds"])
+
+
+def hold(content: Mapping[str, Any], urls: Mapping[str, str]) -> str:
+    """Return why a decoded package must not run with connections of these URLs, or ""."""
+    known = {name: [url] for name, url in urls.items()}
+    holds = (Hold(*one) for one in content.get("migration", {}).get("holds", ()))
+    if not (settings := [one.description for one in holds if one.applies(known)]):
+        return ""
+    return (
+        f"this version of {content['process']} relies on {', '.join(settings)}, which this release "
+        "has removed, so it could write other values. Export its files, delete the setting, and "
+        "apply them"
+    )
+
+
+def migrate_folder(files: Mapping[str, bytes], *, is_pinned: bool) -> dict[str, bytes]:
+    """Return the files of stored versions in today's language."""
+    texts = {path: content.decode(errors="replace") for path, content in files.items()}
+    return dict(files) | {
+        path: process_files.migrate(path, texts, has_defaults_of_0_5=is_pinned).text.encode()
+        for path, text in texts.items()
+        if process_files.may_be_old(path, text)
+    }
+
+
+def restore(
+    built: bytes, originals: Mapping[str, bytes], changed: Collection[str], version: str
+) -> bytes | None:
+    """Return the package with this ID, given a build of its files after `migrate_folder`."""
+    content = orjson.loads(built)
+    content["files"] |= {
+        path: originals[path].decode() for path in content["files"].keys() & changed
+    }
+    plain = orjson.dumps(content, option=orjson.OPT_SORT_KEYS)
+    reissued = (_replace_start(plain, _UNMARKED, _REISSUED), plain[:-1] + _REISSUED_PINNED)
+    matches = (one for one in (plain, *reissued) if hashlib.sha256(one).hexdigest() == version)
+    return next(matches, None)
+
+
+def _replace_start(package: bytes, old: bytes, new: bytes) -> bytes:
+    return new + package[len(old) :] if package.startswith(old) else package
