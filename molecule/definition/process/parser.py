@@ -273,9 +273,7 @@ class _ProcessParser:
             what = "the language version must be a number, not a string"
             self.reader.report(field_node, "molecule", what, "remove the quotes")
         elif field_node.text == "1":
-            hint = (
-                f"run `molecule process upgrade` to rewrite the files to version {LANGUAGE_VERSION}"
-            )
+            hint = "run `molecule process upgrade` in the folder, which keeps the behavior"
             self.reader.report(field_node, "molecule", "language version 1 was removed", hint)
         elif field_node.value != LANGUAGE_VERSION:
             self.reader.report(

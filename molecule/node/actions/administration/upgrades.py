@@ -69,9 +69,7 @@ def _check_version(environment: str, outdated: held_versions.OutdatedVersion) ->
     lines = "; ".join(outdated.refusals or outdated.migrated)
     if not outdated.is_active:
         differs = " and may write other values" if outdated.hold else ""
-        message = (
-            f"its unfinished executions continue without the removed settings{differs}: {lines}"
-        )
+        message = f"its unfinished executions continue with migrated files{differs}: {lines}"
         return Check(name, None, message, "cancel the executions that must not continue")
     if not outdated.refusals:
         advice = f"run `molecule process upgrade` on your files, or take them from {export}"

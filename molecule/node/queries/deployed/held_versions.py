@@ -25,8 +25,7 @@ async def hold_of(sources: SourceQueries, environment: str, package: bytes) -> s
     if not packages.may_be_held(package):
         return ""
     described = await sources.describe(package, await sources.settings(environment))
-    # A worker of release 0.8.0 does not report holds.
-    return str(described["fit"].get("hold", ""))
+    return str(described["fit"]["hold"])
 
 
 async def outdated(
