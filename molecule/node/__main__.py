@@ -15,6 +15,7 @@ import structlog
 import uvloop
 
 from molecule.config import NodeConfig
+from molecule.migrations import cluster_rules
 from molecule.model.errors import BrokenInvariant, MoleculeError
 from molecule.node import exit_policy, recovery_mode
 from molecule.node.clocks.cluster_clock import skewed_wall_clock
@@ -118,7 +119,8 @@ async def _run(config: NodeConfig, launch: LaunchParameters, upkeep: heap_upkeep
         await duplicate_check.refuse_if_running(config)
         if _watch_for_damage(opened, exit_request):
             return EXIT_DAMAGED
-        runtime = Runtime(
+        kind = cluster_rules.ReplayRuntime if await cluster_rules.is_needed(opened) else Runtime
+        runtime = kind(
             config,
             launch,
             opened,
@@ -126,6 +128,8 @@ async def _run(config: NodeConfig, launch: LaunchParameters, upkeep: heap_upkeep
             on_refused=exit_request.needs_operator,
             on_restart=exit_request.restart,
         )
+        if isinstance(runtime, cluster_rules.ReplayRuntime):
+            return await _run_outside_cluster(runtime, exit_request)
         upkeep.leads_others = runtime.leads_others
         return await _serve(runtime, exit_request, drain_requested)
     except ExceptionGroup:
@@ -163,7 +167,8 @@ def _worker_node(
 
 
 async def _run_outside_cluster(
-    runtime: recovery_mode.RecoveryRuntime | FencedRuntime, exit_request: _ExitRequest
+    runtime: recovery_mode.RecoveryRuntime | FencedRuntime | cluster_rules.ReplayRuntime,
+    exit_request: _ExitRequest,
 ) -> int:
     async with asyncio.TaskGroup() as group:
         running = group.create_task(runtime.run())

@@ -14,7 +14,7 @@ import structlog
 
 from molecule import __version__
 from molecule.cluster.rules.scheduling import maintenance_mode
-from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.cluster_state import OLDEST_LIVE_RULES, ClusterState
 from molecule.cluster.state.command_outcome import Outcome
 from molecule.config import NodeConfig
 from molecule.hybrid.residency import Residency
@@ -116,7 +116,7 @@ class Runtime:
         on_restart: Callable[[str], None],
     ) -> None:
         self._config, self._launch, self._opened = config, launch, opened
-        self._on_fatal, self._on_refused = on_fatal, on_refused
+        self._on_fatal, self._on_refused, self._on_restart = on_fatal, on_refused, on_restart
         limits = config.limits
         self.metrics = NodeMetrics(
             software=__version__, limits=limits, is_compact=config.telemetry.metrics == "compact"
@@ -329,7 +329,7 @@ class Runtime:
             test=with_probe_switch(config.network, worker_tester(self._ask_worker)),
             disk=self._retention.disk_monitor.heartbeat_report,
             wall=launch.wall,
-            catch_up=partial(wait_for_replica, self._catch_up, self._is_receiving_state),
+            catch_up=self._wait_until_live,
             on_cluster_time=CLUSTER_TIME.publish,
             on_worker_death=self.metrics.worker_died,
             on_fatal=self._on_fatal,
@@ -688,6 +688,14 @@ class Runtime:
             await self._driver.barrier()
         else:
             await self._driver.until_applied(await self._clients.read_index(leader))
+
+    async def _wait_until_live(self) -> None:
+        """Wait for the replica, and restart if it has received rules that it may only replay."""
+        await wait_for_replica(self._catch_up, self._is_receiving_state)
+        state = self._replica.state
+        if state.epoch and state.rules_version < OLDEST_LIVE_RULES:
+            self._on_restart(f"the cluster uses rules version {state.rules_version}")
+            await asyncio.Event().wait()
 
     def _is_receiving_state(self) -> bool:
         return self._freshness.is_catching_up() and not self._retention.disk_monitor.is_full()

@@ -13,6 +13,7 @@ import structlog
 
 from molecule import __version__
 from molecule.config import NodeConfig
+from molecule.migrations import cluster_rules
 from molecule.model.document import DocumentRef
 from molecule.model.errors import NoLeader
 from molecule.model.naming.ids import Digest
@@ -175,6 +176,7 @@ class WorkerRuntime:
             open_session=self._open_session,
             send_worker=self._to_worker,
             test=with_probe_switch(config.network, worker_tester(self._ask_worker)),
+            catch_up=partial(cluster_rules.refuse_old_cluster, self._forwarder),
             on_worker_death=self._metrics.worker_died,
             on_fatal=on_fatal,
             on_removed=on_refused,

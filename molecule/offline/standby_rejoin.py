@@ -29,7 +29,12 @@ from molecule.offline.replica_reader import StoredReplica
 from molecule.raft.persistence.disk_files import make_directory, replace_file, sync_directory
 from molecule.raft.protocol.cluster_formation import FormationRecord
 from molecule.raft.runtime import identity_file
-from molecule.raft.runtime.data_directory import CURRENT, GENERATIONS, lock_directory
+from molecule.raft.runtime.data_directory import (
+    BEFORE_UPGRADE,
+    CURRENT,
+    GENERATIONS,
+    lock_directory,
+)
 from molecule.raft.runtime.identity_file import Identity
 from molecule.rpc.peer_channels import PeerChannels
 from molecule.rpc.standby_recovery_client import RecoveryClient
@@ -39,7 +44,15 @@ from molecule.wire.v1.standby_recovery_pb2 import ReplicaReport
 
 REPORT: Final = "unreplicated.json"
 _DOCUMENTS: Final = "documents"
-_MOVED: Final = (CURRENT, GENERATIONS, _DOCUMENTS, KEY_FILE, members_file.FILE, identity_file.FILE)
+_MOVED: Final = (
+    CURRENT,
+    GENERATIONS,
+    BEFORE_UPGRADE,
+    _DOCUMENTS,
+    KEY_FILE,
+    members_file.FILE,
+    identity_file.FILE,
+)
 _CALL_S: Final = 5.0
 _FENCE_WAIT_S: Final = 15.0
 

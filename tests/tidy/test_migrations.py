@@ -7,6 +7,8 @@ PACKAGE = "molecule.migrations"
 
 # Each module that may import a migration, by its reason, in alphabetical order.
 START_UP = """
+node.__main__
+node.worker_runtime
 """
 RESTORE = """
 """

@@ -31,29 +31,15 @@ from molecule.wire.v1 import worker_pb2 as w
 _UPLOADS_MAX: Final = 20_000
 _SERVED_MAX: Final = 20_000
 _CREDENTIALS: Final = "credentials:"
-_SCOPED_SINCE_RULES: Final = 7
 
 ProposeAll = Callable[[Sequence[Sequence[c.Command]]], Awaitable[list[GroupResult]]]
 
 
-class PeerAccess:
-    """The access checks of the services that other nodes call."""
+class PeerMembership:
+    """The checks of whether a caller still belongs to the cluster, and in which role."""
 
-    def __init__(
-        self,
-        *,
-        state: Callable[[], ClusterState],
-        addresses: MemberAddresses,
-        catch_up: Callable[[], Awaitable[None]],
-        tests_on: Callable[[str], Iterable[w.TestConnection]],
-        credentials: WorkCredentials,
-    ) -> None:
-        """`tests_on` returns the tests and deliveries that this leader awaits from a node."""
+    def __init__(self, state: Callable[[], ClusterState], addresses: MemberAddresses) -> None:
         self._state, self._addresses = state, addresses
-        self._catch_up, self._tests_on = catch_up, tests_on
-        self._uploads: OrderedDict[tuple[str, str], None] = OrderedDict()
-        self._credentials = credentials
-        self._served: OrderedDict[tuple[str, Work], frozenset[str]] = OrderedDict()
 
     def certificate_refusal(self, peer: Identity) -> str | None:
         """Return a reason if the certificate belongs to a removed node whose name was reused."""
@@ -77,6 +63,32 @@ class PeerAccess:
         is_known = name in state.admissions or (record is not None and not record.voter)
         return is_known and not self._is_member(node)
 
+    def _is_member(self, node: str) -> bool:
+        if node in self._addresses.voters or node in self._addresses.learners:
+            return True
+        admission = self._state().admissions.get(NodeId(node))
+        return admission is not None and admission.role == "voter" and not admission.gone
+
+
+class PeerAccess(PeerMembership):
+    """The access checks of the services that other nodes call."""
+
+    def __init__(
+        self,
+        *,
+        state: Callable[[], ClusterState],
+        addresses: MemberAddresses,
+        catch_up: Callable[[], Awaitable[None]],
+        tests_on: Callable[[str], Iterable[w.TestConnection]],
+        credentials: WorkCredentials,
+    ) -> None:
+        """`tests_on` returns the tests and deliveries that this leader awaits from a node."""
+        super().__init__(state, addresses)
+        self._catch_up, self._tests_on = catch_up, tests_on
+        self._uploads: OrderedDict[tuple[str, str], None] = OrderedDict()
+        self._credentials = credentials
+        self._served: OrderedDict[tuple[str, Work], frozenset[str]] = OrderedDict()
+
     async def require_member(self, node: str, what: str) -> None:
         """Raise `Forbidden` unless the node is a voter or a learner."""
         if not await self._allows(node, lambda: False):
@@ -84,14 +96,9 @@ class PeerAccess:
 
     async def require_package(self, node: str, owner: str, slot: str) -> None:
         """Raise `Forbidden` unless the node's work needs the package, settings or credentials."""
-
-        def is_needed(work: Work) -> bool:
-            # Release 0.2.0 asks for all credentials, and runs until the upgrade is finalized.
-            if (owner, slot) == (f"{_CREDENTIALS}{work.environment}", "sealed"):
-                return self._state().rules_version < _SCOPED_SINCE_RULES
-            return work.needs(owner, slot)
-
-        if not await self._allows(node, lambda: any(map(is_needed, self._work(node)))):
+        if not await self._allows(
+            node, lambda: any(x.needs(owner, slot) for x in self._work(node))
+        ):
             raise _not_assigned(node, owner)
 
     async def read_credentials(self, node: str, request: p.PackageRequest) -> bytes:
@@ -221,12 +228,6 @@ class PeerAccess:
         await self._catch_up()
         is_gone = is_removed(self._state(), NodeId(node))
         return not is_gone and (self._is_member(node) or is_assigned())
-
-    def _is_member(self, node: str) -> bool:
-        if node in self._addresses.voters or node in self._addresses.learners:
-            return True
-        admission = self._state().admissions.get(NodeId(node))
-        return admission is not None and admission.role == "voter" and not admission.gone
 
     def _work(self, node: str) -> Iterable[Work]:
         yield from assigned_work.of_node(self._state(), node)

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from molecule.cluster.handlers.administration import log_level_commands
+from molecule.cluster.rules import feature_gates
 from molecule.cluster.state import replicated_limits as cluster_bounds
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
@@ -172,7 +173,13 @@ class LeaderCore:
         cluster time has jumped forward in this leadership.
         """
         record = state.nodes.get(node)
-        is_current = record is not None and record.life == heartbeat.life and record.is_up
+        is_current = (
+            record is not None
+            and record.life == heartbeat.life
+            and record.is_up
+            # A node that kept running through an upgrade must register again, which is rejected.
+            and not feature_gates.is_too_old(record.software, rules=state.rules_version)
+        )
         incarnation = record.incarnation if record is not None and is_current else 0
         receives_replies = is_current and self._receives_replies(node, heartbeat, at_us=at_us)
         is_renewed = receives_replies and self._declared_lost.get(node) != incarnation

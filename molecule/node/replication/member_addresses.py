@@ -8,18 +8,14 @@ find the current members.
 import contextlib
 import json
 from pathlib import Path
-from typing import Final
 
-from molecule.cluster.state.cluster_state import ClusterState
+from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.config import NodeConfig
 from molecule.model.naming.members_file import FILE
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.raft.model.configuration import Configuration, Member
 from molecule.raft.persistence.disk_files import replace_file
 from molecule.wire.v1 import peer_pb2 as p
-
-_GENERATION_RULES: Final = 9
-"""First rules version in which every member reports its generation."""
 
 
 class MemberAddresses:
@@ -76,7 +72,8 @@ class MemberAddresses:
             leader=leader or "",
             voters=voters,
             standby=standby,
-            generation=state.generation.number if state.rules_version >= _GENERATION_RULES else 0,
+            generation=state.generation.number,
+            newest_rules=RULES_VERSION,
             http_address=self._http_address,
             wall_clock_ms=wall_ms(),
         )

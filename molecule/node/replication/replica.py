@@ -236,7 +236,6 @@ class Replica:
     async def flush_loop(self) -> AsyncIterator[Mark]:
         """Flush changes periodically, and yield each durable snapshot's log index and term."""
         interval_s = self._limits.flush_interval_ms / 1000
-        self._flushed_index = self.state.index
         while True:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(interval_s):

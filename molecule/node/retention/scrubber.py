@@ -32,13 +32,12 @@ from molecule.node.retention.scrub_records import (
     REPORTS,
     REQUESTS,
     ROTATE_KEY,
-    RULES,
     SCRUB,
     ScrubReport,
 )
 from molecule.raft.model.outbox import SnapshotMark
 from molecule.raft.model.settings import RaftLimits
-from molecule.raft.runtime.data_directory import GENERATIONS
+from molecule.raft.runtime.data_directory import BEFORE_UPGRADE, GENERATIONS
 from molecule.raft.runtime.driver import RaftDriver
 from molecule.storage.documents.store import DocumentStore
 from molecule.storage.state_store import StateStore
@@ -143,10 +142,9 @@ class Scrubber:
 
     async def _until_ready(self) -> None:
         while True:
-            if self.replica.state.rules_version >= RULES:
-                with contextlib.suppress(MoleculeError):
-                    await self.barrier.catch_up()
-                    return
+            with contextlib.suppress(MoleculeError):
+                await self.barrier.catch_up()
+                return
             await aligned_timers.sleep(_CHECK_S)
 
     def _is_owed_at_start(self) -> bool:
@@ -194,6 +192,8 @@ class Scrubber:
             self._used_meanwhile = None
         await self._run_phase("document database", self.documents.clear_unused_space())
         await self._run_phase("generations", self._until_one_generation())
+        with contextlib.suppress(FileNotFoundError):
+            await asyncio.to_thread(shutil.rmtree, Path(self.config.data) / BEFORE_UPGRADE)
         if rewrites:
             await asyncio.to_thread(self.key.finish_rewrite)
         self._report = ScrubReport(

@@ -6,6 +6,7 @@
     DATA/CURRENT                      the number of the active generation
     DATA/generations/<n>/journal/     journal segments, and an `owner` file naming their node
     DATA/generations/<n>/state.db     the state machine's database, not opened here
+    DATA/before-upgrade/              a copy of both from before an upgrade, until the next scrub
 
 A received snapshot is written to a new generation next to the old one. One rename of CURRENT
 activates its state and journal together, so a crash cannot leave one without the other.
@@ -44,6 +45,7 @@ _log = structlog.get_logger()
 CURRENT: Final = "CURRENT"
 LOCK: Final = "lock"
 GENERATIONS: Final = "generations"
+BEFORE_UPGRADE: Final = "before-upgrade"
 OWNER: Final = "owner"
 _OWNER_PATTERN: Final = re.compile(r"node '[^']+' of cluster '[^']+'")
 _DISK_FULL_ERRNOS: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
@@ -301,8 +303,7 @@ def _active_generation(path: Path) -> Generation:
 def _claim_journal(generation: Generation, node_identity: Identity) -> None:
     """Reject the journal of another voter, whose votes would be mistaken for this node's.
 
-    A journal with no owner, such as a new one or one from an earlier version, is marked as this
-    node's.
+    A journal with no owner is marked as this node's.
     """
     file = generation.journal / OWNER
     this_node = f"node {node_identity.node!r} of cluster {node_identity.cluster!r}"

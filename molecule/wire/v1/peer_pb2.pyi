@@ -1252,6 +1252,7 @@ class MembersReply(_message.Message):
     WALL_CLOCK_MS_FIELD_NUMBER: _builtins.int
     STANDBY_FIELD_NUMBER: _builtins.int
     GENERATION_FIELD_NUMBER: _builtins.int
+    NEWEST_RULES_FIELD_NUMBER: _builtins.int
     leader: _builtins.str
     """Empty: no leader is known."""
     http_address: _builtins.str
@@ -1259,7 +1260,9 @@ class MembersReply(_message.Message):
     wall_clock_ms: _builtins.int
     """Its wall clock; 0: not reported."""
     generation: _builtins.int
-    """The generation of the responding node's state; 0: not reported."""
+    """The generation of the responding node's state."""
+    newest_rules: _builtins.int
+    """The newest rules version of its software; 0: below 13."""
     @_builtins.property
     def voters(self) -> _containers.RepeatedCompositeFieldContainer[Global___MembersReply.Voter]: ...
     @_builtins.property
@@ -1273,10 +1276,11 @@ class MembersReply(_message.Message):
         wall_clock_ms: _builtins.int = ...,
         standby: _abc.Iterable[Global___MembersReply.Voter] | None = ...,
         generation: _builtins.int = ...,
+        newest_rules: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["generation", b"generation", "http_address", b"http_address", "leader", b"leader", "standby", b"standby", "voters", b"voters", "wall_clock_ms", b"wall_clock_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["generation", b"generation", "http_address", b"http_address", "leader", b"leader", "newest_rules", b"newest_rules", "standby", b"standby", "voters", b"voters", "wall_clock_ms", b"wall_clock_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
