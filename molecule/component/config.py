@@ -31,7 +31,6 @@ class Config:
         "_values",
         "catches",
         "in_verify",
-        "keeps_by_value",
         "limits",
         "named",
     )
@@ -45,7 +44,6 @@ class Config:
         catches: tuple[tuple[str, ...], ...] = (),
         named: Mapping[str, Config] | None = None,
         limits: Limits = _DEFAULT_LIMITS,
-        keeps_by_value: bool = False,
         omitted: Collection[str] = (),
     ) -> None:
         self._omitted = tuple(omitted)
@@ -53,8 +51,6 @@ class Config:
         self._paths = frozenset(paths)
         self.limits = limits
         """The limits of the node that loads the component."""
-        self.keeps_by_value = keeps_by_value
-        """Whether the process has `keep_types: by_value`."""
         self.catches = catches
         """The error classes and codes of each `catch` item. An empty item catches every error."""
         self.named: Mapping[str, Config] = named or {}

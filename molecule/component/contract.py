@@ -448,8 +448,6 @@ class CallContext:
     """The relation to earlier attempts and executions. None in offline runs."""
     later_rows: LaterRows | None = field(default=None, kw_only=True)
     """Always None. The worker removes outdated rows before it calls the operation."""
-    replays_writes: bool = field(default=False, kw_only=True)
-    """True if the process has `outdated_writes: replay`."""
     step_path: str = field(default="", kw_only=True)
     """The path of the step that sends the request. Empty in offline runs."""
     exchange_baseline: Callable[[str, bytes, EffectKey], Awaitable[bytes]] | None = field(

@@ -33,13 +33,6 @@ PER_MESSAGE = Field.choice(
     default="auto",
 )
 """The field `per` of a message trigger."""
-REPEATED_KEYS = Field.choice(
-    "With `per: batch` and SQL writes that [could be reordered](message-batches.md#ordering): "
-    "`split` ends a batch before a repeated key, and `keep` writes its messages in order.",
-    ("split", "keep"),
-    default="keep",
-)
-"""The field `repeated_keys` of a message trigger."""
 DefaultOrder = Literal["none", "key", "source"]
 """Which events run one at a time by default: none, those of one key, or also a keyless source's."""
 

@@ -72,12 +72,6 @@ class Engine:
     called: set[str] = field(default_factory=set)
     read: set[str] = field(default_factory=set)
     _facts: dict[str, _FunctionFacts] = field(default_factory=dict)
-    keeps_by_value: bool = False
-    """Whether the process has `keep_types: by_value`."""
-
-    def keeping_types(self, *, by_value: bool) -> Engine:
-        """Return an engine with this option, which shares all usage."""
-        return self if by_value == self.keeps_by_value else replace(self, keeps_by_value=by_value)
 
     def is_defined(self, name: str) -> bool:
         """Return True if `$name` is already a function or a built-in variable."""

@@ -27,7 +27,6 @@ from molecule.expression.names import PER_DOCUMENT, Names
 from molecule.expression.nothing import NOTHING as NOTHING  # noqa: PLC0414 - part of this API
 from molecule.expression.state import cache_function
 from molecule.expression.types.tracer import Tracer
-from molecule.expression.types.value_tracer import ValueTracer
 from molecule.model.codec import lossless_json
 from molecule.model.document import Document, Stored
 from molecule.model.effect import ErrorClass
@@ -77,8 +76,7 @@ class Expression:
     def tracer(self) -> Tracer | None:
         """The analysis that gives results their types, or None without an `engine`."""
         if self._tracer is None and self.engine is not None:
-            kind = ValueTracer if self.engine.keeps_by_value else Tracer
-            object.__setattr__(self, "_tracer", kind(self.source, self.engine))
+            object.__setattr__(self, "_tracer", Tracer(self.source, self.engine))
         return self._tracer
 
     @property
@@ -146,12 +144,7 @@ class Expression:
 
     def typed_whole(self, document: Document, names: Names) -> tuple[Any, str]:
         """Like `typed`, for a result that becomes a document instead of a field."""
-        variant = self.for_document(document, names) if self._variants else self
-        result, tracer = variant.value(document, names), variant.tracer
-        value, declared = tracer.typed_whole(result, document, names) if tracer else (result, "")
-        if variant.result_type is not None:
-            declared = variant.result_type.completed(value, declared)
-        return names.exposed(value), declared
+        return self.typed(document, names)
 
     def of(
         self, value: Any, properties: Mapping[str, Any], names: Names, types: FieldTypes = NO_TYPES

@@ -23,7 +23,6 @@ from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.types.exact_number import ExactNumber
 from molecule.model.types.typed_values import list_of, object_of, tagged
-from molecule.model.types.value_matching import completed_by_value, of_fields
 
 Escape = Callable[[str], str]
 
@@ -79,8 +78,6 @@ class Template:
     field: str
     fixed: bool
     """True if the template has no expressions, so its value is the same for every document."""
-    keeps_by_value: bool = False
-    """Whether the process has `keep_types: by_value`."""
 
     @property
     def interpolated(self) -> tuple[Expression, ...]:
@@ -103,8 +100,6 @@ class Template:
         value, declared = (
             (value, "") if self.fixed else _with_type(self.shape, value, document, names)
         )
-        if self.keeps_by_value:
-            declared = completed_by_value(value, declared, document.value, document.types)
         return names.exposed(value), declared
 
     def text(self, document: Document, names: Names, escape: Escape = str) -> str:
@@ -135,8 +130,7 @@ def typed_content(template: Template | None, document: Document, names: Names) -
     """Return a template's value with its type as a whole document, or else the document's."""
     if template is None:
         return document.value, document.declared
-    value, declared = template.typed(document, names)
-    return value, of_fields(declared) if template.keeps_by_value else declared
+    return template.typed(document, names)
 
 
 def tagged_value(template: Template, document: Document, names: Names) -> Any:
@@ -186,7 +180,7 @@ def compile_template(
     Raises `ExpressionError`, whose position is relative to the offending string.
     """
     shape, fixed = _compile_literal(literal, engine, field, braces_max)
-    return Template(shape, field, fixed, engine.keeps_by_value)
+    return Template(shape, field, fixed)
 
 
 def compile_text(

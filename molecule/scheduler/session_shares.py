@@ -43,7 +43,7 @@ class SessionShares:
 
     def __init__(self, epoch: int, *, server_sessions_max: int | None) -> None:
         self._epoch = epoch
-        self._server_sessions_max = server_sessions_max
+        self._server_sessions_max = server_sessions_max or _SERVER_SESSIONS
         self._reports: dict[str, Sequence[w.SessionReport]] = {}
         self._limits: dict[str, dict[tuple[str, str], _Holder]] = {}
         """The holders of each limit, by node and ID."""
@@ -58,10 +58,7 @@ class SessionShares:
         grants = w.SessionGrants(epoch=self._epoch)
         for name, own in self._record(node, reports, now_ms).items():
             holders = sorted(self._limits[name].values(), key=lambda each: each.rank(now_ms))
-            server_max = self._server_sessions_max or max(
-                _SERVER_SESSIONS, *(each.reported.overflow_max for each in holders)
-            )
-            total = min(each.reported.sessions_max or server_max for each in holders)
+            total = min(each.reported.sessions_max or self._server_sessions_max for each in holders)
             targets = dict(zip(holders, divide(total, [e.reported for e in holders]), strict=True))
             is_known = len(self._reports) >= len(up) and all(
                 each.reported.epoch == self._epoch for each in holders

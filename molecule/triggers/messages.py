@@ -23,7 +23,6 @@ from molecule.component.config import Config
 from molecule.component.spec import Field
 from molecule.component.triggering import (
     PER_MESSAGE,
-    REPEATED_KEYS,
     TRIGGER_PROPERTY,
     BadRecord,
     GroupRecord,
@@ -54,7 +53,6 @@ from molecule.triggers.receipts import Receipt, Receipts, digest_of
 
 FIELDS: Final = {
     "per": PER_MESSAGE,
-    "repeated_keys": REPEATED_KEYS,
     "format": Field.choice("Format of the message body.", records.FORMATS, default="json"),
     "charset": Field.choice(
         "Character encoding of the message body. Ignored for JSON.",

@@ -1,7 +1,6 @@
 """Give an expression's results for a batch the types that `Expression.typed` gives each row."""
 
 from collections.abc import Mapping
-from operator import eq
 from typing import Any
 
 from molecule.component.batches import shape_groups
@@ -14,10 +13,9 @@ from molecule.expression.exact.result_types import ResultType
 from molecule.expression.expression import NOTHING, Expression
 from molecule.expression.names import Names
 from molecule.expression.types.tracer import Tracer
-from molecule.expression.types.value_tracer import ValueTracer
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
-from molecule.model.types.field_types import CALCULATED, NO_TYPES, admits, unnest
+from molecule.model.types.field_types import CALCULATED, admits
 from molecule.model.types.typed_values import may_hold_types
 
 
@@ -33,8 +31,7 @@ def typed_results(expression: Expression, rows: Rows, results: list[Any], names:
     copied = sources.get(tracer.field) if rows.columns and tracer.field else None
     if copied is not None and copied.mixed is None and not copied.has_bytes:
         return Column(results, declared=copied.declared)
-    by_value = isinstance(tracer, ValueTracer)
-    if expression.is_constant and not has_own and not (by_value and sources):
+    if expression.is_constant and not has_own:
         result, declared = expression.with_type(results[0], _blank(rows), names)
         return Column([one if one is NOTHING else result for one in results], declared=declared)
     is_regular = has_regular_inputs(expression, rows)
@@ -96,8 +93,6 @@ def _of_regular_rows(
         (first,) = rows.with_columns(sources).slice(0, 1).documents()
         return Column(results, declared=expression.with_type(results[0], first, names)[1])
     is_simple = not _has_typed_variables(tracer, rows, names)
-    if isinstance(tracer, ValueTracer):
-        return _by_equality(tracer, sources, results) if is_simple else None
     column = _by_column(expression, tracer, rows, results, names)
     return column or (_by_shape(expression, rows, results, names) if is_simple else None)
 
@@ -136,65 +131,6 @@ def _by_column(
     if not tracer.is_uniform(results[0], first, names):
         return None
     return Column(results, declared=expression.with_type(results[0], first, names)[1])
-
-
-def _by_equality(
-    tracer: ValueTracer, sources: Mapping[str, Column], results: list[Any]
-) -> Column | None:
-    """Return flat results, if they can equal only one typed column or none."""
-    if (tracer.path and tracer.path.root == DOCUMENT) or _has_containers(results):
-        return None
-    if any(_has_containers(one.values) for one in sources.values()):
-        return None
-    equal = [one for one in sources.values() if any(map(eq, one.values, results))]
-    if not equal:
-        return Column(results)
-    if len(tracer.origins[DOCUMENT] or ()) != 1:
-        return None
-    declared = equal[0].declared if admits(equal[0].declared, tracer.defaults) else ""
-    pairs = zip(equal[0].values, results, strict=True)
-    return result_column(results, [declared if _is_same(*pair) else "" for pair in pairs])
-
-
-def _is_same(old: Any, new: Any) -> bool:
-    return type(old) is type(new) and old == new
-
-
-def matched_rows(tracer: ValueTracer, rows: Rows, mapped: Rows, names: Names) -> Rows:
-    """Give the results of a batch the types that `ValueTracer.typed_whole` gives each row."""
-    if not _has_typed_variables(tracer, rows, names):
-        if not (sources := _typed_fields(rows, None)):
-            return mapped if mapped.columns else mapped.with_values(mapped.values(), NO_TYPES)
-        is_regular = rows.columns and mapped.columns and not (tracer.parts or tracer.path)
-        if is_regular and (columns := _matched_in_place(rows, sources, mapped)):
-            return mapped.with_columns(columns)
-    typed = [
-        tracer.typed_whole(value, row, names.with_properties(row.properties) if rows.own else names)
-        for row, value in zip(rows.documents(), mapped.values(), strict=True)
-    ]
-    return mapped.with_typed_values([one for one, _ in typed], [unnest(one) for _, one in typed])
-
-
-def _matched_in_place(
-    rows: Rows, sources: Mapping[str, Column], mapped: Rows
-) -> dict[str, Column] | None:
-    """Return the columns, unless a changed cell may take its type from another field."""
-    if any(one.has_bytes or _has_containers(one.values) for one in sources.values()):
-        return None
-    columns = dict(mapped.fields())
-    for name, column in columns.items():
-        if (old := rows.fields().get(name)) is column:
-            continue
-        values = column.values
-        kept = list(map(_is_same, old.values, values)) if old else [False] * len(values)
-        changed = [NOTHING if same else new for same, new in zip(kept, values, strict=True)]
-        if _has_containers(changed) or any(
-            any(map(eq, one.values, changed)) for one in sources.values()
-        ):
-            return None
-        pairs = zip(old.value_types() if old else [""] * len(values), kept, strict=True)
-        columns[name] = Column.of_typed(values, [own if same else "" for own, same in pairs])
-    return columns
 
 
 def _has_containers(values: list[Any]) -> bool:

@@ -5,17 +5,15 @@ from typing import Final
 from molecule.component.batches.column_plans import ColumnPlan, EachField, plan_for
 from molecule.component.batches.contract import RowsOutcome
 from molecule.component.batches.mapping import evaluate_column, map_rows, merge_rows, without_failed
-from molecule.component.batches.result_types import matched_rows, with_calculated_types
+from molecule.component.batches.result_types import with_calculated_types
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.compiled.values import Reader, Use
 from molecule.expression.expression import NOTHING, Expression, Expressions
 from molecule.expression.names import Names
-from molecule.expression.types.value_tracer import ValueTracer
 from molecule.model.errors import StepError
 from molecule.model.types.field_types import (
     BINARY,
-    NO_TYPES,
     admits,
     own_types,
     value_type,
@@ -29,7 +27,7 @@ def map_whole_rows(expression: Expression, rows: Rows, names: Names) -> RowsOutc
     (variant, indexes), *_ = expression.for_rows(rows, rows.properties, names)
     if indexes is not None:
         return _by_variant(expression, rows, names)
-    outcome = _as_written(variant, rows, names)
+    outcome = _by_plan(variant, rows, names) or _by_row(variant, rows, names)
     if (result_type := variant.result_type) is None:
         return outcome
     mapped = outcome.rows
@@ -57,20 +55,6 @@ def _by_variant(expression: Expression, rows: Rows, names: Names) -> RowsOutcome
         errors |= {selected[at]: error for at, error in outcome.errors.items()}
     mapped = Rows.concat(parts).take(sorted(range(len(order)), key=order.__getitem__))
     return RowsOutcome(mapped, dict(sorted(errors.items())))
-
-
-def _as_written(expression: Expression, rows: Rows, names: Names) -> RowsOutcome:
-    outcome = _by_plan(expression, rows, names)
-    if not isinstance(tracer := expression.tracer, ValueTracer):
-        return outcome or _by_row(expression, rows, names)
-    if outcome is None:
-        evaluated = expression.over(rows, rows.properties, names)
-        mapped = rows.with_values(evaluated.values, NO_TYPES)
-        outcome = RowsOutcome(without_failed(mapped, evaluated.errors), evaluated.errors)
-    elif tracer.parts and outcome.rows.columns and all(outcome.rows.row_types()):
-        return outcome  # The fields of an object constructor have their own types.
-    inputs = without_failed(rows, outcome.errors)
-    return RowsOutcome(matched_rows(tracer, inputs, outcome.rows, names), outcome.errors)
 
 
 def _by_plan(expression: Expression, rows: Rows, names: Names) -> RowsOutcome | None:

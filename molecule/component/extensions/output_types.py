@@ -1,6 +1,6 @@
 """Give the output of an extension's step the types that it inherits from its input.
 
-The released interface does not require a step to pass types on. An output for which the step has
+A step is not required to pass types on. An output for which the step has
 chosen other types than those of its input keeps them. A step with `takes_tagged_values`
 always sets its own.
 """
@@ -18,21 +18,19 @@ from molecule.model.types.field_types import (
 from molecule.model.types.value_matching import TypeSource, has_types
 
 
-def with_types(
-    step: object, document: Document, emits: tuple[Emit, ...], *, by_value: bool = True
-) -> tuple[Emit, ...]:
+def with_types(step: object, document: Document, emits: tuple[Emit, ...]) -> tuple[Emit, ...]:
     """Return what a step emitted for one document, with inherited types."""
     if capabilities_of(step).takes_tagged_values:
         return emits
     is_unchanged = all(emit.document.value is document.value for emit in emits)
     if not document.types and (is_unchanged or not has_types(document.value, NO_TYPES)):
         return emits
-    source = TypeSource((document.value, document.declared), keeps_items=not by_value)
+    source = TypeSource((document.value, document.declared), keeps_items=True)
     return tuple(_inheriting(emit, source, document.types) for emit in emits)
 
 
 def with_list_types(
-    step: object, documents: Sequence[Document], emits: tuple[Emit, ...], *, by_value: bool = True
+    step: object, documents: Sequence[Document], emits: tuple[Emit, ...]
 ) -> tuple[Emit, ...]:
     """Return what a step emitted for a whole list, with inherited types."""
     if capabilities_of(step).takes_tagged_values or not any(
@@ -40,7 +38,7 @@ def with_list_types(
     ):
         return emits
     by_id = {document.id: document for document in documents}
-    source = TypeSource(as_list(documents), keeps_items=not by_value)
+    source = TypeSource(as_list(documents), keeps_items=True)
     typed = []
     for emit in emits:
         before = by_id.get(emit.document.id, documents[0])

@@ -98,7 +98,7 @@ class RowSource:
     def _evaluate(self, document: Document, context: StepContext) -> tuple[Any, FieldTypes]:
         value, types = document.value, document.types
         if self._expression is not None:
-            value, declared = self._expression.typed_whole(document, context.names)
+            value, declared = self._expression.typed(document, context.names)
             types = unnest(declared)
         elif self._values is not None:
             value, types = self._values.typed(document, context.names)

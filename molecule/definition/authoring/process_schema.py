@@ -238,16 +238,6 @@ _OPTIONS: Final[dict[str, Schema]] = {
         **_DURATION,
         "description": "How long work without a waiting caller waits for an unreachable target.",
     },
-    "outdated_writes": _enum_schema(
-        "skip",
-        "replay",
-        doc="Whether an upsert with `effect_key` sends a replaced row together with the latest.",
-    ),
-    "pool_scope": _enum_schema(
-        "connection",
-        "process",
-        doc="Whether a connection's `pool` limits all processes together, or this one alone.",
-    ),
     "dedup_window": {
         **_DURATION,
         "description": "How long an idempotency key is remembered after its execution finishes.",
@@ -277,12 +267,6 @@ _OPTIONS: Final[dict[str, Schema]] = {
         "continue",
         "hold_key",
         doc="Whether a dead letter blocks later executions with the same concurrency key.",
-    ),
-    "keep_types": _enum_schema(
-        "by_name",
-        "by_value",
-        doc="With `by_value`, a result takes the type of an equal input, and variables and key "
-        "tables keep no types.",
     ),
     "missing_fields": _enum_schema(
         "fail",

@@ -11,7 +11,6 @@ from molecule.definition.syntax.value_reader import ValueReader
 from molecule.model.effect import Effect
 
 _BATCHED: Final = "waiting messages share an execution, and one that fails becomes a dead letter"
-_SPLITS: Final = batch_obstacles.Obstacle("the trigger", "lacks `repeated_keys: keep`", "set it")
 
 
 def plan(definition: ProcessDefinition, *, is_automatic: bool) -> BatchingPlan:
@@ -23,9 +22,6 @@ def plan(definition: ProcessDefinition, *, is_automatic: bool) -> BatchingPlan:
         return BatchingPlan(orders_writes=obstacle is None, explanation=_BATCHED)
     if not _may_reorder(steps):
         return BatchingPlan(explanation=_BATCHED)
-    config = definition.trigger.config
-    if "repeated_keys" not in config or config.anything("repeated_keys") != "keep":
-        obstacle = obstacle or _SPLITS
     if obstacle:
         explanation = (
             f"a batch ends before a repeated key, because {obstacle.subject} {obstacle.problem}"

@@ -345,11 +345,6 @@ class Options:
     expires_ms: int = 0
     outage_wait_ms: int = field(default=0, kw_only=True)
     """How long an execution without a waiting caller waits for an unreachable target."""
-    replays_writes: bool = field(default=False, kw_only=True)
-    """Whether a retry sends an outdated write, unless that is known to leave the old values."""
-    pool_scope: str = field(default="connection", kw_only=True)
-    """With `process`, other processes take neither its concurrency nor its session state."""
-    keep_types: str = field(default="by_name", kw_only=True)
     missing_fields: str = field(default="fail", kw_only=True)
     """How to treat a load whose records all lack a field that the process reads."""
     runs_at: tuple[str, ...] = field(default=(), kw_only=True)

@@ -16,7 +16,6 @@ _FAILOVER: Final = ("resume", "restart", "hold", "fail")
 _SITE_PATTERN: Final = re.compile(r"[a-z0-9*?-]{1,63}")
 _DURABILITY: Final = ("durable", "volatile")
 _ISOLATION: Final = ("shared", "process")
-_POOL_SCOPE: Final = ("connection", "process")
 _MISSING_FIELDS: Final = ("fail", "warn", "allow")
 OPTION_NAMES: Final = (
     "failover",
@@ -31,8 +30,6 @@ OPTION_NAMES: Final = (
     "timeout",
     "expires",
     "outage_wait",
-    "outdated_writes",
-    "pool_scope",
     "runs_at",
     "dedup_window",
     "retain",
@@ -40,7 +37,6 @@ OPTION_NAMES: Final = (
     "crash_budget",
     "on_dead_letter",
     "max_failed",
-    "keep_types",
     "missing_fields",
     "optional_fields",
     "track",
@@ -122,14 +118,11 @@ class _OptionsParser:
             timeout_ms=self._duration("timeout"),
             expires_ms=self._duration("expires"),
             outage_wait_ms=self._duration("outage_wait"),
-            replays_writes=self._choice("outdated_writes", ("skip", "replay")) == "replay",
-            pool_scope=self._choice("pool_scope", _POOL_SCOPE),
             dedup_window_ms=window_ms,
             retain_ms=self._retain(window_ms or self.reader.limits.dedup_window_ms),
             deadline=self._deadline(),
             crash_budget=self._integer("crash_budget", 3, 1, _CRASH_BUDGET_MAX),
             max_failed=self._max_failed(),
-            keep_types=self._choice("keep_types", ("by_name", "by_value")),
             missing_fields=self._choice("missing_fields", _MISSING_FIELDS),
             optional_fields=self._texts("optional_fields"),
             runs_at=self._runs_at(),

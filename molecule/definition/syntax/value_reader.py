@@ -112,7 +112,6 @@ class ValueReader:
             catches=catches,
             named=named,
             limits=self.limits,
-            keeps_by_value=self.engine.keeps_by_value,
             omitted=omitted,
         )
 

@@ -240,7 +240,6 @@ class Committer:
             partial_delivery=partial_deliveries.report(run, is_running=False),
             resume_point=self._resume_point(run, failure) if is_kept and failure else None,
             held=run.held if is_held else None,
-            may_drop_tags=run.process.definition.options.keep_types == "by_value",
         )
 
     def _resume_point(self, run: Run, failure: Failure) -> ResumePoint:

@@ -44,7 +44,6 @@ from molecule.model.types.field_types import (
     FieldTypes,
 )
 from molecule.model.types.typed_values import Typed, as_list, as_one
-from molecule.model.types.value_matching import stored_type
 
 ANSWERED = "the caller has already received a response, so this one is ignored"
 _HANDLED_AS = {OnError.CONTINUE: Kind.CONTINUED, OnError.DROP: Kind.DROPPED}
@@ -147,8 +146,6 @@ def with_documents(
             return [document]
         case OutputMode.INTO:
             result, declared = as_result(emitted)
-            if node.config.keeps_by_value:
-                declared = stored_type(result, declared, document.value, document.types)
             return _store_into(node, document, result, declared)
         case OutputMode.REPLACE:
             if len({item.id for item in emitted}) == len(emitted):

@@ -127,7 +127,7 @@ def verified_result(run: Run, frame: Effects, child: Sequence) -> Reply | None:
     document = child.documents[0]
     names = step_contexts.names(run, frame.sequence, document)
     try:
-        value, declared = verify.result.typed_whole(document, names)
+        value, declared = verify.result.typed(document, names)
     except StepError as error:
         problem = error.message
     else:

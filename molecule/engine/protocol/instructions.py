@@ -488,8 +488,6 @@ class Finish:
     partial_delivery: PartialDelivery | None = field(default=None, kw_only=True)
     tally: bytes = b""
     """The counts of all attempts; see `model/records/tally.py`."""
-    may_drop_tags: bool = False
-    """Whether a result that is too large only with its tags is stored without them."""
 
     @property
     def document_count(self) -> int:

@@ -47,7 +47,7 @@ def _plain(value: object) -> object:
         case Expressions():
             value = value.items
         case Config():
-            value = (value.all_values(), value.named, value.catches, value.keeps_by_value)
+            value = (value.all_values(), value.named, value.catches)
         case Schema():
             value = (value.source, value.files)
         case _ if is_dataclass(value):

@@ -96,4 +96,4 @@ def exact_engine(engine: Engine, added: Iterable[Function]) -> ExactEngine:
     if not isinstance(engine, ExactEngine):
         compiler = compiler.with_limits_times(_COST_MAX, keeps_sizes=True)
     functions = {**engine.functions, **{function.name: function for function in added}}
-    return ExactEngine(compiler, functions, engine.python, keeps_by_value=engine.keeps_by_value)
+    return ExactEngine(compiler, functions, engine.python)

@@ -35,7 +35,7 @@ from molecule.model.types.field_types import (
     unnest,
 )
 from molecule.model.types.typed_values import Typed, may_hold_types, untagged, unwrapped
-from molecule.model.types.value_matching import matcher, without_item_types
+from molecule.model.types.value_matching import matcher
 
 Inputs = dict[str, tuple[Any, str]]
 """The returnable parts of the document and of each variable, with their types."""
@@ -95,14 +95,14 @@ class Tracer:
             return result, ""
         if CACHES not in self.origins and _is_new(result, inputs):
             return result, ""
-        by_value = matcher(inputs.values())
+        matched = matcher(inputs.values())
         if SANDBOX in self.origins or self._twin is None:
-            return result, by_value("", result)
+            return result, matched("", result)
         gaps: list[str] = []
 
         def untraced(name: str, part: Any) -> str:
             gaps.append(name)
-            return by_value(name, part)
+            return matched(name, part)
 
         markers = Markers(marks_empty=True)
         marked = _run(self._twin, markers, inputs, document, names)
@@ -112,11 +112,7 @@ class Tracer:
         # The expression iterates over an empty list or object, which its marker does not allow.
         markers.marks_empty = False
         again = _run(self._twin, markers, inputs, document, names)
-        return markers.typed(result, markers.combined(result, marked, again), by_value)
-
-    def typed_whole(self, result: Any, document: Document, names: Names) -> tuple[Any, str]:
-        """Like `typed`, for a result that becomes a document."""
-        return self.typed(result, document, names)
+        return markers.typed(result, markers.combined(result, marked, again), matched)
 
     def is_uniform(self, result: dict[str, Any], document: Document, names: Names) -> bool:
         """Return whether all flat rows with this one's fields and types get the same result type.
@@ -159,8 +155,6 @@ class Tracer:
     def _follow(self, path: Path, result: Any, document: Document, names: Names) -> str | None:
         """Return the type of a path's result, or None if only the twin can find it."""
         value, declared = _input(path.root, document, names)
-        if self.engine.keeps_by_value:
-            declared = without_item_types(declared)
         is_collected = False
         for step in path.steps:
             if isinstance(step, str):
@@ -171,10 +165,7 @@ class Tracer:
             elif is_collected:
                 return None
             elif isinstance(value, list):
-                # With `keep_types: by_value`, an indexed item of a JSON array is a JSON value.
-                is_json = parse(declared).family is Family.JSON
-                if not (is_json and self.engine.keeps_by_value):
-                    declared = item_type(declared)
+                declared = item_type(declared)
                 value = value[step] if -len(value) <= step < len(value) else None
             if isinstance(value, Typed) and not is_collected:
                 declared = value.declared

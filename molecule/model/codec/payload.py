@@ -126,14 +126,6 @@ def without_tags(payload: bytes) -> bytes:
     return lossless_json.dumps(entries)
 
 
-def fitted(payload: bytes, bytes_max: int) -> bytes:
-    """Return encoded documents, without their tags if they would exceed a limit with them.
-
-    Field types and binary properties are kept, which is all that `keep_types: by_value` promises.
-    """
-    return payload if len(payload) <= bytes_max else without_tags(payload)
-
-
 def without_types(payload: bytes) -> bytes:
     """Return encoded documents as the API shows them."""
     if not (b'"types":{' in payload or b'"tags":"[' in payload):

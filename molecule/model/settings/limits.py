@@ -466,7 +466,7 @@ class Limits(Settings):
     server_sessions_max: int | None = None
     """The sessions that all workers together keep to one database server, over all environments
     and all connections that neither raise `pool` nor set `sessions_max`. Each worker may have four.
-    The default is 60, or 90% of the server's own limit while a process overflows its pool.
+    The default is 60.
     """
     gate_wait_ms_max: int = 4_000
     """How long a request waits in its worker for a circuit breaker, rate limit or concurrency

@@ -1,4 +1,4 @@
-"""Choose the bytes that a step reads from a copied binary field, or from a string of XML."""
+"""Choose the bytes that a step reads from a binary field, or from a string of XML."""
 
 from typing import Any, Final
 
@@ -7,15 +7,9 @@ from molecule.component.contract import Request, StepContext
 from molecule.component.spec import Field
 from molecule.formats.xml.declarations import with_xml_encoding
 from molecule.model.document import Document, Stored
-from molecule.steps.data.content import as_written, input_value
+from molecule.steps.data.content import input_value
 from molecule.steps.data.stored_content import input_content
 
-MAPPED_BINARY: Final = Field.choice(
-    "Input if `from` is a binary field that an expression has copied: its `bytes`, or its `base64` "
-    "text. `warn` takes the text with a warning.",
-    ("bytes", "warn", "base64"),
-    default="bytes",
-)
 XML_DECLARATION: Final = Field.choice(
     "For an XML string that declares another encoding than UTF-8: `correct` covers the string as "
     "Molecule writes it, with the declaration corrected. `keep` covers it as it is, and `warn` "
@@ -27,21 +21,16 @@ _XML_WARNING: Final = (
     "warning: the result covers an XML declaration whose encoding is corrected when the string is "
     "written or sent, so it will not match that file; set `xml_declaration` to `correct` or `keep`"
 )
-_WARNING: Final = (
-    "warning: the step read a binary field as base64 text; set `mapped_binary` to `bytes` or "
-    "`base64`"
-)
 
 
 class BinaryInput:
-    """Reads a step's input according to its `from` and `mapped_binary`."""
+    """Reads a step's input according to its `from` and `xml_declaration`."""
 
     def __init__(self, config: Config, *, packs: bool = False) -> None:
         """Set `packs` if the input travels inside the result, for a recipient to unpack."""
         declaration = config.text("xml_declaration") if "xml_declaration" in config else "keep"
         self._declaration = "correct" if packs else declaration
         self._from = config.texts("from")
-        self._form = config.text("mapped_binary") if "mapped_binary" in config else "bytes"
 
     def read(self, document: Document, context: StepContext) -> bytes | Stored:
         """Return the input of a step, and log any warning."""
@@ -53,14 +42,6 @@ class BinaryInput:
 
     def request_body(self, document: Document) -> dict[str, Any]:
         """Return the input of an operation as `content`, with any warning for `detail_of`."""
-        if self._form == "bytes" or not document.types:
-            return self._body(document)
-        body = self._body(as_written(document))
-        if self._form == "warn" and body["content"] != self._body(document)["content"]:
-            body["warning"] = _WARNING
-        return body
-
-    def _body(self, document: Document) -> dict[str, Any]:
         content = input_content(document, self._from)
         if self._declaration != "keep" and isinstance(content, bytes):
             value = input_value(document, self._from)

@@ -17,7 +17,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
 from molecule.formats.writers.callback_file import CallbackFile
 from molecule.model.document import Document, Stored
-from molecule.steps.data.binary_input import MAPPED_BINARY, BinaryInput
+from molecule.steps.data.binary_input import BinaryInput
 from molecule.steps.data.content import FROM, emit_result
 from molecule.steps.data.stored_content import chunks_of, gathered
 
@@ -38,7 +38,6 @@ _ZIP_EPOCH: Final = (1980, 1, 1, 0, 0, 0)
             "as": Field.choice("Compression format.", COMPRESSIONS, default="gzip"),
             "name": Field.template("Name of the file inside a zip archive.", default="data"),
             "from": FROM,
-            "mapped_binary": MAPPED_BINARY,
         },
         errors="`data`: the input is not a string or bytes, or the zip file name is invalid.",
         slow=True,

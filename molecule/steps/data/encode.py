@@ -17,7 +17,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.expression.expression import data_error
 from molecule.model.document import Document, Stored
 from molecule.model.errors import InvalidConfig
-from molecule.steps.data.binary_input import MAPPED_BINARY, BinaryInput
+from molecule.steps.data.binary_input import BinaryInput
 from molecule.steps.data.content import FROM, emit_result, input_text
 from molecule.steps.data.stored_content import chunks_of, gathered
 
@@ -54,7 +54,6 @@ INVALID_XML_CHARACTER: Final = re.compile("[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U000
                 maximum=1_000,
             ),
             "from": FROM,
-            "mapped_binary": MAPPED_BINARY,
         },
         errors=(
             "`data`: the input is not a string or bytes, is not a string for `html` or "

@@ -16,7 +16,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.naming.ids import EffectKey
-from molecule.steps.data.binary_input import MAPPED_BINARY, BinaryInput, detail_of
+from molecule.steps.data.binary_input import BinaryInput, detail_of
 from molecule.steps.data.content import FROM
 from molecule.steps.data.crypto_keys import (
     ASSOCIATED,
@@ -47,7 +47,6 @@ _NONCE_LABEL: Final = b"molecule: nonces of data.encrypt"
                 default="bytes",
             ).formerly("written"),
             "from": FROM,
-            "mapped_binary": MAPPED_BINARY,
         },
         effect=None,
         connection=True,

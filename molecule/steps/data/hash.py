@@ -12,7 +12,7 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
-from molecule.steps.data.binary_input import MAPPED_BINARY, XML_DECLARATION, BinaryInput
+from molecule.steps.data.binary_input import XML_DECLARATION, BinaryInput
 from molecule.steps.data.content import FROM, emit_result
 from molecule.steps.data.stored_content import chunks_of
 
@@ -36,7 +36,6 @@ _ALGORITHMS: Final = {"sha256": "sha256", "sha512": "sha512", "md5_checksum": "m
                 "Encoding of the hash.", ("hex", "base64"), default="hex"
             ).formerly("written"),
             "from": FROM,
-            "mapped_binary": MAPPED_BINARY,
             "xml_declaration": XML_DECLARATION,
         },
         errors="`data`: the input is not a string or bytes.",

@@ -14,7 +14,7 @@ from molecule.formats.text_encoding import CHARSETS, decode_text
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
-from molecule.steps.data.binary_input import MAPPED_BINARY, XML_DECLARATION, BinaryInput, detail_of
+from molecule.steps.data.binary_input import XML_DECLARATION, BinaryInput, detail_of
 from molecule.steps.data.content import FROM
 from molecule.steps.data.stored_content import load, size_of, unload
 
@@ -97,7 +97,6 @@ class _PgpOperation(CoreCapabilities):
             "sign": Field.boolean("Also sign the content with the connection's `private_key`."),
             "armor": _ARMOR,
             "from": FROM,
-            "mapped_binary": MAPPED_BINARY,
         },
         effect=None,
         connection=True,
@@ -166,7 +165,6 @@ class PgpDecrypt(_PgpOperation, standard=True):
             ),
             "armor": _ARMOR,
             "from": FROM,
-            "mapped_binary": MAPPED_BINARY,
             "xml_declaration": XML_DECLARATION,
         },
         effect=None,
@@ -202,7 +200,6 @@ class PgpSign(_PgpOperation, standard=True):
                 required=False,
             ),
             **_UNPACKING_FIELDS,
-            "mapped_binary": MAPPED_BINARY,
         },
         effect=None,
         connection=True,

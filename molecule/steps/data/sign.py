@@ -12,7 +12,7 @@ from molecule.component.registry import operation
 from molecule.component.spec import Example, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.steps.data.binary_input import MAPPED_BINARY, XML_DECLARATION, BinaryInput, detail_of
+from molecule.steps.data.binary_input import XML_DECLARATION, BinaryInput, detail_of
 from molecule.steps.data.content import FROM
 from molecule.steps.data.crypto_keys import (
     AS,
@@ -36,7 +36,6 @@ from molecule.steps.data.stored_content import load, size_of
             "as": AS,
             "encoding": SIGNATURE_ENCODING,
             "from": FROM,
-            "mapped_binary": MAPPED_BINARY,
             "xml_declaration": XML_DECLARATION,
         },
         effect=None,

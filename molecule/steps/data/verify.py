@@ -15,7 +15,7 @@ from molecule.component.spec import Example, Field, Spec
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
-from molecule.steps.data.binary_input import MAPPED_BINARY, BinaryInput, detail_of
+from molecule.steps.data.binary_input import BinaryInput, detail_of
 from molecule.steps.data.content import FROM
 from molecule.steps.data.crypto_keys import (
     AS,
@@ -42,7 +42,6 @@ from molecule.steps.data.stored_content import load, size_of
             "as": AS,
             "encoding": SIGNATURE_ENCODING,
             "from": FROM,
-            "mapped_binary": MAPPED_BINARY,
         },
         effect=None,
         connection=True,

@@ -22,7 +22,6 @@ from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE
 from molecule.model.types.field_types import CALCULATED, Family, list_type, parse, unnest, widest
 from molecule.model.types.typed_values import list_of
-from molecule.model.types.value_matching import inherited_types
 from molecule.steps.lists.aggregate_functions import FUNCTIONS, Accumulator, accumulator_class
 from molecule.steps.lists.aggregate_inputs import (
     WHOLE_VALUE,
@@ -144,7 +143,6 @@ class Aggregate(BatchListStep, CoreCapabilities, standard=True):
         self._by = config.expressions("by")
         self._count = config.optional_text("count")
         self._functions = {name: config.expressions(name) for name in FUNCTIONS}
-        self._by_value = config.keeps_by_value
         self._to = config.expressions("to")
         columns = [*self._by.items, *([self._count] if self._count else ())]
         columns += [name for function in self._functions.values() for name in function.items]
@@ -221,11 +219,7 @@ class Aggregate(BatchListStep, CoreCapabilities, standard=True):
             group = document.with_value(values, unnest(declared))
             names = names_for(document, rows, groups.names)
             try:
-                if self._by_value:
-                    fields = self._to.values(group, names)
-                    added = fields, inherited_types(values, group.types, fields)
-                else:
-                    added = self._to.typed(group, names)
+                added = self._to.typed(group, names)
             except StepError as error:
                 errors.setdefault(at, error.with_traceback(None))
             else:

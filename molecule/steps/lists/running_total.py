@@ -23,7 +23,7 @@ from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.encoding import key_sets
 from molecule.model.errors import StepError
-from molecule.model.types.field_types import CALCULATED, NO_TYPES, Family, is_decimal, parse
+from molecule.model.types.field_types import CALCULATED, NO_TYPES, Family, is_decimal
 
 
 @dataclass(slots=True)
@@ -94,7 +94,6 @@ class RunningTotal(BatchListStep, CoreCapabilities, standard=True):
     carries_state = True
 
     def __init__(self, config: Config) -> None:
-        self._by_value = config.keeps_by_value
         self._into = config.text("into")
         self._of = config.optional_expression("of")
         self._by = config.optional_expression("by")
@@ -164,20 +163,7 @@ class RunningTotal(BatchListStep, CoreCapabilities, standard=True):
             if declared[at] in decimals:
                 is_copied_form = total.is_text and declared[at] != CALCULATED
                 types[at] = Family.DECIMAL.value if is_copied_form else CALCULATED
-        if self._by_value:
-            types = _matched_types(rows, sums)
         return sums, types, errors
-
-
-def _matched_types(rows: Rows, sums: list[Any]) -> list[str]:
-    """Give a total that equals a decimal of its row, as the first one does, that field's type."""
-    types = [""] * len(sums)
-    for column in rows.fields().values():
-        if parse(column.declared).family is Family.DECIMAL:
-            for at, declared in enumerate(column.value_types()):
-                if declared and type(sums[at]) is str and column.values[at] == sums[at]:
-                    types[at] = declared
-    return types
 
 
 def _evaluate(

@@ -14,8 +14,7 @@ from molecule.component.failed_records import BAD_RECORD
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.expression.expression import NOTHING, Expression, data_error
-from molecule.expression.names import Names
+from molecule.expression.expression import NOTHING, data_error
 from molecule.formats import records
 from molecule.formats.compression.zip_archives import MEMBERS, members_pattern
 from molecule.formats.layouts import read_layout
@@ -35,7 +34,6 @@ from molecule.model.types.field_types import (
     own_types,
 )
 from molecule.model.types.typed_values import may_hold_types, untagged
-from molecule.model.types.value_matching import TypeSource, has_types, of_fields
 from molecule.steps.lists.split_input import select_contents
 
 _PARTS_DEFAULT: Final = 10_000
@@ -133,7 +131,6 @@ class Split(CoreCapabilities, standard=True):
     is_quick = True
 
     def __init__(self, config: Config) -> None:
-        self._by_value = config.keeps_by_value
         self._path = config.optional_expression("path")
         self._format = config.optional_text("format")
         self._charset = config.text("charset")
@@ -209,12 +206,8 @@ class Split(CoreCapabilities, standard=True):
     def _items(self, document: Document, context: StepContext) -> Iterator[_Part | FailedRecord]:
         if self._path is None:
             return iter(())
-        if self._by_value and self._path.tracer and self._path.tracer.path is None:
-            value = self._path.value(document, context.names)
-            items = _matched_items(self._path, value, document, context.names)
-        else:
-            value, declared = self._path.typed_whole(document, context.names)
-            items = _typed_items(value, declared)
+        value, declared = self._path.typed(document, context.names)
+        items = _typed_items(value, declared)
         if value is None:
             context.log(_NULL_WARNING)
         return items if self._schema is None else _conformed(items, self.record_schema, context)
@@ -258,20 +251,6 @@ class Split(CoreCapabilities, standard=True):
             message = "split: the first line is too long to repeat in every part; raise `size`"
             raise StepError(message, error_class=ErrorClass.LIMIT, field="first_line")
         return ("\n".join(header + lines[start : start + self._size]) for start in starts)
-
-
-def _matched_items(
-    path: Expression, value: Any, document: Document, names: Names
-) -> Iterator[_Part]:
-    """Compare each item with the document, unless a variable gives the items their types."""
-    declared = ""
-    if path.program.names:
-        value, declared = path.with_type(value, document, names)
-    items = _typed_items(value, of_fields(declared))
-    if not has_types(document.value, document.types):
-        return items
-    source = TypeSource((document.value, document.declared))
-    return ((item, types) if types else source.typed_document(item) for item, types in items)
 
 
 def _typed_items(value: Any, declared: str) -> Iterator[_Part]:

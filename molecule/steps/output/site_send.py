@@ -14,7 +14,6 @@ from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming import site_addresses
 from molecule.model.naming.site_addresses import Target
-from molecule.model.types.typed_values import plain
 from molecule.steps.state.table_put import canonical_json
 
 
@@ -83,7 +82,6 @@ class SiteSend(CoreCapabilities, standard=True):
         for field, template in self._names.items():
             if template.fixed and not site_addresses.NAME.fullmatch(str(template.shape)):
                 raise InvalidConfig(_invalid_name(field, template.shape))
-        self._by_value = config.keeps_by_value
         self._value = config.optional_template("value")
         self._key = config.optional_expression("key")
         self.writes = sends_in_order(self._key, *map(self._names.get, Target._fields))
@@ -97,8 +95,6 @@ class SiteSend(CoreCapabilities, standard=True):
             if not site_addresses.NAME.fullmatch(body[field]):
                 raise data_error(_invalid_name(field, body[field]), field=field)
         value, declared = typed_content(self._value, document, names)
-        if self._by_value:
-            value, declared = plain(value), ""
         body["value"] = canonical_json(value, "value", declared)
         body["key"] = self._key.text(document, names) if self._key else ""
         process = "/".join(filter(None, (body["environment"], body["process"])))

@@ -23,7 +23,6 @@ from molecule.model.codec import shared_values
 from molecule.model.document import Document
 from molecule.model.effect import Effect, ErrorClass, WriteKind
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.types.typed_values import plain
 
 
 @operation(
@@ -113,7 +112,6 @@ class TablePut(CoreCapabilities, standard=True):
             key_sources=(config.expression("key"),),
         )
         self._key = config.expression("key")
-        self._by_value = config.keeps_by_value
         self._value = config.optional_template("value")
         self._unique = config.expressions("unique")
         self._if = config.text("if")
@@ -129,8 +127,6 @@ class TablePut(CoreCapabilities, standard=True):
         names = context.names
         key = self._key.text(document, names)
         value, declared = typed_content(self._value, document, names)
-        if self._by_value:
-            value, declared = plain(value), ""
         condition, expected = self._condition(document, names)
         unique = {name: item.text(document, names) for name, item in self._unique.items.items()}
         return Request(

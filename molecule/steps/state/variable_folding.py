@@ -20,7 +20,6 @@ from molecule.expression.exact import inputs
 from molecule.expression.exact.inputs import Source, Wildcard
 from molecule.expression.expression import NOTHING, Expression
 from molecule.expression.names import Names
-from molecule.expression.types.value_tracer import ValueTracer
 from molecule.model.codec import payload
 from molecule.model.errors import StepError
 from molecule.model.types import typed_objects
@@ -90,9 +89,7 @@ def _may_hold_decimals(assignments: Mapping[str, Expression], rows: Rows, names:
 def _carries_types(assignments: Mapping[str, Expression], rows: Rows, names: Names) -> bool:
     """Return whether a variable may end with a type that does not come from the last row."""
     copies_variable = any(
-        "variables" in (one.program.names if isinstance(tracer, ValueTracer) else tracer.origins)
-        for one in assignments.values()
-        if (tracer := one.tracer)
+        "variables" in tracer.origins for one in assignments.values() if (tracer := one.tracer)
     )
     return copies_variable and (
         may_hold_types(names.variables)
@@ -162,8 +159,8 @@ class _Batch:
 
     def _traced(self, name: str, expression: Expression) -> RowFunction:
         """Like `_bound`, but also follow the type, which is the same whenever the branches are."""
-        shape, by_value = plan_for(expression).shape, isinstance(expression.tracer, ValueTracer)
-        if shape is None or by_value or not has_regular_inputs(expression, self._rows):
+        shape = plan_for(expression).shape
+        if shape is None or not has_regular_inputs(expression, self._rows):
             raise Unsupported
         function, branches = self._bound(expression), self._bound(shape.branches)
         known: dict[Hashable, str] = {}

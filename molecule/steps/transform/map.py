@@ -28,7 +28,6 @@ from molecule.model.types.field_types import (
     own_types,
     unnest,
 )
-from molecule.model.types.value_matching import without_item_types
 from molecule.steps.transform._map_nesting import Nesting
 
 _FLAT_ROWS_MAX: Final = 100_000
@@ -110,7 +109,6 @@ class Map(CoreCapabilities, standard=True):
         self._whole = config.expression("to") if is_single_expression else None
         self._fields = None if is_single_expression else config.expressions("to")
         self._merge = config.boolean("merge")
-        self._by_value = config.keeps_by_value
         self._flatten = config.texts("flatten")
         self._keep_empty = config.boolean("keep_empty")
         if self._keep_empty and not self._flatten:
@@ -171,8 +169,7 @@ class Map(CoreCapabilities, standard=True):
         if len(rows) > _FLAT_ROWS_MAX:
             message = f"flatten: more than {_FLAT_ROWS_MAX} rows; split the document first"
             raise StepError(message, error_class=ErrorClass.LIMIT, field="flatten")
-        declared = without_item_types(document.declared) if self._by_value else document.declared
-        declared = _flat_type(declared, self._flatten)
+        declared = _flat_type(document.declared, self._flatten)
         parts = (
             part_of(document, at, row).with_typed(row, declared) for at, row in enumerate(rows)
         )
@@ -201,7 +198,7 @@ class Map(CoreCapabilities, standard=True):
     def _map(self, document: Document, context: StepContext) -> Document:
         if self._fields is None:
             value, declared = (
-                self._whole.typed_whole(document, context.names) if self._whole else (NOTHING, "")
+                self._whole.typed(document, context.names) if self._whole else (NOTHING, "")
             )
             if value is NOTHING:
                 raise data_error("to: the expression returned no value", field="to")

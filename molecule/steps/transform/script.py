@@ -53,13 +53,6 @@ _SHRINKING: Final = 8
             "code": Field.code(
                 "Code that reads `document` and `properties` and returns the new value."
             ),
-            "keep_types": Field.choice(
-                "Which returned fields keep their types. `by_name`: those with the same name and "
-                "value, and every copy of a binary or JSON string. `by_value`: also a renamed "
-                "decimal or time, if its value identifies it.",
-                ("by_name", "by_value"),
-                default="by_name",
-            ),
         },
         slow=True,
         errors=(
@@ -90,7 +83,6 @@ class Script(CoreCapabilities, standard=True):
 
     def __init__(self, config: Config) -> None:
         code, limits = config.text("code"), config.limits
-        self._by_name = config.text("keep_types") == "by_name"
         self._code: SandboxedCode
         if config.text("language") == JAVASCRIPT:
             self._code, self._no_value = JavaScript(code, limits), "null or undefined"
@@ -150,11 +142,11 @@ class Script(CoreCapabilities, standard=True):
         """Return a result with the types from the document and binary properties."""
         properties, declared = untagged(document.properties)
         binary = binary_part(declared)
-        is_binary = self._by_name and type(document.value) is bytes
+        is_binary = type(document.value) is bytes
         if not (is_binary or has_types(document.value, document.types) or binary):
             return value, NO_TYPES
         inputs = (document.value, document.declared), (properties, binary)
-        return TypeSource(*inputs, by_name=self._by_name).typed_document(value)
+        return TypeSource(*inputs, by_name=True).typed_document(value)
 
     def _run_many(self, texts: list[str], names: Names) -> Iterator[str | None]:
         """Yield each result, and send fewer rows at once if together they exceed a limit."""

@@ -94,9 +94,9 @@ def responses(
     `spill_folder`. Each table is `{name, columns, cells}`. For each column, `columns` holds `[name,
     type, input type]` and `cells` holds the list of values.
 
-    With `source_types`, a part's types are declared types, and `json_nulls` has the row and column
-    of each JSON null. Otherwise they are DuckDB's, and `scales` names the floats that are decimals.
-    `calculated` has the digits and places of the floats that are calculated decimals.
+    `source_types` has the marked columns of the first table, and whether it has unbounded decimals.
+    `calculated` has the digits and places of the floats that are calculated decimals. In a part,
+    `types` are declared types, and `json_nulls` has the row and column of each JSON null.
     """
     size_bytes, bytes_max = 0, request.get("bytes_max")
     for content in map(lossless_json.dumps, _parts(request, more_cells)):
@@ -117,7 +117,7 @@ def _parts(
             _prepare(connection, request["now_ms"], request["seed"])
             for table in request["tables"]:
                 _create_table(connection, table)
-            types = _declared_types(connection, request) if "source_types" in request else None
+            types = _declared_types(connection, request)
             tables = list(request["tables"])
             if request.get("calculated"):
                 tables[0], statement = _with_decimals(connection, request)
@@ -251,10 +251,11 @@ def _with_decimals(
 def _statement(connection: "DuckDBPyConnection", request: Mapping[str, Any]) -> str:
     """Return the statement to run, whose columns have the names that the written one gives."""
     written: str = request["statement"]
-    if not request.get("scales"):
+    scales = {name: scale for name, (_, scale) in request.get("calculated", {}).items()}
+    if not scales:
         return written
     with suppress(_import_duckdb().Error):
-        exact = with_exact_sums(connection.execute, written, request["scales"])
+        exact = with_exact_sums(connection.execute, written, scales)
         names = connection.sql(written).columns
         if exact != written and len(set(map(str.lower, names))) == len(names):
             exact = f"FROM ({exact}) AS result({', '.join(map(quoted, names))})"
@@ -267,7 +268,7 @@ def _run_query(
     connection: "DuckDBPyConnection",
     statement: str,
     rows_max: int | None,
-    declared: Mapping[str, str] | None,
+    types: Mapping[str, str],
 ) -> Iterator[dict[str, Any]]:
     cursor = connection.execute(statement)
     columns = [(str(column[0]), column[1]) for column in cursor.description or []]
@@ -275,7 +276,6 @@ def _run_query(
     if duplicates := sorted({name for name in names if names.count(name) > 1}):
         raise UnsupportedValue(f"the result has more than one column named {duplicates[0]}")
     read = cell_readers(columns)
-    types = {name: str(kind) for name, kind in columns} if declared is None else declared
     json_columns = [one for one in enumerate(names) if types.get(one[1]) == Family.JSON]
     count = 0
     while part := cursor.fetchmany(_FETCH_BATCH_ROWS):

@@ -108,15 +108,6 @@ class InputTypes:
         return _Choice(column.kind, marked, column.convert or str)
 
 
-def decimal_scales(
-    batches: Callable[[], Iterable[Rows]], others: Collection[str]
-) -> dict[str, int]:
-    """Return the decimal places of each decimal field that is not among the `others`."""
-    surveys = _surveys(batches, others, lambda one: parse(one.declared).family is Family.DECIMAL)
-    types = {name: parse(survey.native_type()) for name, survey in surveys.items()}
-    return {name: one.scale for name, one in types.items() if one.family is Family.DECIMAL}
-
-
 def calculated_digits(
     batches: Callable[[], Iterable[Rows]], others: Collection[str]
 ) -> dict[str, tuple[int, int]]:

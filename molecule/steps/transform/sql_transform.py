@@ -43,13 +43,11 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError, invariant
 from molecule.model.types.field_types import NO_TYPES, not_null
 from molecule.model.types.inference import Values, classify
-from molecule.model.types.value_matching import ColumnMatcher
 from molecule.steps.transform import sql_database, sql_subprocess
 from molecule.steps.transform.sql_input_types import (
     VALUE,
     InputTypes,
     calculated_digits,
-    decimal_scales,
     fields_of,
     is_calculated,
 )
@@ -82,13 +80,7 @@ _TIME_MS_MAX: Final = 600_000
             ),
             "columns": Field.text_map(
                 "Column types, such as `{amount: 'decimal(12,2)'}`. Declared columns "
-                "always exist; other columns follow `types`."
-            ),
-            "types": Field.choice(
-                "With `source`, a column has its field's type, such as `DECIMAL` or `DATE`. With "
-                "`values`, it has the type of its JSON values, so decimals and times are text.",
-                ("source", "values"),
-                default="source",
+                "always exist. Any other column has its field's type, such as `DECIMAL`."
             ),
             "tables": Field.tables(
                 "Lookup tables that the statement may also query. All their columns are text."
@@ -150,7 +142,6 @@ class SqlTransform(BatchListStep, CoreCapabilities, standard=True):
     def __init__(self, config: Config) -> None:
         self._statement = config.text("statement")
         self._columns = read_types(config.text_map("columns"), "columns")
-        self._has_source_types = config.text("types") == "source"
         self._tables = config.texts("tables")
         self._rows_max = config.integer("rows_max") if config.has("rows_max") else None
         self._time_ms = config.duration_ms("time_max") if config.has("time_max") else None
@@ -169,17 +160,12 @@ class SqlTransform(BatchListStep, CoreCapabilities, standard=True):
         def valid() -> Iterator[Rows]:
             return map(without_failed, source.batches(), rejected)
 
-        if self._has_source_types:
-            typed = InputTypes(valid, self._columns)
-            columns = [typed.columns.get(column.name, column) for column in columns]
-            request = self._request(columns, context)
-            request["source_types"] = [typed.marked, typed.has_unbounded_decimals]
-            for warning in typed.warnings:
-                context.log(warning)
-        else:
-            request = self._request(columns, context)
-            others = {one.name for one in columns if one.kind != "DOUBLE"} | self._columns.keys()
-            request["scales"] = decimal_scales(valid, others) if len(others) < len(columns) else {}
+        typed = InputTypes(valid, self._columns)
+        columns = [typed.columns.get(column.name, column) for column in columns]
+        request = self._request(columns, context)
+        request["source_types"] = [typed.marked, typed.has_unbounded_decimals]
+        for warning in typed.warnings:
+            context.log(warning)
         if strings := calculated & {one.name for one in columns if one.kind == "VARCHAR"}:
             for name in sql_database.ordered_columns(self._statement, strings):
                 context.log(
@@ -187,10 +173,8 @@ class SqlTransform(BatchListStep, CoreCapabilities, standard=True):
                     f"it is a string; declare it with `columns: {{{name}: decimal}}`"
                 )
         if floats := calculated & {one.name for one in columns if one.kind == "DOUBLE"}:
-            digits = calculated_digits(valid, {one.name for one in columns} - floats)
-            places = {name: scale for name, (_, scale) in digits.items()}
-            request["scales"] = request.get("scales", {}) | places
-            request["calculated"] = digits
+            others = {one.name for one in columns} - floats
+            request["calculated"] = calculated_digits(valid, others)
         if source.is_in_memory:
             request["rows_max"] = self._rows_max or max(_ROWS_DEFAULT, source.count)
             request["bytes_max"] = _IN_MEMORY_BYTES_MAX
@@ -199,12 +183,11 @@ class SqlTransform(BatchListStep, CoreCapabilities, standard=True):
             request["spill_folder"] = tempfile.gettempdir()
         if (left_ms := time_limit.left_s() * 1000) < (time_ms or math.inf):
             time_ms = math.ceil(left_ms)
-        cells = (_cells(columns, rows, keeps_json_nulls=self._has_source_types) for rows in valid())
+        cells = (_cells(columns, rows) for rows in valid())
         parts = sql_subprocess.stream(
             request, cells, time_ms=time_ms, is_cancelled=source.is_cancelled
         )
-        matcher = None if self._has_source_types else ColumnMatcher()
-        return _result_rows(parts, head.slice(0, 1).documents()[0], source, matcher)
+        return _result_rows(parts, head.slice(0, 1).documents()[0], source)
 
     def _checked_columns(self, source: LongList) -> tuple[list[Column], list[set[int]], set[str]]:
         """Return the list's columns, and the rows of each batch that do not fit `columns`.
@@ -267,10 +250,7 @@ def _digest(row: Mapping[str, Any]) -> str:
 
 
 def _result_rows(
-    parts: Iterable[Mapping[str, Any]],
-    first: Document,
-    source: LongList,
-    matcher: ColumnMatcher | None,
+    parts: Iterable[Mapping[str, Any]], first: Document, source: LongList
 ) -> Iterator[Rows]:
     """Yield the rows with ids from their contents, so that effect keys do not depend on order."""
     types = NO_TYPES
@@ -278,9 +258,6 @@ def _result_rows(
     kept, start = deque[Spilled](), 0
     for response in parts:
         part, types = response["rows"], response["types"]
-        if matcher:
-            for name, kind in types.items():
-                matcher.add(name, [row[name] for row in part], kind)
         names = list(map(_digest, part))
         digests.add(zip(names, range(start, start + len(part)), strict=True), 0)
         kept.append(
@@ -293,13 +270,6 @@ def _result_rows(
                 repeats.add(((position, count),), 0)
     remaining, start = iter(repeats), 0
     repeat = next(remaining, None)
-    if matcher:
-        types = matcher.resolve(
-            (name, column.values, column.declared)
-            for rows in source.batches()
-            for name, column in rows.fields().items()
-            if column.declared or column.has_bytes
-        )
     while kept:
         names, part, nulls = decode_value(kept.popleft().read())
         while repeat is not None and repeat[0] < start + len(part):
@@ -337,7 +307,7 @@ def _table_columns(columns: list[Column]) -> list[Column]:
     return columns or text_columns([VALUE])
 
 
-def _cells(columns: Sequence[Column], rows: Rows, *, keeps_json_nulls: bool) -> list[list[Any]]:
+def _cells(columns: Sequence[Column], rows: Rows) -> list[list[Any]]:
     fields = fields_of(rows)
 
     def cells(column: Column) -> list[Any]:
@@ -346,7 +316,7 @@ def _cells(columns: Sequence[Column], rows: Rows, *, keeps_json_nulls: bool) -> 
             return [None] * len(rows)
         if source.kind is Kind.TEXT and column.kind == "VARCHAR":
             return source.values
-        is_json = keeps_json_nulls and column.convert is json_text
+        is_json = column.convert is json_text
         return column.converted(json_nulls.cells_of(source) if is_json else source.values)
 
     return list(map(cells, columns))

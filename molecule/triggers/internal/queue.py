@@ -8,7 +8,7 @@ from molecule.component.clients.queue_clients import QueuedItem
 from molecule.component.config import Config
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
-from molecule.component.triggering import PER_MESSAGE, REPEATED_KEYS, TriggerContext
+from molecule.component.triggering import PER_MESSAGE, TriggerContext
 from molecule.model import instants
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming import queue_names, site_addresses
@@ -25,7 +25,6 @@ from molecule.triggers.internal.queue_consumer import EVERY, ItemTrigger
             "queue": Field.text("Name of the queue in this environment."),
             "every": EVERY,
             "per": PER_MESSAGE,
-            "repeated_keys": REPEATED_KEYS,
         },
         runs_always=True,
         errors=(

@@ -377,7 +377,6 @@ class RequestSender:
                 joint=self._long_lists.joint_requests(item),
                 row_keys=write.keys if write else _single_key(item),
                 lineage=self._lineage,
-                replays_writes=opened.process.definition.options.replays_writes,
                 step_path=item.step.path,
                 exchange_baseline=self._internal_clients.exchange_baseline,
                 cluster=self._internal_clients.keys,

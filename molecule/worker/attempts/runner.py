@@ -356,7 +356,6 @@ class ExecutionRunner:
                     for instruction in instructions:
                         if isinstance(instruction, Finish):
                             self.stop()
-                            opened.keep_sessions(instruction.state)
                             await self._finish(instruction)
                             return
                         if not self._may_start(instruction):
@@ -369,7 +368,6 @@ class ExecutionRunner:
             raise _cause(group) from group
         finally:
             self._early_reads.close()
-        opened.keep_sessions(ExecutionState.PENDING)
         await self._checkpoint_and_hand_back()
 
     def _guard_writes(self, opened: OpenedProcess, group: asyncio.TaskGroup) -> None:

@@ -236,8 +236,6 @@ class AssignmentClient:
     async def _result_payload(self, item: Finish) -> c.Payload:
         documents: Sequence[Document] = item.documents
         content = payload.encode_documents(documents)
-        if item.may_drop_tags:
-            content = payload.fitted(content, self._limits.document_bytes_max)
         if len(content) > self._limits.document_bytes_max:
             if part_ids.parent_of(self._execution) is not None:
                 error = LimitExceeded(

@@ -13,7 +13,7 @@ from typing import Final
 import structlog
 
 from molecule.component.contract import Connector
-from molecule.connector_base.support.pools.sessions import RETAINED_S, WARM_S
+from molecule.connector_base.support.pools.sessions import WARM_S
 from molecule.connector_base.support.pools.slots import PooledClient, SlotPool
 from molecule.definition.resources.build_results import Connection
 from molecule.worker.runtime.connection_pools import ConnectionPools
@@ -71,12 +71,10 @@ class ConnectionClients:
     def __iter__(self) -> Iterator[OwnedClient]:
         return (owned for alike in self._owned.values() for owned in alike)
 
-    def get(
-        self, environment: str, connection: Connection, *, version: str, may_share: bool = True
-    ) -> OwnedClient:
+    def get(self, environment: str, connection: Connection, *, version: str) -> OwnedClient:
         """Return the client with the current secrets that a process version may use."""
         versions = self._credentials.versions(environment, connection.credentials)
-        is_shared = may_share and connection.spec.is_shared
+        is_shared = connection.spec.is_shared
         key = (
             environment,
             connection.name,
@@ -116,9 +114,7 @@ class ConnectionClients:
     def _is_over(self, owned: OwnedClient, now_s: float) -> bool:
         connection = owned.connection
         idle_s = _IDLE_S if owned.is_shared else _UNSHARED_IDLE_S
-        if owned.slots is not None and owned.slots.retained and not self._is_replaced(owned):
-            idle_s = RETAINED_S
-        elif owned.slots is not None and owned.slots.clients and not self._is_replaced(owned):
+        if owned.slots is not None and owned.slots.clients and not self._is_replaced(owned):
             idle_s = WARM_S if owned.is_shared else idle_s
         if now_s - owned.used_at_s >= idle_s:
             return True

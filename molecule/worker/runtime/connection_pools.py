@@ -18,11 +18,8 @@ from molecule.wire.v1 import worker_pb2 as w
 
 _SERVER_SHARE_MIN: Final = 4
 """A worker may open this many sessions to a server without waiting for the leader."""
-_UNGRANTED_OVERFLOW: Final = 16
-"""The sessions to a server that may exceed its pools while no leader grants shares."""
-_CAPACITY_SHARE: Final = 0.9
-"""Overflow leaves the rest of a server's own limit to its other clients."""
-_NO_CAPACITY: Final = 10_000
+_UNGRANTED_SPARE: Final = 16
+"""Without grants, a server's limit leaves this room for pinned sessions and the reserve."""
 _PROCESSES_MAX: Final = 20
 _PEAKS_KEPT: Final = 4
 
@@ -95,7 +92,7 @@ class ConnectionPools:
                     del self._servers[key.server]
 
     def update(self, grants: w.SessionGrants) -> None:
-        """Take over the leader's grants. A leader of an earlier release sends none."""
+        """Take over the leader's grants."""
         if not grants.epoch or grants.epoch < self._epoch:
             return
         self._epoch = grants.epoch
@@ -110,9 +107,7 @@ class ConnectionPools:
             if key.sessions_max and pool.share is not None and self._epoch:
                 pool.slots.resize(pool.share.granted)
         for server, share in self._servers.values():
-            ungranted = (
-                sum(each.size + each.retained for each in server.pools) + _UNGRANTED_OVERFLOW
-            )
+            ungranted = sum(each.size for each in server.pools) + _UNGRANTED_SPARE
             granted = share.granted if self._epoch else ungranted
             if (size := max(_SERVER_SHARE_MIN, granted)) != server.size:
                 server.size = size
@@ -139,15 +134,11 @@ class ConnectionPools:
                     epoch=self._epoch,
                 )
             share, peak = shares[pool.share.holder], max(pool.peaks)
-            overflow = slots.overflow_demand
-            most = key.size + overflow + bool(overflow)  # Overflow leaves the last slot free.
-            share.most += most + 2 * slots.retained  # Further processes need not wait for a grant.
-            if overflow and slots.server and slots.server.capacity is not None:
-                share.overflow_max = int((slots.server.capacity or _NO_CAPACITY) * _CAPACITY_SHARE)
+            share.most += key.size
             share.open += max(slots.sessions, slots.in_use)
             # An active pool also wants its reserve. A server's idle sessions save new logins.
             idle = slots.sessions if key.server else 0
-            share.wanted += min(most, peak + 1 if peak else idle)
+            share.wanted += min(key.size, peak + 1 if peak else idle)
         return report
 
 

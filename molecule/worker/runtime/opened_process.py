@@ -13,11 +13,10 @@ from typing import Any, Final
 from molecule.component.contract import Connector, Reply
 from molecule.connector_base.support.pools import callers, leftovers
 from molecule.connector_base.support.pools.callers import Caller
-from molecule.connector_base.support.pools.slots import PooledClient, SlotPool
+from molecule.connector_base.support.pools.slots import SlotPool
 from molecule.definition.process.model import StepNode
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.protocol.failures import Failure
-from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.settings.connection_gate_policy import NO_GATE, GatePolicy
 from molecule.worker.node_client.destination_totals import Receiver, receiver_of
 from molecule.worker.runtime import library_loader, session_state
@@ -37,8 +36,6 @@ class _Use:
     has_ended: bool = False
 
 
-_WAITING_PIN_S: Final = 300.0
-"""How long a waiting execution keeps its sessions. An idle client closes after the same time."""
 _USE: Final[ContextVar[_Use | None]] = ContextVar("use", default=None)
 
 
@@ -56,11 +53,10 @@ class OpenedProcess:
     """The back-offs of all processes, which share the accounts behind their connections."""
     clients: ConnectionClients = field(default_factory=ConnectionClients)
     _backoffs: dict[tuple[tuple[str, ...], bool], LoginBackoff | None] = field(default_factory=dict)
-    _owned: dict[tuple[str, bool], OwnedClient] = field(default_factory=dict)
+    _owned: dict[str, OwnedClient] = field(default_factory=dict)
     _callers: dict[str, Caller] = field(default_factory=dict)
     _receivers: dict[str, Receiver] = field(default_factory=dict)
     _stateful_steps: frozenset[str] | None = None
-    _retaining_steps: frozenset[str] | None = None
     _leftover_steps: dict[str, session_state.StateUse] | None = None
     users: int = 0
     """The number of executions and triggers that are using it."""
@@ -87,14 +83,6 @@ class OpenedProcess:
             for owned in use.clients:
                 owned.users -= 1
                 owned.used_at_s = time.monotonic()
-
-    def keep_sessions(self, state: ExecutionState) -> None:
-        """Keep the current attempt's pinned sessions, if its execution continues from `state`."""
-        use, definition = _USE.get(), self.process.definition
-        continues = state in (ExecutionState.WAITING, ExecutionState.PENDING)
-        if continues and use is not None and definition.options.pool_scope == "process":
-            for slots in use.pinned:
-                slots.extend_pin(definition.name, _WAITING_PIN_S)
 
     def redactors_of(self, step: StepNode) -> list[Redactor]:
         """Return a redactor for the secrets of each of the step's connections."""
@@ -142,7 +130,6 @@ class OpenedProcess:
 
     def _new_caller(self, step: StepNode) -> Caller:
         definition = self.process.definition
-        has_own_pool = definition.options.pool_scope == "process"
         if self._leftover_steps is None:
             self._leftover_steps = session_state.steps_with_leftovers(definition)
         use = self._leftover_steps.get(step.path)
@@ -150,26 +137,18 @@ class OpenedProcess:
             definition.name,
             step.path,
             is_interactive=definition.trigger.listening is not None,
-            may_overflow=has_own_pool,
-            retains_session=has_own_pool and self._leaves_state(step),
             leaves_state=use is not None,
             pins_session=use is not None and use.pins,
             isolates_calls=use is not None and use.is_isolated,
         )
 
-    def _leaves_state(self, step: StepNode) -> bool:
-        if self._retaining_steps is None:
-            self._retaining_steps = session_state.steps_that_retain(self.process.definition)
-        return step.path in self._retaining_steps
-
-    def _own(self, connection: str, *, may_share: bool = True) -> OwnedClient:
-        process, owned = self.process, self._owned.get((connection, may_share))
+    def _own(self, connection: str) -> OwnedClient:
+        process, owned = self.process, self._owned.get(connection)
         if owned is None or owned.is_closed:
-            owned = self._owned[connection, may_share] = self.clients.get(
+            owned = self._owned[connection] = self.clients.get(
                 process.environment.name,
                 process.connections[connection],
                 version=process.version,
-                may_share=may_share,
             )
         use = _USE.get()
         if use is None or use.has_ended:
@@ -240,11 +219,6 @@ class OpenedProcess:
         if connection is None:
             return None
         owned = self._own(connection)
-        if callers.overflows(owned.slots):
-            shared = await owned.open(partial(self.new_client, connection))
-            if not isinstance(shared, PooledClient):
-                # This client enforces `pool` itself, so the call would wait within its timeout.
-                owned = self._own(connection, may_share=False)
         if (client := owned.client) is None:
             return await owned.open(partial(self.new_client, connection))
         await self._check_outbound(connection)

@@ -2,11 +2,9 @@
 
 A write can leave a temporary table, a setting or a generated ID in its session. That matters only
 if the write or a later step runs statements that the user wrote. A query can leave a setting or a
-lock too. With `pool_scope: connection`, a query whose rows go on to another system holds no session
-meanwhile.
+lock too. A query whose rows go on to another system holds no session meanwhile.
 """
 
-from collections import Counter
 from typing import NamedTuple, Protocol, runtime_checkable
 
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
@@ -37,7 +35,7 @@ _DEPENDENT_PAIRS = frozenset({("generates", "reads"), ("generates", "writes")})
 
 def steps_that_pin(definition: ProcessDefinition) -> frozenset[str]:
     """Return the paths of the steps after which the execution keeps its session."""
-    pinning = _followed_steps(definition) if definition.options.pool_scope == "process" else set()
+    pinning = set()
     later: dict[str | None, set[str]] = {}
     following: StepNode | None = None
     for step in reversed(list(definition.all_steps())):
@@ -51,8 +49,8 @@ def steps_that_pin(definition: ProcessDefinition) -> frozenset[str]:
     return frozenset(pinning)
 
 
-def steps_that_retain(definition: ProcessDefinition) -> frozenset[str]:
-    """Return the paths of the steps whose session a later execution may rely on."""
+def _preparing_steps(definition: ProcessDefinition) -> frozenset[str]:
+    """Return the paths of the steps that may prepare their session for other steps."""
     return frozenset(
         step.path
         for step in definition.all_steps()
@@ -63,10 +61,8 @@ def steps_that_retain(definition: ProcessDefinition) -> frozenset[str]:
 
 def steps_with_leftovers(definition: ProcessDefinition) -> dict[str, StateUse]:
     """Return the steps whose state no later execution may see, by their paths."""
-    if definition.options.pool_scope == "process":
-        return {}
     steps, pinning, uses = list(definition.all_steps()), steps_that_pin(definition), {}
-    preparing = steps_that_retain(definition)
+    preparing = _preparing_steps(definition)
     for position, step in enumerate(steps):
         component = step.component
         if isinstance(component, _RunsStatements) and component.leaves_session_state:
@@ -78,20 +74,6 @@ def steps_with_leftovers(definition: ProcessDefinition) -> dict[str, StateUse]:
             is_isolated = component.calls_routine and not is_shared
             uses[step.path] = StateUse(step.path in pinning, is_isolated)
     return uses
-
-
-def _followed_steps(definition: ProcessDefinition) -> set[str]:
-    """Return the paths of the steps that share their connection with a user's statement.
-
-    File order does not decide which step runs later, because of loops and compensation.
-    """
-    steps = list(definition.all_steps())
-    loops = (step for step in steps if step.spec.per in ("block:each", "block:rounds"))
-    repeated = [step for loop in loops for step in loop.all_steps()]
-    uses = Counter(name for step in steps + repeated for name in step.connections)
-    stateful = {step.connection for step in steps if _declared(step) in ("reads", "writes")}
-    followed = {name for name, count in uses.items() if count > 1 and name in stateful}
-    return {step.path for step in steps if step.connection in followed}
 
 
 def _may_prepare(query: StepNode, following: StepNode) -> bool:

@@ -97,7 +97,7 @@ class TriggerRunner(TriggerContext):
     _keeps_field_order = False
     _has_external_source = True
     _polls_queue = False
-    _repeats_keys = _takes_tags = _polls_regularly = _may_drop_tags = False
+    _repeats_keys = _takes_tags = _polls_regularly = False
     _source: str | None = None
     _refusal: c.ReportRefusal | None = None
     """The refusals of which the cluster has not been notified yet."""
@@ -182,7 +182,6 @@ class TriggerRunner(TriggerContext):
             connection = opened.process.connections.get(node.connection or "")
             is_called = connection is not None and not network_dependencies.listener_of(connection)
             self._source = node.connection if is_called else None
-            self._may_drop_tags = node.config.keeps_by_value
             is_batched = node.config.has("per") and node.config.anything("per") == "batch"
             self._throttle = TriggerThrottle(
                 node.type, node.spec, self._limits, is_batched=is_batched
@@ -592,8 +591,6 @@ class TriggerRunner(TriggerContext):
         compared = submission.content.encode() or payload.without_tags(content)
         if self._keeps_field_order and not submission.content:
             compared = payload.without_tags(payload.encode_documents(submission.documents))
-        if self._may_drop_tags:
-            content = payload.fitted(content, self._limits.document_bytes_max)
         parent_trace = trace_context.parse_header(submission.traceparent)
         body = f"{self.environment}\n{self.process}\n".encode() + compared
         command = c.SubmitExecution(

@@ -83,7 +83,7 @@ class BlockRun:
     def _result(self, document: Document) -> tuple[Any, FieldTypes]:
         if (result := self._item.step.config.optional_expression("result")) is None:
             return None, NO_TYPES
-        value, declared = result.typed_whole(document, self._names_of(document))
+        value, declared = result.typed(document, self._names_of(document))
         typed = document.with_typed(None if value is NOTHING else value, declared)
         return typed.value, typed.types
 

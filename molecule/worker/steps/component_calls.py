@@ -51,7 +51,6 @@ def run_step(instruction: RunStep, stop_at: float = math.inf) -> tuple[Outcome, 
     `time.perf_counter` value.
     """
     step = instruction.step
-    by_value = step.config.keeps_by_value
     if step.spec.per == "list":
         context = instruction.contexts[0]
         result = _guarded(
@@ -59,9 +58,7 @@ def run_step(instruction: RunStep, stop_at: float = math.inf) -> tuple[Outcome, 
         )
         outcome = _outcome(step, result)
         if isinstance(outcome, tuple):
-            outcome = with_list_types(
-                step.component, instruction.documents, outcome, by_value=by_value
-            )
+            outcome = with_list_types(step.component, instruction.documents, outcome)
         return (outcome,)
     if len(instruction.documents) > 1 and step.capabilities.runs_scripts_ahead:
         step.component.run_scripts_ahead(instruction.documents, instruction.contexts)
@@ -74,7 +71,7 @@ def run_step(instruction: RunStep, stop_at: float = math.inf) -> tuple[Outcome, 
     for document, context in zip(instruction.documents, instruction.contexts, strict=True):
         outcome = _outcome(step, _guarded(step, process, document, context))
         if isinstance(outcome, tuple):
-            outcome = with_types(step.component, document, outcome, by_value=by_value)
+            outcome = with_types(step.component, document, outcome)
         outcomes.append(outcome)
         if time.perf_counter() > stop_at:
             break

@@ -82,8 +82,6 @@ class LateWrite:
     origin: str
     set_aside_from: str
     stored: Spellings
-    has_new_keys: bool
-    """Whether an unsent document is taken to have an effect key that its target has not seen."""
 
     def verdicts(self, logged: History) -> dict[int, Verdict]:
         """Return the verdicts by the index of the record. The other records are written."""
@@ -119,7 +117,8 @@ class LateWrite:
 
     def _will_be_applied(self, at: int, same: list[Logged]) -> bool:
         sent = [one for one in self._tries(at, same) if one.entry.outcome != WriteEntry.REFUSED]
-        return self.plan.reapplies or (self.has_new_keys and not sent)
+        # The target may have seen an effect key of the user's in another document.
+        return self.plan.reapplies or not (self.plan.step.effect_key or sent)
 
     def _tries(self, at: int, same: list[Logged]) -> list[Logged]:
         """Return the earlier requests with this very document."""

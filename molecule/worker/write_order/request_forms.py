@@ -38,8 +38,6 @@ class Part:
 
     plan: OrderedWrite
     records: Records
-    has_distinct_keys: bool = False
-    """Whether the step's own `effect_key` differs for all documents of the request."""
     due_ms: int = 0
 
 
@@ -171,8 +169,7 @@ class BatchRequest(RequestForm):
             declared = [_named(plan, one, replace(write.context, names=own)) for one, own in chosen]
             records = request_records.of_declared(plan, declared, documents)
             record_versions.evaluate(plan, records, chosen)
-        is_distinct = bool(plan.step.effect_key) and len(set(prepared.keys.all())) == len(documents)
-        self.parts = [Part(plan, records, is_distinct)]
+        self.parts = [Part(plan, records)]
 
     def _properties(self) -> Sequence[Mapping[str, Any]]:
         return [one.properties for one in self._rows.take(self._prepared.indexes).documents()]

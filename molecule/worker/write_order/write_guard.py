@@ -271,10 +271,7 @@ class WriteGuard:
         joined = item.client if isinstance(item, MemberRequest) else None
         stored = await spellings.resolve(plan, records, logged, opened, joined)
         author, file = _author(plan, facts), self._order.set_aside_from
-        replays = part.has_distinct_keys and opened.process.definition.options.replays_writes
-        late = LateWrite(
-            plan, author, records, self._origin, file, stored, replays or not plan.step.effect_key
-        )
+        late = LateWrite(plan, author, records, self._origin, file, stored)
         verdicts = await self._computed(lambda: late.verdicts(logged), is_small=is_small)
         unknown = _unlisted_writer(plan, (one for one in entries if one.origin != self._origin))
         if (unknown or newer.is_truncated) and not plan.step.has_source_version:

@@ -41,14 +41,12 @@ const CHOICES: Record<string, Record<string, string>> = {
     continue: "Pass the document on unchanged",
   },
   on_park: { block: "Later ones wait", pass: "Later ones go ahead" },
-  outdated_writes: { skip: "Leave them out", replay: "Send them before the newer ones" },
   overlap: {
     allow: "Run both",
     queue: "Wait for the earlier one",
     skip: "Skip the new one",
     replace: "Cancel the earlier one",
   },
-  pool_scope: { connection: "All processes together", process: "This process alone" },
   when_empty: {
     run: "Run once anyway",
     fail: "Fail",

@@ -12,10 +12,6 @@ class Caller(NamedTuple):
     step: str = ""
     is_interactive: bool = False
     """Whether the process answers requests, so that a client waits for this call."""
-    may_overflow: bool = False
-    """Whether the process may make `pool` calls at once, however many the others make."""
-    retains_session: bool = False
-    """Whether a later execution may rely on what this call leaves in its session."""
     leaves_state: bool = False
     """Whether the call may leave state in its session that no later execution may see."""
     pins_session: bool = False
@@ -24,8 +20,8 @@ class Caller(NamedTuple):
     """Whether the step calls a routine whose temporary tables no other step uses."""
 
 
-_CURRENT: Final[ContextVar[tuple[Caller, object, bool]]] = ContextVar("caller")
-_ANONYMOUS: Final = (Caller(), None, False)
+_CURRENT: Final[ContextVar[tuple[Caller, object]]] = ContextVar("caller")
+_ANONYMOUS: Final = (Caller(), None)
 
 
 def current() -> Caller:
@@ -36,11 +32,6 @@ def current() -> Caller:
 def has_slot_in(pool: object) -> bool:
     """Return whether the current call has already been admitted to a pool."""
     return _CURRENT.get(_ANONYMOUS)[1] is pool
-
-
-def overflows(pool: object) -> bool:
-    """Return whether the current call has been admitted beyond a pool's size."""
-    return _CURRENT.get(_ANONYMOUS)[2] and has_slot_in(pool)
 
 
 class CallerScope:
@@ -56,10 +47,9 @@ class CallerScope:
         caller: Caller,
         admitted_to: object = None,
         *,
-        is_overflow: bool = False,
         on_exit: Callable[[], None] | None = None,
     ) -> None:
-        self._inner, self._on_exit = (caller, admitted_to, is_overflow), on_exit
+        self._inner, self._on_exit = (caller, admitted_to), on_exit
 
     def __enter__(self) -> None:
         self._outer = _CURRENT.get(_ANONYMOUS)

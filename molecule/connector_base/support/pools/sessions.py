@@ -14,9 +14,6 @@ from molecule.connector_base.support.pools.slots import SlotPool, decrement
 IDLE_S: Final = 10.0
 WARM_S: Final = 20 * 60.0
 """How long one session stays open after a call for which an HTTP client waited."""
-RETAINED_S: Final = 32 * 24 * 3600.0
-"""How long a session with a process's state stays open, which suffices for a monthly schedule."""
-_RETAINED_MAX: Final = 64
 _CLOSE_S: Final = 2.0
 
 
@@ -32,7 +29,6 @@ class Pooled[Session]:
     leftovers: Leftovers | None = None
     is_stale: bool = False
     """Whether an earlier execution of the same process has left state that must be reset."""
-    is_retained: bool = False
     idle_since_s: float = 0.0
     warm_until_s: float = 0.0
     """Set while the session is kept beyond `IDLE_S`, after a reset."""
@@ -40,7 +36,7 @@ class Pooled[Session]:
     @property
     def closes_at_s(self) -> float:
         """When the session has been idle for too long."""
-        return self.warm_until_s or self.idle_since_s + (RETAINED_S if self.is_retained else IDLE_S)
+        return self.warm_until_s or self.idle_since_s + IDLE_S
 
 
 class SessionPool[Session]:
@@ -85,8 +81,6 @@ class SessionPool[Session]:
         while (pooled := self._find(process, prefers_new=prefers_new)) is None:
             await self.slots.session_freed.wait()
         pooled.is_foreign, pooled.process = pooled.process != process, process
-        pooled.is_retained &= not pooled.is_foreign
-        pooled.is_retained |= callers.current().retains_session and not self.slots.is_strict
         if callers.current().is_interactive and not self.slots.is_strict:
             self._warm_until_s = asyncio.get_running_loop().time() + WARM_S
         self._borrowed[process] += 1
@@ -119,16 +113,9 @@ class SessionPool[Session]:
             self._timer = loop.call_later(IDLE_S, self._close_idle)
         self.slots.notify_session_freed()
 
-    @property
-    def retained(self) -> int:
-        """The number of idle sessions that are kept for later executions of their processes."""
-        return sum(each.is_retained for each in self._idle)
-
-    def close_spare(self, *, even_pinned: bool, even_retained: bool = False) -> bool:
+    def close_spare(self, *, even_pinned: bool) -> bool:
         """Start closing the session that has been idle longest; return False if there is none."""
-        spare = self._spare(even_retained=even_retained) or (
-            self._idle[::-1] if even_pinned else []
-        )
+        spare = self._spare() or (self._idle[::-1] if even_pinned else [])
         if spare:
             self._idle.remove(spare[-1])
             self._discard(spare[-1])
@@ -158,8 +145,6 @@ class SessionPool[Session]:
             pooled, prefers_new = None, True
         if pooled is None and not (prefers_new and self._has_room()):
             pooled = next(iter(self._spare()), None)
-        if pooled is None and self._must_give_up_retained():
-            pooled = next(reversed(self._spare(even_retained=True)), None)
         if pooled is not None:
             self._idle.remove(pooled)
             return pooled
@@ -172,12 +157,6 @@ class SessionPool[Session]:
 
     def _may_open_another(self) -> bool:
         return self._has_room() and not leftovers.is_pinned_in(self)
-
-    def _must_give_up_retained(self) -> bool:
-        server = self.slots.server
-        if server is not None and sum(pool.sessions for pool in server.pools) >= server.size:
-            return True
-        return self.retained >= _RETAINED_MAX
 
     def _has_room(self) -> bool:
         limits = self.slots.session_limits()
@@ -202,19 +181,19 @@ class SessionPool[Session]:
         """The number of sessions that calls are using."""
         return self._borrowed.total()
 
-    def _spare(self, *, even_retained: bool = False) -> list[Pooled[Session]]:
+    def _spare(self) -> list[Pooled[Session]]:
         """Return the idle sessions that are not pinned, the most recently used first."""
         pinned, spare = self.slots.pins.keys() - self._borrowed.keys(), []
         for pooled in reversed(self._idle):
             if pooled.process in pinned:
                 pinned.remove(pooled.process)
-            elif even_retained or not pooled.is_retained:
+            else:
                 spare.append(pooled)
         return spare
 
     def _close_idle(self) -> None:
         loop = asyncio.get_running_loop()
-        for pooled in self._spare(even_retained=True):
+        for pooled in self._spare():
             if loop.time() >= pooled.closes_at_s:
                 self._idle.remove(pooled)
                 if self._needs_warm_session(loop.time()):
@@ -229,7 +208,7 @@ class SessionPool[Session]:
     def _needs_warm_session(self, now_s: float) -> bool:
         if self._reset is None or self._resetting or now_s >= self._warm_until_s:
             return False
-        return all(each.is_retained or each.closes_at_s <= now_s for each in self._idle)
+        return all(each.closes_at_s <= now_s for each in self._idle)
 
     async def _keep_warm(self, pooled: Pooled[Session]) -> None:
         """Release the session's locks and other state now, as closing it would."""

@@ -1,8 +1,7 @@
 """Admit the calls of all processes to a connection's pool, so that none starves the others.
 
 A free slot goes to the process that has the fewest. A running call cannot be interrupted, so the
-last slot is a reserve for processes that have none and whose calls are short. A caller with
-`may_overflow` that has waited gets a slot beyond the pool's size, which leaves the reserve free.
+last slot is a reserve for processes that have none and whose calls are short.
 
 Invariant: a call takes one slot, however many sessions it uses in turn, so calls cannot deadlock.
 """
@@ -21,9 +20,6 @@ from molecule.connector_base.support.pools.callers import Caller
 _SLOW_S: Final = 2.0
 _PIN_SLOT_S: Final = 2.0
 """How long a pinned session occupies a slot. Without a bound, two processes could deadlock."""
-_OVERFLOW_AFTER_S: Final = 0.5
-_OVERFLOW_KEPT_S: Final = 10.0
-"""How long a process may overflow without another wait, so that a series of calls waits once."""
 _CALLERS_MAX: Final = 10_000
 _SMALL_POOL: Final = 2
 """A reserve would halve a pool of this size, so it has none while only one process uses it."""
@@ -34,12 +30,8 @@ class OpenSessions(Protocol):
 
     count: int
 
-    def close_spare(self, *, even_pinned: bool, even_retained: bool = False) -> bool:
+    def close_spare(self, *, even_pinned: bool) -> bool:
         """Start closing the session that has been idle longest; return False if there is none."""
-
-    @property
-    def retained(self) -> int:
-        """The number of idle sessions that are kept for later executions of their processes."""
 
     @property
     def closing(self) -> int:
@@ -57,7 +49,6 @@ class Slot:
     caller: Caller
     since_s: float
     is_reserve: bool
-    is_overflow: bool
 
 
 @dataclass(slots=True, eq=False)
@@ -67,15 +58,13 @@ class ServerSlots:
     size: int
     pools: list[SlotPool] = field(default_factory=list)
     in_use: int = 0
-    capacity: int | None = None
-    """The server's own limit on sessions; 0 if it reports none, and None until it is asked."""
     session_freed: asyncio.Event = field(default_factory=asyncio.Event)
 
 
 class SlotPool:
     """The slots of one connection in one worker.
 
-    With `is_strict`, neither a pinned session nor an overflow may exceed `size`.
+    With `is_strict`, not even a pinned session may exceed `size`.
     """
 
     def __init__(
@@ -94,11 +83,6 @@ class SlotPool:
         """The number of executions of each process that may need their session's state again."""
         self.in_use = 0
         self._pin_slots: dict[str, asyncio.TimerHandle] = {}
-        self._timed_pins: dict[str, asyncio.TimerHandle] = {}
-        self._overflow = 0
-        """The number of running calls that `in_use` includes but `size` does not limit."""
-        self._overflow_peak = 0
-        self._overflowing: set[str] = set()
         self._queues: dict[Caller, deque[asyncio.Future[Slot]]] = {}
         self._waiting = 0
         self._peak = 0
@@ -117,23 +101,9 @@ class SlotPool:
         return sum(each.count for each in self.clients) if self.keeps_sessions else self.in_use
 
     @property
-    def retained(self) -> int:
-        """The number of idle sessions with a process's state, which `size` does not limit."""
-        return sum(each.retained for each in self.clients)
-
-    @property
     def demand(self) -> int:
         """The number of running and waiting calls."""
         return self.in_use + self._waiting
-
-    @property
-    def overflow_demand(self) -> int:
-        """The number of sessions that the pool could use beyond its size."""
-        if not self._overflowing:
-            return self._overflow
-        waiting = self.waiting()
-        more = sum(min(waiting[name], self.size - self.calls[name]) for name in self._overflowing)
-        return max(self._overflow_peak, self._overflow + more)
 
     def take_peak(self) -> int:
         """Return the highest demand since the previous call of this method."""
@@ -153,20 +123,15 @@ class SlotPool:
             self._first_process = caller.process
         self._is_shared |= caller.process != self._first_process
         self._peak = max(self._peak, self.demand + 1)
-        if self.size - self.in_use > 1 and not (
-            self._queues or self._pin_slots or self._overflowing or self.server
-        ):
-            return self._occupy(Slot(caller, _now_s(), is_reserve=False, is_overflow=False))
+        if self.size - self.in_use > 1 and not (self._queues or self._pin_slots or self.server):
+            return self._occupy(Slot(caller, _now_s(), is_reserve=False))
         return self._take(caller) if caller not in self._queues and self._admits(caller) else None
 
     async def acquire(self, caller: Caller) -> Slot:
         """Wait for a slot. The calls of one step are admitted in arrival order."""
         if slot := self.try_acquire(caller):
             return slot
-        loop, timer = asyncio.get_running_loop(), None
-        if caller.may_overflow and not self.is_strict:
-            timer = loop.call_later(_OVERFLOW_AFTER_S, self._start_overflow, caller.process)
-        admitted: asyncio.Future[Slot] = loop.create_future()
+        admitted: asyncio.Future[Slot] = asyncio.get_running_loop().create_future()
         queue = self._queues.setdefault(caller, deque())
         queue.append(admitted)
         self._waiting += 1
@@ -181,14 +146,11 @@ class SlotPool:
                 if not queue:
                     del self._queues[caller]
             raise
-        finally:
-            if timer is not None:
-                timer.cancel()
 
     def holding(self, slot: Slot) -> callers.CallerScope:
         """Run the block as the slot's call, and then release the slot."""
         release = partial(self.release, slot)
-        return callers.CallerScope(slot.caller, self, is_overflow=slot.is_overflow, on_exit=release)
+        return callers.CallerScope(slot.caller, self, on_exit=release)
 
     @asynccontextmanager
     async def slot(self) -> AsyncIterator[None]:
@@ -222,20 +184,6 @@ class SlotPool:
             self._free_pin_slot(process)
             self.close_excess()
 
-    def extend_pin(self, process: str, seconds: float) -> None:
-        """Keep a pinned session for this long, even after `unpin`, without occupying a slot."""
-        if timer := self._timed_pins.get(process):
-            timer.cancel()
-        else:
-            self.pins[process] += 1
-        loop = asyncio.get_running_loop()
-        self._timed_pins[process] = loop.call_later(seconds, self._end_timed_pin, process)
-        self._free_pin_slot(process)
-
-    def _end_timed_pin(self, process: str) -> None:
-        del self._timed_pins[process]
-        self.unpin(process)
-
     def resize(self, size: int) -> None:
         """Apply a new size, or a new size of the server. Running calls finish first."""
         self.size = size
@@ -251,7 +199,7 @@ class SlotPool:
     def session_limits(self) -> Iterator[tuple[int, list[OpenSessions]]]:
         """Yield each limit on open sessions, with the clients whose sessions count towards it."""
         # A call that was admitted before a limit shrank must still get its session.
-        yield max(self.size + self._overflow_peak, self.in_use) + self.retained, self.clients
+        yield max(self.size, self.in_use), self.clients
         if server := self.server:
             pools = sorted(server.pools, key=lambda pool: (pool.sessions <= 1, pool.turn[1]))
             yield max(server.size, server.in_use), [one for pool in pools for one in pool.clients]
@@ -264,12 +212,7 @@ class SlotPool:
 
     def close_one(self, clients: list[OpenSessions]) -> bool:
         """Start closing an idle session for one of `session_limits`; return False if none may."""
-        if any(each.close_spare(even_pinned=self.is_strict) for each in clients):
-            return True
-        is_server_limit = clients is not self.clients
-        return is_server_limit and any(
-            each.close_spare(even_pinned=False, even_retained=True) for each in clients
-        )
+        return any(each.close_spare(even_pinned=self.is_strict) for each in clients)
 
     @property
     def turn(self) -> tuple[int, float]:
@@ -278,8 +221,7 @@ class SlotPool:
 
     def admit_next(self) -> bool:
         """Admit one waiting call of the process with the fewest slots; return False if none may."""
-        is_full = self.in_use - self._overflow >= self.size and not self._overflowing
-        if is_full or (self.server and self.server.in_use >= self.server.size):
+        if self.in_use >= self.size or (self.server and self.server.in_use >= self.server.size):
             return False
         chosen = self._next_request() or self._next_in_turn()
         if chosen is None:
@@ -312,7 +254,7 @@ class SlotPool:
         return chosen
 
     def _free(self, caller: Caller) -> int:
-        free = self.size - self.in_use + self._overflow
+        free = self.size - self.in_use
         if self._pin_slots and caller.process not in self._pin_slots:
             pinned = sum(process not in self.calls for process in self._pin_slots)
             # Pinned sessions leave a request one slot, unless that would make their number grow.
@@ -320,32 +262,7 @@ class SlotPool:
             free = max(free - pinned, min(free, int(is_exempt)))
         return min(free, self.server.size - self.server.in_use) if self.server else free
 
-    def _start_overflow(self, process: str) -> None:
-        if process not in self._overflowing:
-            loop = asyncio.get_running_loop()
-            loop.call_later(_OVERFLOW_KEPT_S, self._review_overflow, process)
-            self._overflowing.add(process)
-            self._admit_waiting()
-
-    def _review_overflow(self, process: str) -> None:
-        self._overflowing.remove(process)
-        if process in self.calls or process in self.waiting():
-            self._start_overflow(process)
-        else:
-            self._overflow_peak = self._overflow
-
     def _admits(self, caller: Caller) -> bool:
-        if self._overflowing and self.calls[caller.process] >= self.size:
-            return False
-        return self._fits(caller) or self._may_overflow(caller)
-
-    def _may_overflow(self, caller: Caller) -> bool:
-        if not caller.may_overflow or caller.process not in self._overflowing:
-            return False
-        # The server's last slot is a reserve too.
-        return self.server is None or self.server.size - self.server.in_use > 1
-
-    def _fits(self, caller: Caller) -> bool:
         free = self._free(caller)
         if free != 1:
             return free > 0
@@ -360,12 +277,7 @@ class SlotPool:
         return not self._is_reserve_misused if was_quick is None else was_quick
 
     def _take(self, caller: Caller) -> Slot:
-        free = self._free(caller)
-        is_overflow = self._may_overflow(caller) and not self._fits(caller)
-        slot = Slot(caller, _now_s(), free == 1 and not is_overflow, is_overflow)
-        self._overflow += is_overflow
-        self._overflow_peak = max(self._overflow_peak, self._overflow)
-        return self._occupy(slot)
+        return self._occupy(Slot(caller, _now_s(), is_reserve=self._free(caller) == 1))
 
     def _occupy(self, slot: Slot) -> Slot:
         self._admitted_at_s = slot.since_s
@@ -378,7 +290,6 @@ class SlotPool:
     def _give_back(self, slot: Slot) -> None:
         decrement(self.calls, slot.caller.process)
         self.in_use -= 1
-        self._overflow -= slot.is_overflow
         has_shrunk = self.in_use >= self.size
         if self.server is not None:
             self.server.in_use -= 1

@@ -71,7 +71,7 @@ def with_list_styles(request: Config, side: Config) -> Config:
     query, styles = request.optional_template("query"), ListStyles(side.text_map("list_styles"))
     if query is None or query.fixed:
         return request
-    spelled = _ProfileQuery(query.shape, query.field, query.fixed, query.keeps_by_value, styles)
+    spelled = _ProfileQuery(query.shape, query.field, query.fixed, styles)
     return request.with_value("query", spelled)
 
 

@@ -86,11 +86,6 @@ class Dialect(ABC):
         """Whether `reset_session` is worth trying. Otherwise another process logs in again."""
         return False
 
-    @property
-    def capacity_query(self) -> str:
-        """The query for the server's limit on sessions, or an empty string."""
-        return ""
-
     async def reset_session(self, connection: "AsyncConnection") -> bool:
         """Return a session to its state after the login; return False if that is impossible."""
         del connection

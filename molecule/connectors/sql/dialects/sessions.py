@@ -19,7 +19,6 @@ from molecule.connector_base.support.pools.sessions import IDLE_S, Pooled, Sessi
 from molecule.connector_base.support.pools.slots import SlotPool
 from molecule.connectors.sql.dialects.base import WRITING_OPTION, Dialect
 from molecule.connectors.sql.dialects.postgresql.dialect import Postgresql
-from molecule.connectors.sql.dialects.postgresql.pipeline import Query, pipeline_of
 from molecule.connectors.sql.dialects.routine_results import HAS_WORK_TABLES
 from molecule.connectors.sql.dialects.sqlite.dialect import Sqlite
 from molecule.connectors.sql.dialects.sqlserver.dialect import SqlServer
@@ -77,7 +76,6 @@ class DatabaseSessions:
                 self._pool.give_back(pooled, is_reusable=False)
                 raise
             try:
-                await self._learn_capacity(connection)
                 yield connection
             except BaseException as failure:
                 await self._discard_if_lost(connection, failure)
@@ -114,26 +112,6 @@ class DatabaseSessions:
         if (connection := self._checked_out.pop(session, None)) is not None:
             await connection.close()
         await session.dispose()
-
-    async def _learn_capacity(self, connection: "AsyncConnection") -> None:
-        """Ask once for the server's limit, which bounds the overflow of pools."""
-        server = self._pool.slots.server
-        if server is None or server.capacity is not None or not callers.current().may_overflow:
-            return
-        from sqlalchemy import exc
-
-        capacity = 0
-        if isinstance(self._dialect, Postgresql):
-            from asyncpg import SyntaxOrAccessError
-
-            with suppress(SyntaxOrAccessError):
-                rows = await pipeline_of(connection).read(Query(self._dialect.capacity_query))
-                capacity = int(rows[0][0])
-        elif query := self._dialect.capacity_query:
-            with suppress(exc.DBAPIError):  # A compatible server may lack the setting.
-                capacity = int((await connection.exec_driver_sql(query)).scalar() or 0)
-            await connection.rollback()
-        server.capacity = max(capacity, 0)
 
     async def _release(self, pooled: Pooled["AsyncEngine"], connection: "AsyncConnection") -> None:
         is_valid, is_closed = not connection.invalidated, False

@@ -25,10 +25,7 @@ VOLATILE: Final = "volatile"
 _ALLOWED_OPTIONS: Final = (
     "durability",
     "timeout",
-    "outdated_writes",
-    "pool_scope",
     "runs_at",
-    "keep_types",
     "missing_fields",
     "optional_fields",
 )

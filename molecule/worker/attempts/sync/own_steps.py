@@ -101,7 +101,7 @@ class OwnSteps:
             whole.description,
             whole.owner,
             whole.trigger,
-            Options(keep_types=whole.options.keep_types, missing_fields="allow"),
+            Options(missing_fields="allow"),
             tuple(steps),
             whole.connections,
             whole.tables,

@@ -130,11 +130,6 @@ class Mysql(ServerDialect):
         """True, because the protocol has a command for it."""
         return True
 
-    @property
-    def capacity_query(self) -> str:
-        """The query for `max_connections`."""
-        return "SELECT @@max_connections"
-
     async def reset_session(self, connection: "AsyncConnection") -> bool:
         """Drop variables, temporary tables and locks, and repeat the settings of the login."""
         blocking: Any = connection.sync_connection

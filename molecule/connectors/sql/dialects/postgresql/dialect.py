@@ -210,11 +210,6 @@ class Postgresql(ServerDialect):
         """False behind a pooler, where a reset could reach the session of another client."""
         return not self.is_behind_pooler
 
-    @property
-    def capacity_query(self) -> str:
-        """The query for `max_connections`."""
-        return "SHOW max_connections"
-
     async def reset_session(self, connection: "AsyncConnection") -> bool:
         """Undo settings, roles, cursors and advisory locks in one round trip."""
         blocking: Any = connection.sync_connection
