@@ -65,8 +65,7 @@ class Names:
     seed: int = 0
     shared: SharedState | None = None
     parent_types: Mapping[str, str] | None = None
-    type_sources: dict[Any, Any] | None = field(default=None, compare=False, repr=False)
-    """These two are accepted for plug-ins of release 0.5.0. A variable's value carries its type."""
+    """The field types of `parent`, for a plug-in, which sees no tags."""
     warn: Callable[[str], None] | None = field(default=None, compare=False, repr=False)
     """Adds a warning to the timeline entry of the step that evaluates the expression."""
 

@@ -25,7 +25,7 @@ from molecule.model.types.typed_values import list_of, untagged
 from molecule.model.types.value_matching import inherited_types
 
 TYPES_PROPERTY: Final = "$types"
-"""Names the binary properties for the API, plug-ins and nodes of release 0.5.0."""
+"""Names the binary properties for the API and plug-ins."""
 
 
 @dataclass(frozen=True, slots=True)

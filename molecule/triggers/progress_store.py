@@ -20,7 +20,7 @@ class ProgressStore:
         self._position: Any = None
         self._is_first_run = False
         self.notes: dict[str, Any] = {}
-        """Facts that are committed with the position, and that release 0.3.0 ignores."""
+        """Facts that are committed with the position."""
         self.rewinds = 0
         """The number of times that an operator has rewound the trigger."""
 

@@ -38,7 +38,7 @@ class SyncJob:
 
         def host(*arguments, **options):
             made = SyncHost(*arguments, **options)
-            return replace(made, store=self.links, now_ms=lambda: self.now_ms, is_upgraded=True)
+            return replace(made, store=self.links, now_ms=lambda: self.now_ms)
 
         monkeypatch.setattr(sender, "SyncHost", host)
         self._monkeypatch = monkeypatch

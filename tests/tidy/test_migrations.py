@@ -15,6 +15,9 @@ RESTORE = """
 DECODERS = """
 cli.authoring.language_upgrade
 definition.package
+engine.checkpoints.positions
+model.codec.payload
+model.codec.shared_values
 node.documents.package_cache
 node.services.peer_service
 node.tenants.hub_source_files

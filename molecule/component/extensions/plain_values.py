@@ -15,7 +15,7 @@ from molecule.data.rows.row_batches import Rows
 from molecule.expression.names import Names
 from molecule.expression.state.indexed_cache import Key
 from molecule.expression.state.shared_state import SharedState
-from molecule.model.codec import released_types, type_tags
+from molecule.model.codec import binary_properties, type_tags
 from molecule.model.document import TYPES_PROPERTY, Document
 from molecule.model.types import typed_objects
 from molecule.model.types.field_types import NO_TYPES, FieldTypes, nest, unnest
@@ -88,11 +88,11 @@ class PlainValues:
         return _with_properties(rows, self._plain_properties)
 
     def _plain_properties(self, properties: dict[str, Any]) -> dict[str, Any]:
-        """Remove the tags, and name the binary properties as plug-ins of release 0.5.0 expect."""
+        """Remove the tags, and name the binary properties instead."""
         bare: dict[str, Any] = self._properties.remove_all(properties)
         if bare is properties:
             return bare
-        binary = released_types.write_properties(properties).get(TYPES_PROPERTY)
+        binary = binary_properties.with_names(properties).get(TYPES_PROPERTY)
         return {**bare, TYPES_PROPERTY: binary} if binary else bare
 
     def typed_document(self, document: Document) -> Document:
@@ -115,7 +115,7 @@ class PlainValues:
         restored = self._properties.restore_all(unwrapped(properties)[0])
         if types := typed_objects.types_of(properties):
             restored = typed_objects.updated(restored, {at: properties[at] for at in types}, types)
-        return released_types.read_properties(restored)
+        return binary_properties.with_tags(restored)
 
     def names(self, names: Names, parent: Any) -> Names:
         """Return the variables without tags, given the plain form of `$parent`."""

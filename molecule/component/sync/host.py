@@ -32,8 +32,6 @@ class SyncHost:
     """Whether an earlier call, attempt or execution may have had the same input."""
     address_of: Callable[[str], str] = lambda _: ""
     """Returns a digest of the place to which a connection leads, or "" if that is unknown."""
-    is_upgraded: bool = True
-    """Whether every node can read the stored fields that release 0.8.0 has added."""
     execution: str = ""
     history_bytes_max: int = BYTES_MAX
     command_arguments: str = "PROCESS"

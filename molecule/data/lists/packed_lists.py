@@ -7,7 +7,7 @@ single document whose value is the whole packed list.
 from collections.abc import Iterable
 from typing import Any
 
-from molecule.model.codec import released_types
+from molecule.model.codec import binary_properties
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
 from molecule.model.types.field_types import (
@@ -20,7 +20,7 @@ def pack_documents(documents: Iterable[Document]) -> list[dict[str, Any]]:
     return [
         {
             "value": document.value,
-            "properties": released_types.write_properties(document.properties),
+            "properties": binary_properties.with_names(document.properties),
         }
         | ({"types": document.types} if document.types else {})
         for document in documents
@@ -38,7 +38,7 @@ def unpack_documents(packed: Document) -> list[Document]:
         Document(
             DocumentId(f"{packed.id}.{index}"),
             item["value"],
-            properties=released_types.read_properties(item["properties"]),
+            properties=binary_properties.with_tags(item["properties"]),
             types=item.get("types", NO_TYPES),
         )
         for index, item in enumerate(packed.value)

@@ -15,7 +15,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.data.rows.columns import Column, Kind, Selection
-from molecule.model.codec import released_types
+from molecule.model.codec import binary_properties
 from molecule.model.document import Batch, Document
 from molecule.model.errors import DamagedData
 from molecule.model.naming.ids import DocumentId
@@ -310,9 +310,9 @@ class _StoredProperties(Column):
 
     def _from_json(self) -> list[Any]:
         pairs = super()._from_json()
-        if not released_types.may_be_in(self.json):
+        if not binary_properties.may_be_in(self.json):
             return pairs
-        return [[kind, released_types.read_properties(one)] for kind, one in pairs]
+        return [[kind, binary_properties.with_tags(one)] for kind, one in pairs]
 
 
 def _whole_column(values: list[Any], types: Sequence[FieldTypes]) -> Column:
@@ -333,8 +333,8 @@ def _is_integer(column: Column) -> bool:
 
 def encode(rows: Rows, *, with_arrow: bool = False) -> bytes:
     """Return the content of a batch. Raises `TypeError` for a value that no document can hold."""
-    if rows.own is not None and released_types.may_be_needed(rows.own.encoded_tags):
-        own = [[kind, released_types.write_properties(one)] for kind, one in rows.own.values]
+    if rows.own is not None and binary_properties.may_be_needed(rows.own.encoded_tags):
+        own = [[kind, binary_properties.with_names(one)] for kind, one in rows.own.values]
         rows = replace(rows, own=Column(own))
     columns = list(rows.stored_columns())
     with_arrow &= rows.count >= _ARROW_ROWS_MIN

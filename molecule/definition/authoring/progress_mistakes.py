@@ -15,7 +15,7 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
     """Add the warnings for a process, including those in the files that it calls."""
     for step in step_roles.nested(definition.steps):
         place = (step.place.file, step.place.line, step.place.column)
-        # Release 0.7.0 gave these warnings only for the process's own steps.
+        # A called file must not fail the lint of each of its callers.
         kind = Advisory if step.place.file == definition.file else OptionalAdvisory
         for code, what, hint in _mistakes(definition, step):
             findings.warnings.append(kind(*place, step.path, what, hint, code))

@@ -70,7 +70,7 @@ class ConnectorFile:
     profile: Profile | None = None
     """None for an import whose only section is `connection`, which no step or version uses."""
     repeated_key: tuple[str, key_positions.Position] | None = field(default=None, compare=False)
-    """A key that an import has twice. Earlier releases accepted that, and used the last value."""
+    """A key that an import has twice. The last value is used."""
 
     @property
     def is_profile(self) -> bool:

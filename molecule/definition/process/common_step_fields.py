@@ -283,7 +283,7 @@ class CommonFieldReader:
         return self._apply_honoured_key(effect)
 
     def implied_effect(self, *, has_fast_failover: bool) -> Effect:
-        """Return the effect of a `once` operation that an earlier release declared idempotent.
+        """Return the effect of a `once` operation whose target may drop duplicates.
 
         A process that asks for repeats would be invalid with `once`, so it gets a warning instead.
         """

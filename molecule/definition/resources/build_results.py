@@ -148,8 +148,6 @@ def _traits(definition: ProcessDefinition) -> tuple[str, ...]:
             version_traits.LACKS_VERIFY + step.path: step.repeats_if_forgotten and not step.verify
             for step in steps
         },
-        **{version_traits.ONCE_IN_LOAD + path: True for path in once},
-        **{version_traits.NEEDS_READS + path: True for path in rereads.keyed},
         version_traits.MAY_REMOVE_OWN_ROWS: any(
             repeated_removals(definition, path) for path in rereads.unpaired
         ),

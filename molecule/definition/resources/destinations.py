@@ -48,8 +48,8 @@ def known_network(connection: Connection) -> Network | None:
 def assumed_network(connection: Connection) -> Network | None:
     """Return the destinations of the built-in connector that an undeclared plug-in displaces.
 
-    Up to release 0.7.0, the name decided the destinations, and allow lists and credential bindings
-    were written to match. Return None if the plug-in lacks the fields that hold them.
+    Allow lists and credential bindings then still restrict a connection of that name. Return None
+    if the plug-in lacks the fields that hold them.
     """
     if connection.spec.network is not None:
         return None

@@ -116,7 +116,7 @@ def read_routes(
             reader.report(node, f"{where}.escalate.to", what)
         stored = asdict(route)
         del stored["environment"], stored["name"]
-        if not route.failures:  # Nodes of release 0.5.0 reject these keys.
+        if not route.failures:  # Unused keys would change the digest of the stored settings.
             del stored["failures"], stored["error_messages"]
         stored["quiet"] = list(route.quiet) if route.quiet else None
         routes[name] = {"written": node.plain(), "route": stored}

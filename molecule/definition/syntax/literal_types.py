@@ -117,7 +117,7 @@ class _Checker:
 def _own_problems(node: YamlNode, schema: Mapping[str, Any], where: str) -> list[_Problem]:
     position, actual = (node.line, node.column), _type_of(node)
     allowed = [name for name in _TYPE_NAMES if name in (*_list(schema, "type"), schema.get("type"))]
-    # Release 0.3.0 read a long integer as a string, so deployed processes may have it in quotes.
+    # A long integer may be in quotes, because many tools would otherwise round it.
     is_integer = actual == "integer" or (node.text.lstrip("-").isdecimal() and len(node.text) > 15)
     if (
         allowed

@@ -330,7 +330,7 @@ def _too_many_failed(run: Run, allowed: int) -> Failure:
         message += f", but max_failed allows only {allowed}"
     elif cause is not None and count == 1:
         return Failure(ErrorClass.DATA, "max_failed", f"{message} {cause.describe()}", cause.step)
-    if cause is None:  # A checkpoint of release 0.2.0 has only the count.
+    if cause is None:  # A restored checkpoint may have only the count.
         return Failure(ErrorClass.DATA, "max_failed", message)
     message += f"; {'it' if count == 1 else 'the first'} failed {cause.describe()}"
     return Failure(ErrorClass.DATA, "max_failed", message, cause.step)

@@ -17,7 +17,7 @@ from molecule.engine.protocol.outage_waits import LoginPause, OutageWait, Unclea
 from molecule.engine.state.frames import Batching, Effects, Joint, Pages, Sequence
 from molecule.model.codec import payload, type_tags
 from molecule.model.document import is_batch
-from molecule.model.effect import Effect, ErrorClass
+from molecule.model.effect import Effect
 from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.execution_states import WaitReason
 from molecule.model.types.field_types import nest, unnest
@@ -118,10 +118,10 @@ def restore(
         frame.node, frame.is_guarded = replace(node, effect=Effect.ONCE), True
     frame.unchanged = tree.get("unchanged", 0)
     frame.outputs.extend(sequence.documents.items[frame.next - frame.unchanged : frame.next])
-    frame.tries, frame.retries = tree["tries"], tree.get("retries", 0)
-    frame.started_at_ms, frame.duration_us = tree.get("started", 0), tree.get("spent", 0)
+    frame.tries, frame.retries = tree["tries"], tree["retries"]
+    frame.started_at_ms, frame.duration_us = tree["started"], tree["spent"]
     frame.failed = failures.from_dict(tree["failed"]) if "failed" in tree else None
-    frame.may_be_done = tree.get("unsure", False) or _was_not_answered(frame)
+    frame.may_be_done = tree.get("unsure", False)
     frame.verify_tries = dict(tree.get("verify_tries", ()))
     frame.record_waits = tree.get("record_waits", 0)
     if "outage" in tree:
@@ -132,7 +132,7 @@ def restore(
     if "unclear_sends" in tree:
         frame.unclear_sends = UnclearSends(*tree["unclear_sends"])
     frame.due_ms = tree.get("due", 0)
-    frame.started = tree.get("executions", {})
+    frame.started = tree["executions"]
     frame.held_at = tree.get("held_at", "")
     frame.held_by = WaitReason(tree.get("held_by", WaitReason.RETRY))
     if pages := tree.get("pages"):
@@ -178,12 +178,3 @@ def encode_request(request: Request | None) -> bytes:
     if request is None:
         return b""
     return payload.encode_value({"target": request.target, "body": request.body})
-
-
-def _was_not_answered(frame: Effects) -> bool:
-    """Return True if the last try of the current request ended with an unknown outcome.
-
-    Positions written by 0.1.0 record nothing else about whether the request may have happened.
-    """
-    failed = frame.failed if frame.tries else None
-    return failed is not None and failed.error_class is ErrorClass.TRANSIENT_UNKNOWN

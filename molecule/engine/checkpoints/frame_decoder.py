@@ -1,8 +1,4 @@
-"""Rebuild an execution's frames from the JSON that `positions.py` writes into a checkpoint.
-
-Invariant: checkpoints written by earlier releases remain readable, so every newer field has a
-default here.
-"""
+"""Rebuild an execution's frames from the JSON that `positions.py` writes into a checkpoint."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -106,7 +102,7 @@ class FrameDecoder:
         block.lost.update(tree.get("lost", ()))
         block.is_copy = tree.get("copy", False)
         if not isinstance(block, Paths):
-            block.started_at_ms = tree.get("started", 0)
+            block.started_at_ms = tree["started"]
         return block
 
     def _block_of(
@@ -126,8 +122,8 @@ class FrameDecoder:
         if per == "block":
             block = Try(sequence, node, inputs, scope, tree["stage"])
             block.failure = failures.from_dict(tree["failure"]) if tree["failure"] else None
-            block.returned = self.documents(tree.get("returned", []))
-            block.done = self.documents(tree.get("done", []))
+            block.returned = self.documents(tree["returned"])
+            block.done = self.documents(tree["done"])
             block.caught = self.documents(tree.get("caught", []))
             block.uncaught = self.documents(tree.get("uncaught", []))
             block.fails_siblings = tree.get("fails_siblings", False)
@@ -185,8 +181,7 @@ class FrameDecoder:
             block.active[name] = self.sequence(part, block.node.paths[name], block, name)
         return block
 
-    def _named(self, lists: Any) -> dict[str, DocumentList]:
-        pairs = lists.items() if isinstance(lists, dict) else lists
+    def _named(self, pairs: Any) -> dict[str, DocumentList]:
         return {name: self.documents(part) for name, part in pairs}
 
     def request(self, block: Mapping[str, Any]) -> Request:

@@ -43,6 +43,7 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.parents import Parents
 from molecule.engine.state.run_state import Run
 from molecule.engine.state.written_files import WrittenFiles
+from molecule.migrations.checkpoints import upgrade_frames
 from molecule.model.codec import lossless_json
 from molecule.model.document import Document, DocumentRef
 from molecule.model.encoding import delayed_requests, load_progress, quoted_secrets
@@ -55,10 +56,6 @@ from molecule.model.runtime.execution_states import WaitReason
 from molecule.model.runtime.failures.error_details import RECORD_NAME
 
 VERSION: Final = 2
-"""The format version. Version 1 stored paths in a mapping by name, and had neither failing blocks
-nor detached documents.
-"""
-_READABLE_VERSIONS: Final = (1, VERSION)
 
 
 @dataclass(slots=True)
@@ -207,10 +204,11 @@ def restore(
     """Restore an execution's frames and counters from a checkpoint into a new `Run`."""
     tree = _parse(position)
     reader = FrameDecoder(blobs, run, parts or {})
-    run.done, run.undoable = reader.documents(tree.get("done", [])), tree.get("undoable", 0)
+    upgrade_frames(tree["roots"], lambda blocks: reader.documents(blocks).count)
+    run.done, run.undoable = reader.documents(tree["done"]), tree["undoable"]
     run.parents = Parents(reader.documents(tree["parents"]))
     run.written = WrittenFiles(reader.documents(tree.get("written", [])))
-    run.returned = reader.documents(tree.get("returned", []))
+    run.returned = reader.documents(tree["returned"])
     run.documents_failed = tree["documents_failed"]
     if load_progress.FIELD in tree:
         run.load = LoadProgress(**tree[load_progress.FIELD])
@@ -304,10 +302,9 @@ def _parse(position: bytes) -> dict[str, Any]:
         version = tree["version"]
     except (orjson.JSONDecodeError, KeyError, TypeError) as error:
         raise DamagedData(f"the checkpoint position cannot be parsed: {error}") from None
-    if version not in _READABLE_VERSIONS:
+    if version != VERSION:
         raise DamagedData(
-            f"the checkpoint position has version {version}, but this release supports up to "
-            f"{VERSION}"
+            f"the checkpoint position has version {version}, but this release supports {VERSION}"
         )
     checked: dict[str, Any] = tree
     return checked

@@ -31,20 +31,17 @@ def restore(
     documents: Callable[[list[Any]], DocumentList],
 ) -> Running:
     """Rebuild the frame from its JSON data in a checkpoint."""
-    frame = Running(
+    return Running(
         sequence,
         node,
         in_batches=True,
         next=tree["batched"],
         outputs=documents(tree["outputs"]),
-        routed={name: documents(listed) for name, listed in tree.get("routed", ())},
-        bypassed=tree.get("bypassed", 0),
+        routed={name: documents(listed) for name, listed in tree["routed"]},
+        bypassed=tree["bypassed"],
+        produced=tree["produced"],
         failure=failures.from_dict(tree["failure"]) if tree["failure"] else None,
         failed=failures.from_dict(tree["failed"]) if tree["failed"] else None,
         started_at_ms=tree["started"],
         duration_us=tree["spent"],
     )
-    # Release 0.5.0 did not store this count.
-    output_count = sum(listed.count for listed in (frame.outputs, *frame.routed.values()))
-    frame.produced = tree.get("produced", max(output_count - frame.bypassed, 0))
-    return frame

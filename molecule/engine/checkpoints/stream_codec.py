@@ -44,7 +44,7 @@ def encode(block: Streamed) -> dict[str, Any]:
 def restore(block: Streamed, tree: Mapping[str, Any]) -> None:
     """Load the streaming progress from a checkpoint into a newly created frame."""
     block.next, block.is_last, block.emitted = tree["next"], tree["last"], tree["told"]
-    block.bypassed, block.produced = tree.get("counts", (0, block.emitted))
+    block.bypassed, block.produced = tree["counts"]
     block.cursor = _decode_cursor(tree["cursor"])
     block.batch_start = _batch_start(tree) if tree["began"] is not None else None
 

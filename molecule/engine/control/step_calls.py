@@ -155,7 +155,7 @@ def _list_outcome(run: Run, frame: Running, event: StepRan) -> StepOutcome:
 def _batch_call(run: Run, frame: Running) -> RunBatches:
     sequence, node, items = frame.sequence, frame.node, frame.sequence.documents.items
     is_whole = frame.failure is None and unpacking.takes_whole_batches(node)
-    if is_whole:  # Release 0.4.0 gave `assert` one batch at a time.
+    if is_whole:  # The call replaces any progress that a restored frame has.
         frame.next, frame.produced, frame.outputs = 0, 0, DocumentList()
     documents = tuple(items) if is_whole else _next_documents(run, items, frame.next)
     frame.taken = len(documents)

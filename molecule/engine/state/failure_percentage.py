@@ -37,7 +37,7 @@ class FailureShare:
     def total(self, steps: Iterable[StepNode], *, inputs: int, failed: int) -> Fraction:
         """Return the document count to divide `failed` by, for a percentage in `max_failed`.
 
-        Failures without a step, as in a checkpoint of an earlier release, count against the inputs.
+        Failures without a known step count against the inputs.
         """
         inputs = max(inputs, 1)
         without_step = failed - sum(self.failed.values()) - sum(self.unread.values())

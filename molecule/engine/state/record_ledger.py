@@ -15,7 +15,7 @@ class RecordLedger:
 
     inputs = is_interrupted = 0
     mode = ""
-    """See `tally.Start`. It is empty if an earlier release started the execution."""
+    """See `tally.Start`. It is empty if some of the execution's counts are unknown."""
     needs_batches = False
     journal: JournalWriter | None = None
 
@@ -66,7 +66,7 @@ class RecordLedger:
         self.add(encoded)
 
     def add(self, encoded: list[Any] | None) -> None:
-        """Add the counts of a child execution, which has none if an earlier release ran it."""
+        """Add the counts of a child execution. Without them, the totals are unknown."""
         if not encoded:
             self.mode = ""
             return

@@ -655,8 +655,7 @@ class Run:
                 remember(registry, document)
             elif self.process.definition.reads_parent:
                 registry.add(document)
-                # Compensations that run after the path, or under an earlier release, search the
-                # outer registries.
+                # Compensations that run after the path search the outer registries.
                 remember = Parents.add_if_absent
             if not registry.is_open:
                 self.open_parents(registry)

@@ -881,10 +881,7 @@ FALL_BACK_TO_CLUSTER_ROUTES: Final = frozenset(
         *("SourceGap", "TriggerUnplaced"),
     }
 )
-"""Alerts that are routed as cluster-wide ones if no route of their environment matches.
-
-Routes written for release 0.4.0 rely on this, because there these alerts have no environment.
-"""
+"""Alerts that are routed as cluster-wide ones if no route of their environment matches."""
 
 
 def render_text(template: str, labels: Mapping[str, str]) -> str:

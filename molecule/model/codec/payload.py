@@ -9,7 +9,7 @@ A document with field types also has `types`, which is `true` if they equal the 
 document with tagged values has `tags`; see `type_tags.py`.
 
 Invariant: a value's JSON is the same with and without tags. Digests, comparisons and size limits
-use only the JSON, and so do earlier releases.
+use only the JSON.
 
 Keys are sorted, so equal documents have equal bytes and the same digest. Checkpoint positions are
 the exception: they preserve field order, which can be the column order of a file.
@@ -18,11 +18,13 @@ the exception: they preserve field order, which can be the column order of a fil
 import base64
 import binascii
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import Any
 
 import orjson
 
-from molecule.model.codec import lossless_json, released_types, type_tags
+from molecule.migrations import document_types
+from molecule.model.codec import binary_properties, lossless_json, type_tags
 from molecule.model.document import Batch, Document, DocumentRef, Stored
 from molecule.model.errors import InvalidInput
 from molecule.model.naming.ids import Digest, DocumentId
@@ -51,10 +53,14 @@ def to_entries(documents: Sequence[Document]) -> list[dict[str, Any]]:
     """Return the objects that `encode_documents` encodes."""
     tags = [_entry_tags(one.value, one.properties) for one in documents]
     entries = _entries(
-        released_types.write_document(document) if released_types.may_be_needed(own) else document
+        _with_binary_names(document) if binary_properties.may_be_needed(own) else document
         for document, own in zip(documents, tags, strict=True)
     )
     return [entry | {TAGS: own} if own else entry for entry, own in zip(entries, tags, strict=True)]
+
+
+def _with_binary_names(document: Document) -> Document:
+    return replace(document, properties=binary_properties.with_names(document.properties))
 
 
 def _entry_tags(value: Any, properties: dict[str, Any]) -> str:
@@ -91,8 +97,13 @@ def decode_documents(payload: bytes) -> tuple[Document, ...]:
             documents.append(
                 Document(name, item["value"], item["media_type"], item["properties"], types)
             )
-        if released_types.may_be_in(payload):
-            return tuple(map(released_types.read_document, documents))
+        if binary_properties.may_be_in(payload):
+            documents = [
+                replace(one, properties=binary_properties.with_tags(one.properties))
+                for one in documents
+            ]
+        if document_types.may_need_upgrade(payload):
+            return tuple(map(document_types.upgraded_document, documents))
     except (LookupError, TypeError, ValueError, AttributeError) as error:
         raise InvalidInput("the payload is not a valid encoding of documents") from error
     return tuple(documents)

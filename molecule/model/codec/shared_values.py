@@ -7,7 +7,8 @@ the API shows it. The text carries the value's encoded tags until a command take
 from collections.abc import Sequence
 from typing import Any
 
-from molecule.model.codec import lossless_json, released_types, type_tags
+from molecule.migrations.document_types import escaped_item, unwrapped_item
+from molecule.model.codec import lossless_json, type_tags
 from molecule.model.types.field_types import (
     BINARY,
     NO_TYPES,
@@ -32,6 +33,11 @@ def encode(value: Any, declared: str = "") -> str:
     return text
 
 
+def as_item(text: str) -> str:
+    """Return a result of `encode` as a queue stores it."""
+    return escaped_item(text)
+
+
 def tags_in(text: str) -> str:
     """Return the encoded tags that a result of `encode` carries, or "" for any other JSON."""
     return tag_of(text)
@@ -44,7 +50,7 @@ def decode(text: str, tags: str) -> Any:
 
 def decode_items(text: str, tags: str) -> list[Any]:
     """Like `decode`, for each queue item of a JSON array."""
-    items = list(map(released_types.read_item, lossless_json.loads_stored(text)))
+    items = list(map(unwrapped_item, lossless_json.loads_stored(text)))
     return list(type_tags.restore(items, tags))
 
 
@@ -69,7 +75,7 @@ def _is_lone(value: Any) -> bool:
 
 def decode_item(text: str, tags: str = "") -> tuple[Any, FieldTypes]:
     """Return the value and the field types of one queue item."""
-    item = type_tags.restore(released_types.read_item(lossless_json.loads_stored(text)), tags)
+    item = type_tags.restore(unwrapped_item(lossless_json.loads_stored(text)), tags)
     value, declared = untagged(item) if tags else unwrapped(item)
     return value, document_types(declared) or lone_types(value, tags)
 

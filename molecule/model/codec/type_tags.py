@@ -38,7 +38,7 @@ def _node(value: Any) -> Any:
 def restore(value: Any, tags: str) -> Any:
     """Return a freshly decoded value with its tags. The argument is changed.
 
-    An earlier release may have erased a part of the value, whose tags are then skipped.
+    The tags of a part that has been erased from the value are skipped.
     """
     return _restore(value, orjson.loads(tags)) if tags else value
 

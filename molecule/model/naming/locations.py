@@ -6,7 +6,7 @@ DEFAULT_LOCATION: Final = "primary"
 
 
 def stored_location(location: str) -> str:
-    """Return the form for rows and messages. The default is left out, as in earlier releases."""
+    """Return the form for rows and messages. The default is left out."""
     return "" if location == DEFAULT_LOCATION else location
 
 

@@ -55,7 +55,7 @@ class MissingField(NamedTuple):
     @property
     def count_name(self) -> str:
         """The name under which a tally counts the records that reached the step."""
-        # Older nodes read exactly these four values, so `has_default` has a count of its own.
+        # Stored tallies have exactly these four values, so `has_default` has a count of its own.
         values = (self.field, self.step, self.new_name, self.evidence)
         return _MISSED + orjson.dumps(values).decode()
 

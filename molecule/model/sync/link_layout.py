@@ -7,8 +7,8 @@ one, so sequential IDs need few rows and no row ever has to be split. The `Summa
 that have links in each state.
 
 These formats are stored. A new field must come last and have a default. It is left out while it
-has that default, because release 0.7.0 fails on a field that it does not know. Set it only if
-`Pairing.is_upgraded`.
+has that default, because a node fails on a field that it does not know. Set it only after the
+upgrade that adds it is finalized.
 """
 
 import hashlib
@@ -42,11 +42,11 @@ _BY_START: Final = {_START(start): state for state, start in _LINE_STARTS.items(
 _FINAL_DIGITS: Final = {text: text for n in range(100) for text in (f"{n}", f"{n:02}")}
 
 _FORMER: Final = links.Intent._fields.index("former")
-# The defaults of the fields that release 0.7.0 does not know.
-_LATER_OF_LINK: Final = _LINK_FIELDS(links.Link([], []))[9:]
-_LATER_OF_ATTENTION: Final = links.Attention()[8:]
-_LATER_OF_INTENT: Final = links.Intent(0, links.WriteKind.CREATE, {}, {}, {})[8:]
-_LATER_OF_STATUS: Final = dict(list(asdict(links.Status()).items())[12:])
+# The defaults of the fields that are left out while they have them.
+_OPTIONAL_OF_LINK: Final = _LINK_FIELDS(links.Link([], []))[9:]
+_OPTIONAL_OF_ATTENTION: Final = links.Attention()[8:]
+_OPTIONAL_OF_INTENT: Final = links.Intent(0, links.WriteKind.CREATE, {}, {}, {})[8:]
+_OPTIONAL_OF_STATUS: Final = dict(list(asdict(links.Status()).items())[12:])
 
 IndexEntry = tuple[bytes, str]
 """The key of an index row, and an ID's name within it."""
@@ -71,7 +71,7 @@ class Summary:
         """Return the stored form."""
         states = {k.value: [n, f"{self.pages[k]:x}"] for k, n in self.counts.items() if n}
         status = asdict(self.status)
-        for name, default in _LATER_OF_STATUS.items():
+        for name, default in _OPTIONAL_OF_STATUS.items():
             if status[name] == default:
                 del status[name]
         parts = [status, states, self.next_position, self.salt, self.is_clearing]
@@ -161,13 +161,13 @@ def _as_list(link: links.Link) -> list[Any]:
     if intent is not None:
         intent = [*intent[:5], intent.lost and list(map(list, intent.lost)), *intent[6:]]
         intent[_FORMER] = intent[_FORMER] and list(intent[_FORMER])
-        intent = _trimmed(intent, _LATER_OF_INTENT)
+        intent = _trimmed(intent, _OPTIONAL_OF_INTENT)
     if attention is not None:
-        attention = _trimmed(list(attention), _LATER_OF_ATTENTION)
+        attention = _trimmed(list(attention), _OPTIONAL_OF_ATTENTION)
     lost = lost and list(map(list, lost))
     if link.trail is not None:
         rest[_TRAIL] = link.trail.encode()
-    return _trimmed([state, ids, agreed, attention, intent, lost, *rest], _LATER_OF_LINK)
+    return _trimmed([state, ids, agreed, attention, intent, lost, *rest], _OPTIONAL_OF_LINK)
 
 
 def _trimmed(parts: list[Any], defaults: Sequence[Any]) -> list[Any]:

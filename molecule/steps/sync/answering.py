@@ -89,8 +89,7 @@ async def _link_only_candidate(pairing: Pairing, stored: Link, result: Answered)
 def _checked(pairing: Pairing, stored: Link, answer: Answer, candidate: str) -> Link:
     """Return the link after an answer, unless the declaration would overrule that."""
     rules, link = pairing.rules, answered(stored, answer, candidate)
-    if pairing.is_upgraded:
-        link.accepted = tuple(dict.fromkeys((*link.accepted, *accepted_by(stored, answer))))
+    link.accepted = tuple(dict.fromkeys((*link.accepted, *accepted_by(stored, answer))))
     if answer is Answer.REWRITE_ALL and stored.doubt and not _can_rewrite(rules, stored):
         raise Conflict(
             f"the sync cannot write these values at the {SIDE_NAMES[stored.doubt[0]]}; "

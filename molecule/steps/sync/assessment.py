@@ -72,10 +72,9 @@ class Assessor:
                 self._finish_write(attempt, attempt.link.intent)
             elif attempt.decision and attempt.link.intent is not None:
                 self._finish_one_sided(attempt, attempt.link.intent, attempt.decision)
-        if pairing.is_upgraded:
-            await comebacks.follow_existence(pairing, attempts)
-            if self._rules.references:
-                await cascades.undo_cascades(pairing, attempts)
+        await comebacks.follow_existence(pairing, attempts)
+        if self._rules.references:
+            await cascades.undo_cascades(pairing, attempts)
         for attempt in attempts:
             if attempt.is_open and None in attempt.shown:
                 self._check_scope(attempt)
@@ -101,12 +100,11 @@ class Assessor:
                 attempt.decision = decide_unblocked(*inputs)
                 if self._rules.children and await returns.mark_lines(pairing, attempt):
                     attempt.decision = decide_unblocked(*inputs)
-        if pairing.is_upgraded:
-            await reused_ids.find_naming_fields(pairing, attempts)
-            restores.hold_contradictions(pairing, attempts)
-            weak_signs.note_signs(pairing, attempts)
-            await returns.hold_records(pairing, attempts)
-            await unsent_children.hold_parents(pairing, attempts, is_plan=self._planned is not None)
+        await reused_ids.find_naming_fields(pairing, attempts)
+        restores.hold_contradictions(pairing, attempts)
+        weak_signs.note_signs(pairing, attempts)
+        await returns.hold_records(pairing, attempts)
+        await unsent_children.hold_parents(pairing, attempts, is_plan=self._planned is not None)
         self.matcher.postpone_twins(attempts)
 
     async def _read(self, attempts: Sequence[Attempt]) -> None:

@@ -49,7 +49,6 @@ def bind(declaration: SyncDeclaration, host: SyncHost) -> list[Pairing]:
                 sides,
                 host.store,
                 host.now_ms,
-                host.is_upgraded,
                 host.execution,
                 host.history_bytes_max,
                 tuple(map(host.address_of, declaration.connections)),

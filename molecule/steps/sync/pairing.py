@@ -43,8 +43,6 @@ class Pairing:
     sides: tuple[SyncSide, SyncSide]
     store: LinkStore
     now_ms: Callable[[], int]
-    is_upgraded: bool = True
-    """Whether every node can read the stored fields that release 0.8.0 has added."""
     execution: str = ""
     history_bytes_max: int = BYTES_MAX
     addresses: tuple[str, ...] = ()
@@ -55,7 +53,7 @@ class Pairing:
     @property
     def keeps_history(self) -> bool:
         """Whether writes keep the values that they replace."""
-        return self.is_upgraded and self.rules.keep_history_ms > 0
+        return self.rules.keep_history_ms > 0
 
     @property
     def batch_size(self) -> int:

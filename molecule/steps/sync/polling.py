@@ -87,7 +87,7 @@ class Poller:
     async def note_waits(self, *, is_exact: bool) -> bool:
         """Update the start of the longest wait, and return whether that has changed the status."""
         pairing, before_ms, since_ms = self.pairing, self.status.waiting_since_ms, 0
-        if pairing.is_upgraded and (await self._store.counts(self._name)).get(State.WAITING):
+        if (await self._store.counts(self._name)).get(State.WAITING):
             since_ms = known_ms = before_ms or pairing.now_ms()
             if is_exact:
                 since_ms = pairing.now_ms()

@@ -263,7 +263,7 @@ class Reconciler:
                     attempt.refusals[intent.side] = error.message
                     continue
                 link.intent = recording.with_former(self._pairing, attempt, intent, write)
-                if self._pairing.is_upgraded and (kept := intent.members or members_at_risk(write)):
+                if kept := intent.members or members_at_risk(write):
                     link.intent = link.intent._replace(members=kept)
                 link.state, attempt.decision = State.WRITING, None
                 attempt.sent_write = SentWrite(write, attempt.shown[intent.side])
@@ -278,7 +278,7 @@ class Reconciler:
         """
         if self.event_side is None or attempt.has_sent or stored.approved is WriteKind.DELETE:
             return False
-        return (self._pairing.is_upgraded and self._rules.asks_about_restores) and any(
+        return self._rules.asks_about_restores and any(
             one.side == self.event_side and one.kind in (WriteKind.DELETE, WriteKind.MARK)
             for one in decision.writes
         )
@@ -329,8 +329,7 @@ class Reconciler:
         if attempt.erased and attempt.sent_write and attempt.sent_write.write is attempt.erased[0]:
             write, paths = attempt.erased
             self._replaced |= {prefix + path for path in paths}
-            if self._pairing.is_upgraded:
-                self._status.replaced = sorted(self._replaced)
+            self._status.replaced = sorted(self._replaced)
             record = write.current.values if write.current else {}
             return {**write.values, **unsent_members(write.values, record, paths)}
         paths = [one.removeprefix(prefix) for one in self._replaced if one.startswith(prefix)]
@@ -469,7 +468,7 @@ class Reconciler:
             unreadable,
             is_unmatched=state is State.IGNORED,
         )
-        if state is State.WAITING and self._pairing.is_upgraded:
+        if state is State.WAITING:
             since_ms = earlier.waiting_since_ms or self._pairing.now_ms()
             link.attention = link.attention._replace(waiting_since_ms=since_ms)
 
@@ -493,10 +492,9 @@ class Reconciler:
 
     async def _commit(self, attempts: Sequence[Attempt]) -> None:
         changes: list[LinkChange] = []
-        if self._pairing.is_upgraded:
-            await retire_reused(self._pairing, attempts)
-            for attempt in attempts:
-                extend_trail(self._pairing, attempt)
+        await retire_reused(self._pairing, attempts)
+        for attempt in attempts:
+            extend_trail(self._pairing, attempt)
         links = [None if one.is_dropped else one.link.copy() for one in attempts]
         for attempt, new in zip(attempts, links, strict=True):
             if attempt.absorbed is not None:

@@ -49,7 +49,7 @@ class SyncRun:
             if status.identity != rules.identity:
                 status = await run_start.start_again(pairing, status)
             names = list(rules.connections), list(rules.match)
-            if pairing.is_upgraded and (status.connections, status.match) != names:
+            if (status.connections, status.match) != names:
                 status.connections, status.match = names
                 await store.save_status(rules.name, status)
             pollers.append(Poller(pairing, status, report_write))

@@ -247,8 +247,7 @@ class _Survey:
 
     def _add_to_report(self, attempt: Attempt, decision: Decision) -> None:
         report, link = self.report, attempt.link
-        if self._pairing.is_upgraded:
-            self._forecast.holds.note(self._pairing.rules, attempt, decision, report)
+        self._forecast.holds.note(self._pairing.rules, attempt, decision, report)
         is_kept = link.is_marked or attempt.shown[SOURCE] is None
         if decision.state is State.IGNORED or (decision.state is State.DELETED and is_kept):
             report.left_alone += 1  # The declaration keeps this record.

@@ -15,7 +15,7 @@ from typing import Any, Final
 from molecule.component.clients.queue_clients import CollectedDocument, TakenItems
 from molecule.component.contract import KeyAnswer, RowsWritten, TableChange
 from molecule.definition.process.model import BaselinePlan
-from molecule.model.codec import lossless_json, payload, released_types, shared_values
+from molecule.model.codec import lossless_json, payload, shared_values
 from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import key_sets
@@ -25,10 +25,6 @@ from molecule.model.naming import queue_names, signal_names
 from molecule.model.naming.ids import Digest, DocumentId, EffectKey
 from molecule.model.naming.site_addresses import Target
 from molecule.model.records.record_keys import ChangeMarking, RecordKey
-from molecule.model.types.field_types import (
-    document_types,
-)
-from molecule.model.types.typed_objects import tag_of
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client import record_key_encoding, site_event_errors, table_batches
@@ -138,11 +134,7 @@ class ClusterOperations:
     ) -> None:
         """Put a value into a queue."""
         tags = shared_values.tags_in(value)
-        if self._rules >= payload.TAG_RULES:
-            value = released_types.write_item(value)
-        elif self._rules >= released_types.WRAPPED_ITEM_RULES:
-            types = document_types(tag_of(shared_values.decode(value, tags)))
-            value = released_types.write_item(value, types)
+        value = shared_values.as_item(value)
         command = c.Command(
             put_item=c.PutItem(queue=queue, value=value, tags=tags, key=key, delay_ms=delay_ms)
         )

@@ -50,8 +50,7 @@ def subject(notices: Sequence[Notification]) -> str:
 
 
 def _are_approvals(notices: Sequence[Notification]) -> bool:
-    # A leader of an earlier release sends an approval as an alert, without a link.
-    return all(notice.kind == "approval" and notice.runbook for notice in notices)
+    return all(notice.kind == "approval" for notice in notices)
 
 
 def _approval_block(notice: Notification) -> str:

@@ -102,7 +102,6 @@ def encode(author: Author, records: Records, only: Sequence[int] | None = None) 
             [shapes[one] for one in records.fields] if len(shapes) > 1 else 0,
             records.spellings if any(records.spellings) else 0,
             records.values if any(records.values) else 0,
-            # Only a finalized upgrade allows versions, so no older worker reads this element.
             *([records.versions] if records.versions else ()),
         ]
     )

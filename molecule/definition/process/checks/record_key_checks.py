@@ -45,10 +45,10 @@ def warn(definition: ProcessDefinition, findings: Findings) -> None:
             continue
         code, hint = _fix(definition, step, repeat)
         is_request = code is WarningCode.MISSING_ONCE_PER
-        # Release 0.7.0 gave this warning, so it keeps failing the lint of a process with a schema.
-        is_released = is_request and repeat.is_from_source and step.place.file == definition.file
+        # A request that every run repeats is so likely a mistake that it may fail lint.
+        is_likely = is_request and repeat.is_from_source and step.place.file == definition.file
         place = (step.place.file, step.place.line, step.place.column)
-        kind = Advisory if is_released else OptionalAdvisory
+        kind = Advisory if is_likely else OptionalAdvisory
         findings.warnings.append(kind(*place, step.path, repeat.what, hint, code))
     for step in filter(partial(_dispatches_file_again, definition), definition.all_steps()):
         place = (step.place.file, step.place.line, step.place.column)

@@ -39,7 +39,7 @@ def check_placeholders(reader: ValueReader, record: YamlNode, side: int, parent:
 
     if own := record.items.get(SIDE_NAMES[side]):
         for name in filter(own.items.__contains__, _REQUESTS):
-            # Earlier releases accepted such a side, but had no `record`.
+            # Without `record`, the braces may be meant literally.
             where = f"{parent}.{SIDE_NAMES[side]}.{name}"
             check(own.items[name], where, is_error="record" in own.items)
     if children := record.items.get("children"):

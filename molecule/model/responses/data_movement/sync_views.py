@@ -50,7 +50,7 @@ def report_view(report: Mapping[str, Any], summary: str) -> dict[str, Any]:
         **{SIDE_NAMES[side]: {key: report[key][side] for key in by_side} for side in SIDES},
         "states": {str(state): count for state, count in report["states"].items()},
         "examples": list(map(_example, report["examples"])),
-        # A worker of release 0.7.0 reports neither.
+        # A stored report may have neither.
         "accepted": report.get("accepted", 0),
         "accepted_examples": list(map(_example, report.get("accepted_examples", ()))),
     }

@@ -30,8 +30,8 @@ class GuaranteeLine:
 
 _OUTDATED: Final = {
     "topic": "unprotected",
-    "text": "An earlier release stored this version, so its runs and records do not yet take "
-    "turns as those of a new version would.",
+    "text": "This version was stored without its guarantees, so its runs and records do not yet "
+    "take turns as those of a new version would.",
     "fix": "Apply the process again. If this line remains, edit its file first, such as its "
     "`description`.",
     "steps": [],

@@ -1,7 +1,7 @@
 """Name the properties of a process's steps that the cluster stores with each version.
 
-The state machine cannot read process definitions. A version that was stored before rules version 8
-has no traits until it is applied again.
+The state machine cannot read process definitions. A version keeps the traits with which it was
+stored until it is applied again.
 """
 
 from typing import Final
@@ -12,15 +12,8 @@ SKIPS_SEEN_INPUT: Final = "skips_seen_input"
 """A `dedup` or `diff` step drops the documents that earlier executions have processed."""
 LACKS_VERIFY: Final = "lacks_verify:"
 """Precedes the path of a step whose effects only an operator can confirm after a restore."""
-ONCE_IN_LOAD: Final = "once_in_load:"
-"""Precedes the path of a `once` step that a retry must not repeat.
-
-Only nodes of release 0.5.0 read this trait and the next one, during an upgrade.
-"""
-NEEDS_READS: Final = "needs_reads:"
-"""Precedes the path of a write that a retry can repeat only with the records of earlier reads."""
 LOADS: Final = "loads"
-"""The process always reads a list, to which the two traits above apply."""
+"""The process always reads a list."""
 MAY_LOAD: Final = "may_load:"
 """Precedes the path of a read that counts as a list if it outputs more than it receives."""
 MAY_REMOVE_OWN_ROWS: Final = "may_remove_own_rows"

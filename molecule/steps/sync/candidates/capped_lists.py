@@ -46,8 +46,7 @@ class CapCheck:
         hidden = [*created.difference(map(str, ids)), *earlier.difference(ids)][:1]
         if hidden and isinstance((await pairing.sides[side].get(hidden))[0], SyncRecord):
             self._cap, self.is_proven = len(ids), True
-            if pairing.is_upgraded:
-                status.caps[side] = self._cap
+            status.caps[side] = self._cap
 
     @property
     def problem(self) -> str:

@@ -34,7 +34,7 @@ class SpellingScan:
         """Return the scan whose result a poll stores, or None if no search could use it."""
         application = pairing.sides[side]
         is_searched = side == TARGET or pairing.rules.is_two_way or not application.has_unique_match
-        if not (application.can_find and is_searched and pairing.is_upgraded):
+        if not (application.can_find and is_searched):
             return None
         if cursor is None:
             return cls(pairing, side)

@@ -56,8 +56,7 @@ async def as_next_run(pairing: Pairing) -> Pairing:
 
 def note_poll(pairing: Pairing, status: Status) -> None:
     """Record where a completed poll has found the sides."""
-    if pairing.is_upgraded:
-        status.addresses, status.collection = list(pairing.addresses), pairing.rules.collection
+    status.addresses, status.collection = list(pairing.addresses), pairing.rules.collection
 
 
 def _is_refiltered(pairing: Pairing, status: Status) -> bool:

@@ -45,7 +45,7 @@ def note_signs(pairing: Pairing, attempts: Sequence[Attempt]) -> None:
 
 async def recall_writes(pairing: Pairing, side: int) -> None:
     """Note the change times of the latest writes to a side, for a run that lists no records."""
-    if not (pairing.is_upgraded and pairing.keeps_history and pairing.sides[side].change_field):
+    if not (pairing.keeps_history and pairing.sides[side].change_field):
         return
     written_ms: dict[RecordId, int] = {}
     remaining = _LATEST_WRITES_MAX

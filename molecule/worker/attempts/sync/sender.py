@@ -41,7 +41,6 @@ _AFTER_INTERRUPTION: Final = (
     "writes, and its warnings about copied changes are lost, so review its writes with "
     "`molecule sync history`"
 )
-_LATER_FIELDS_RULES: Final = 12
 
 
 @dataclass(slots=True)
@@ -110,7 +109,6 @@ class SyncSender:
             redact,
             address_of=lambda name: address_digest(process.connections[name]),
             new_seed=partial(secrets.randbits, 63),
-            is_upgraded=self.order.rules >= _LATER_FIELDS_RULES,
             execution=execution,
             history_bytes_max=self.limits.sync_history_bytes_max,
             command_arguments=f"{process.definition.name} --environment {process.environment.name}",

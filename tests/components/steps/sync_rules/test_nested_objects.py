@@ -165,15 +165,6 @@ async def test_a_refused_repair_shows_the_erased_values():
     assert lost.items() >= {"address.zip": "1000", "address.geo": {"lat": 48}}.items()
 
 
-async def test_the_members_are_not_stored_during_a_rolling_upgrade():
-    sync, source, target = await two_customers()
-    sync.pairings["people"].is_upgraded = False
-    source.edit(1, city="Bonn")
-    fail(target, "written", Crash())
-    await interrupted(sync)
-    assert (await sync.link(1)).intent.members is None
-
-
 async def test_a_crash_that_loses_a_large_member_warns():
     sync, source, target = await two_customers()
     target.edit(101, address=ADDRESS | {"notes": "x" * 70_000})

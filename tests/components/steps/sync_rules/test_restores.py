@@ -302,14 +302,3 @@ async def test_the_same_data_under_other_ids_needs_one_answer_at_most(is_two_way
     await sync.poll()
     assert contents(source) == contents(target) == before
     assert await sync.counts() == {State.AGREED: 8}
-
-
-async def test_links_gain_no_field_before_the_upgrade_is_final():
-    sync, source, _ = people(**OPTIONS)
-    sync.pairings["people"].is_upgraded = False
-    source.add(code="A", name="Ada")
-    await sync.poll()
-    source.edit(1, name="Eve")
-    await sync.poll()
-    status = await sync.store.status("people")
-    assert ((await sync.link(1)).trail, status.addresses, status.collection) == (None, [], "")

@@ -148,17 +148,6 @@ async def test_a_short_list_is_read_if_its_unusual_spellings_are_too_many(monkey
     assert (await sync.link(1)).ids == [1, 102]
 
 
-async def test_the_spellings_are_not_stored_during_a_rolling_upgrade():
-    sync, source, target = people(is_two_way=False)
-    searching_exactly(source, target)
-    sync.pairings["people"].is_upgraded = False
-    target.add(code="Ada@x.org")
-    await sync.poll()
-    await sync.event(source.add(code="ada@x.org"))
-    assert (await sync.link(1)).ids == [1, 101]
-    assert (await sync.store.status("people")).spellings == [None, None]
-
-
 @pytest.mark.parametrize(("answer", "count"), [(Answer.LINK, 1), (Answer.CREATE, 2)])
 async def test_a_candidate_that_finds_nothing_itself_waits_for_the_answer(answer, count):
     sync, source, target = people()

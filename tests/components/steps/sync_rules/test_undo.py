@@ -114,10 +114,9 @@ async def test_refused_stale_and_ignored_writes_are_not_in_the_history():
     assert len(await sync.history()) == 2
 
 
-async def test_nothing_is_kept_before_the_upgrade_or_without_keep_history():
-    assert await (await overwritten(keep_history_ms=0))[0].history() == []
-    sync, erp, shop = await overwritten()
-    sync.pairings["people"].is_upgraded = False
+async def test_nothing_is_kept_without_keep_history():
+    sync, erp, shop = await overwritten(keep_history_ms=0)
+    assert await sync.history() == []
     erp.edit(1, name="Bea")
     shop.hooks["written"] = throw(Crash())
     with pytest.raises(Crash):
