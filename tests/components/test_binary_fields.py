@@ -146,7 +146,7 @@ def test_each_argument_of_a_routine_has_its_own_type():
     steps = steps_yaml(
         "{type: sql.call, connection: c, routine: r, arguments: '[a, b, [c], d, $string(d)]'}"
     )
-    (step,) = parse_definition(f"options: {{keep_types: by_name}}\n{steps}", None, {}).steps
+    (step,) = parse_definition(steps, None, {}).steps
     assert step.component.prepare(document, a_context()).types == dict(
         zip("1234", types.values(), strict=True)
     )

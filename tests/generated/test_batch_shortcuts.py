@@ -46,9 +46,8 @@ ON_CHANGES = (
 )
 
 
-def parse(settings, keep_types="by_name"):
+def parse(settings):
     process = f"""
-options: {{keep_types: {keep_types}}}
 variables: {{since: {{initial: ""}}, n: {{initial: 0}}}}
 steps: [{{id: it, {settings}}}]
 """
@@ -99,14 +98,13 @@ def without_folding(step):
     return replace(step, component=component)
 
 
-@pytest.mark.parametrize("keep_types", ["by_name", "by_value"])
 @pytest.mark.parametrize("settings", ASSIGNMENTS)
-def test_folding_gives_the_variables_and_errors_of_single_documents(settings, keep_types):
-    step = parse(f"type: variable.set, {settings}", keep_types)
+def test_folding_gives_the_variables_and_errors_of_single_documents(settings):
+    step = parse(f"type: variable.set, {settings}")
     for seed in range(12):
         batches = orders(seed, 0), orders(seed // 2 + 100, seed % 3 / 5)
         assert observed(step, *batches) == observed(without_folding(step), *batches), seed
-    for seed in range(2 if keep_types == "by_name" else 1):
+    for seed in range(2):
         assert step.component.fold_rows(orders(seed, 0), step.when, new_context())
 
 
@@ -150,10 +148,9 @@ def changes(seed, count, odd):
     return Rows.of_values(values, {"value": declared, "before": declared})
 
 
-@pytest.mark.parametrize("keep_types", ["by_name", "by_value"])
 @pytest.mark.parametrize("source", ON_CHANGES)
-def test_a_batch_of_changes_gets_the_types_of_single_documents(source, keep_types):
-    expression = parse(f"type: map, to: '{source}'", keep_types).config.expression("to")
+def test_a_batch_of_changes_gets_the_types_of_single_documents(source):
+    expression = parse(f"type: map, to: '{source}'").config.expression("to")
     names = make_context().names
     for seed in range(12):
         rows = changes(seed, 20, seed % 3 / 4)

@@ -143,15 +143,6 @@ OBJECTS = [
 @pytest.mark.usefixtures("without_matching")
 @pytest.mark.parametrize("seed", range(10))
 def test_a_batch_gets_the_values_and_types_of_its_single_rows(seed):
-    compare_batches_with_rows(seed, ENGINE)
-
-
-@pytest.mark.parametrize("seed", range(10))
-def test_a_batch_matches_values_as_its_single_rows_do(seed):
-    compare_batches_with_rows(seed, ENGINE.keeping_types(by_value=True))
-
-
-def compare_batches_with_rows(seed, engine):
     draw = random.Random(seed)
     for _ in range(30):
         declared, values = draw.choice([*SCALARS.items(), *CONTAINERS.items()])
@@ -160,7 +151,7 @@ def compare_batches_with_rows(seed, engine):
         fields = FIELDS if isinstance(values[0], dict | list) else [*FIELDS, "lines.x"]
         source = draw.choice(OBJECTS).replace("@", f"({draw.choice(fields)})", 1)
         source = source.replace("@", f"({draw.choice(fields)})")
-        expression, names = compile_one(source, engine), inputs[0][1]
+        expression, names = compile_one(source, ENGINE), inputs[0][1]
         outcome = map_whole_rows(expression, Rows.of_documents(documents), names)
         mapped = {one.id: one for one in outcome.rows.documents()}
         for at, document in enumerate(documents):
@@ -169,7 +160,7 @@ def compare_batches_with_rows(seed, engine):
                     expression.value(document, names)
                 assert failure.value.message == outcome.errors[at].message
                 continue
-            (value, types), row = expression.typed_whole(document, names), mapped[document.id]
+            (value, types), row = expression.typed(document, names), mapped[document.id]
             assert repr(row.value) == repr(value), source
             present = {name: row.types[name] for name in value or () if name in row.types}
             assert expanded(nest(present)) == expanded(types), (source, document.value["x"])
@@ -186,8 +177,8 @@ ROW = Document(
 )
 
 
-def typed(source, version=2):
-    return compile_one(source, ENGINE.keeping_types(by_value=version == 1)).typed(ROW, Names())
+def typed(source):
+    return compile_one(source, ENGINE).typed(ROW, Names())
 
 
 @pytest.mark.usefixtures("without_matching")
@@ -211,11 +202,11 @@ def test_the_type_of_a_field(source, declared):
 
 
 @pytest.mark.parametrize(("value", "declared"), [("7", "numeric(3)"), ("AAE=", "bytea")])
-def test_version_1_keeps_a_copy_that_is_short_or_equals_another_field(value, declared):
+def test_a_copy_keeps_its_type_if_it_is_short_or_equals_another_field(value, declared):
     row = Document("0", {"x": value, "decoy": value}, types={"x": declared, "decoy": "text"})
     source = '$merge([$, {"a": x, "b": decoy}])'
-    expression = compile_one(source, ENGINE.keeping_types(by_value=True))
-    assert unnest(expression.typed_whole(row, Names())[1]) == {**row.types, "a": declared}
+    expression = compile_one(source, ENGINE)
+    assert unnest(expression.typed(row, Names())[1]) == {**row.types, "a": declared, "b": "text"}
 
 
 @pytest.mark.usefixtures("without_matching")
@@ -233,9 +224,8 @@ def test_the_items_of_a_list_keep_types_that_no_column_holds_together():
         "$parse($serialize($))",
     ],
 )
-def test_version_1_keeps_the_types_that_its_generic_expressions_rely_on(source):
-    assert unnest(typed(source, 1)[1]).items() >= {"photo": "bytea", "day": "date"}.items()
-    assert unnest(typed(source, 2)[1]).keys().isdisjoint({"photo", "day"})
+def test_a_computed_value_has_no_type_even_if_it_equals_its_input(source):
+    assert unnest(typed(source)[1]).keys().isdisjoint({"photo", "day"})
 
 
 @pytest.mark.parametrize(
@@ -273,7 +263,6 @@ def test_rows_read_their_own_properties(source):
     assert (list(zip(column.values, column.value_types(), strict=True)), errors) == (expected, {})
 
 
-@pytest.mark.parametrize("by_value", [False, True])
 @pytest.mark.parametrize(
     "body",
     [
@@ -288,14 +277,14 @@ def test_rows_read_their_own_properties(source):
         "$k: note",
     ],
 )
-def test_a_function_for_each_field_gives_a_batch_the_result_of_its_rows(body, by_value):
+def test_a_function_for_each_field_gives_a_batch_the_result_of_its_rows(body):
     source = f"$merge($each($, function($v, $k) {{ {{{body}}} }}))"
-    expression = compile_one(source, ENGINE.keeping_types(by_value=by_value))
+    expression = compile_one(source, ENGINE)
     for declared, values in SCALARS.items():
         cells = [{"x": value, "note": note} for value in values for note in (" a", "B")]
         rows = Rows.of_values(cells, {"x": declared, "note": "varchar(2)"})
         mapped = map_whole_rows(expression, rows, Names()).rows.documents()
-        expected = [expression.typed_whole(one, Names()) for one in rows.documents()]
+        expected = [expression.typed(one, Names()) for one in rows.documents()]
         assert [(one.value, one.types) for one in mapped] == [
             (value, unnest(own)) for value, own in expected
         ]

@@ -116,8 +116,7 @@ def parse_process(
         definition = None
         root = load(content, findings, limits)
         if root is not None:
-            engine = registry.expressions.keeping_types(by_value=False)
-            reader = ValueReader(findings, engine, limits, tables, files)
+            reader = ValueReader(findings, registry.expressions, limits, tables, files)
             steps = StepParser(reader, registry, file, connections, index)
             definition = _ProcessParser(root, reader, steps, auto_batches).read()
         if definition is not None and not findings.errors:

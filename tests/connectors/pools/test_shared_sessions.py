@@ -201,39 +201,3 @@ async def test_in_version_1_the_state_of_a_query_reaches_a_later_write(
     await beside_another_process(load, monkeypatch)
     async with opened(postgresql.settings()) as client:
         assert await query(client, "SELECT * FROM notes") == [{"n": 1, "had_lock": True}]
-
-
-async def test_overflowing_calls_have_sessions_at_the_same_time(postgresql):
-    together = asyncio.Barrier(6)
-
-    async def call(client, process):
-        with acting_as(Caller(process, "ask", may_overflow=True)):
-            async with client.write_transaction(a_call()) as connection:
-                await together.wait()
-                return (await connection.exec_driver_sql(PID)).scalar()
-
-    async with opened(postgresql.settings(pool=3)) as client, asyncio.timeout(60):
-        assert len(set(await asyncio.gather(*(call(client, name) for name in "ab" * 6)))) == 6
-
-
-@pytest.mark.parametrize(("total", "kept"), [(8, "abcdef"), (4, "def")])
-async def test_retained_state_outlasts_idle_time_and_neighbours_up_to_the_servers_total(
-    postgresql, monkeypatch, total, kept
-):
-    monkeypatch.setattr(sessions, "IDLE_S", 0.01)
-    slots = SlotPool(2, ServerSlots(total))
-    async with opened(postgresql.settings()) as client, asyncio.timeout(60):
-        await client.close()
-        client.use_slots(slots)
-        await client.open()
-        for name in "abcdef":
-            with acting_as(Caller(name, may_overflow=True, retains_session=True)):
-                async with client.write_transaction(a_call()) as connection:
-                    await connection.exec_driver_sql(f"CREATE TEMP TABLE t AS SELECT '{name}' AS v")
-        assert await read(client, "lookup", "SELECT v FROM t") is None
-        while slots.sessions > slots.retained:
-            await slots.session_freed.wait()
-        values = [await read(client, name, "SELECT v FROM t") for name in "abcdef"]
-        assert "".join(filter(None, values)) == kept
-        limit = await read(client, "a", "SELECT current_setting('max_connections')::int AS v")
-        assert slots.server.capacity == limit

@@ -77,7 +77,6 @@ ROUTES = {
     "all results": [CALL + ", results: all, rows: one", "type: split, path: 'results[0]'"],
     "returning": [READ, RETURNING],
     "transformed object": [KEYS, LOOKUP, transform("*"), take("k.v")],
-    "object transformed as text": [KEYS, LOOKUP, transform("*") + ", types: values", take("k.v")],
     "transformed structs": [READ, transform("id, list({v: v}) l", "GROUP BY id"), take("l[0].v")],
     "worker cache": [
         READ,
@@ -111,11 +110,6 @@ BINARY_ROUTES = {
         take('l[0] ?? (id = 1 ? "" : null)'),  # An empty cell counts as an unmatched row.
     ],
     "transformed list": [READ, transform("id, list(v) l", "GROUP BY id"), take("l[0]")],
-    "list transformed as text": [
-        READ,
-        transform("id, list(v) l", "GROUP BY id") + ", types: values",
-        take("l[0]"),
-    ],
     "declared again": [READ, take("v = null ? null : $string(v)") + ", types: {v: binary}"],
 }
 

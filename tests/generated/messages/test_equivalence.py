@@ -177,10 +177,8 @@ async def test_a_transient_error_within_a_batch_loses_nothing(
     assert next(calls) > 3
 
 
-@pytest.mark.parametrize("version", [1, 2])
-async def test_an_attempt_after_a_checkpoint_writes_nothing_again(version, tmp_path, database):
-    trigger = {"per": "batch"} | ({"repeated_keys": "keep"} if version == 1 else {})
-    files = files_of(streams.steps_of("when", "t"), database.settings, trigger, version)
+async def test_an_attempt_after_a_checkpoint_writes_nothing_again(tmp_path, database):
+    files = files_of(streams.steps_of("when", "t"), database.settings, {"per": "batch"})
     # Repeating these on their own result would refuse the first row, and so lose its tier.
     bodies = [delete(1), put(1, email="a", tier=1), put(1, email="b"), put(2, email="a"), delete(3)]
     await database.run(

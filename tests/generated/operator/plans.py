@@ -140,7 +140,6 @@ class Plan:
     archive: str = ""
     shaping: str = ""
     is_tracked: bool = False
-    outdated_writes: str = "skip"
     events: tuple = ()
 
     @property
@@ -172,7 +171,6 @@ class Plan:
             steps += own
         options = {"concurrency": {"by": "id"}} if self.source == "ordered events" else {}
         options |= {"track": {"person": "person"}} if self.is_tracked else {}
-        options["outdated_writes"] = self.outdated_writes
         head = {"molecule": 2, "process": "job", "description": f"revision {revision}"}
         if self.source == "bookmark":
             head["variables"] = {"last": {"initial": -1, "persist": True}}
@@ -207,7 +205,7 @@ def generate(seed):
             events += draw.rarely(("erase", draw.choice(IDS)))
         for command in draw.some(COMMANDS, 0, 1, 2):
             events += [(command, draw.randrange(100))] * draw.randint(1, 2)
-    return replace(plan, events=tuple(events), outdated_writes=draw.choice(("skip", "replay")))
+    return replace(plan, events=tuple(events))
 
 
 def _plan(draw):

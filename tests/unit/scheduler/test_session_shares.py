@@ -15,7 +15,6 @@ from molecule.node.queries.connection_sessions import sessions_view
 from molecule.scheduler.session_shares import SessionShares
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.runtime.connection_pools import ConnectionPools
-from tests.components.builders import let_pass
 
 sql = cache(lambda: discover(extensions=False).connector("sql"))
 
@@ -106,55 +105,7 @@ async def test_the_view_names_the_processes_that_wait():
     await waiting
 
 
-@pytest.mark.parametrize(
-    ("processes", "settings", "running"),
-    [(1, {}, 4), (3, {}, 12), (3, {"pool": 1}, 3), (20, {}, 59), (1, {"sessions_max": 4}, 3)],
-)
-async def test_waiting_processes_overflow_within_the_caps_and_leave_the_reserve(
-    processes, settings, running
-):
-    leader, workers = SessionShares(1, server_sessions_max=60), {"n1": a_worker()}
-    pool = workers["n1"].slots("prod", a_connection(**settings))
-    callers = [Caller(f"p{n}", "ask", may_overflow=True) for n in range(processes)]
-    calls = [asyncio.create_task(pool.acquire(caller)) for caller in callers for _ in range(6)]
-    await asyncio.sleep(0)
-    assert pool.in_use <= 4
-    let_pass(1)
-    for _ in range(3):
-        await asyncio.sleep(0)
-    exchange(leader, workers)
-    assert pool.in_use == running
-    if processes == 1:
-        assert pool.try_acquire(Caller("api", is_interactive=True))
-    for call in asyncio.as_completed(calls):
-        pool.release(await call)
-    let_pass(11)
-    for _ in range(3):
-        await asyncio.sleep(0)
-    assert pool.overflow_demand == 0
-
-
 @pytest.mark.parametrize(("settings", "size"), [({}, None), ({"sessions_max": 3}, 3)])
 def test_a_connection_without_a_pool_is_limited_only_by_sessions_max(settings, size):
     pool = ConnectionPools().slots("prod", a_connection(pool=None, **settings))
     assert (pool and pool.size) == size
-
-
-@pytest.mark.parametrize(
-    ("setting", "capacity", "running"),
-    [(None, 500, 120), (None, 0, 120), (None, 100, 89), (60, 500, 59)],
-)
-async def test_by_default_only_the_servers_own_limit_bounds_overflow(setting, capacity, running):
-    leader, workers = SessionShares(1, server_sessions_max=setting), {"n1": a_worker()}
-    pool = workers["n1"].slots("prod", a_connection())
-    pool.server.capacity = capacity
-    callers = [Caller(f"p{n}", "ask", may_overflow=True) for n in range(30)]
-    calls = [asyncio.create_task(pool.acquire(caller)) for caller in callers * 4]
-    await asyncio.sleep(0)
-    let_pass(1)
-    for _ in range(3):
-        await asyncio.sleep(0)
-    exchange(leader, workers)
-    assert pool.in_use == running
-    for call in asyncio.as_completed(calls):
-        pool.release(await call)

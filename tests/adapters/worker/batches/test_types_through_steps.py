@@ -12,7 +12,7 @@ import pytest
 
 from molecule.data.rows.row_batches import Rows
 from molecule.model.codec import payload
-from molecule.model.types.value_matching import ColumnMatcher, TypeSource
+from molecule.model.types.value_matching import TypeSource
 from molecule.steps.transform import sql_database, sql_subprocess
 from tests.components.builders import a_context, a_step
 from tests.fakes.batched_execution import BatchedExecution
@@ -142,7 +142,6 @@ def _without_matching(request, monkeypatch):
     if "script" not in request.node.name:
         monkeypatch.setattr(TypeSource, "typed", refuse)
         monkeypatch.setattr(TypeSource, "typed_document", refuse)
-        monkeypatch.setattr(ColumnMatcher, "add", refuse)
 
 
 def generated(declared):
@@ -238,12 +237,6 @@ def test_a_script_keeps_only_bytes_under_another_name(batch_rows):
         rows = [{"amount": amount, "photo": "/9g=", "decoy": "/9g="}] * 2
         output = run([step], rows, batch_rows, TYPES | {"decoy": "text"})[1][0]
         assert (output.types["xphoto"], "xamount" in output.types) == ("bytea", False)
-
-
-@pytest.mark.parametrize(("amount", "is_kept"), [("19.5", True), ("9.5", True), ("0", False)])
-def test_a_script_of_version_1_keeps_a_renamed_decimal(amount, is_kept):
-    step = """script, keep_types: by_value, code: 'return {"total": document["amount"]}'"""
-    assert ("total" in run([step], [{"amount": amount}], 100)[1][0].types) is is_kept
 
 
 @pytest.mark.parametrize("batch_rows", [1, 100])

@@ -221,14 +221,11 @@ BLOCKS = {
 OPTIONS = {
     "concurrency": ({"by": "id"}, {"by": "'all'", "limit": 3}),
     "overlap": ("queue", "skip"),
-    "outdated_writes": ("skip", "replay"),
     "outage_wait": ("0s", "1h"),
     "track": ({"record": "id"},),
     "failover": ("resume", "restart"),
     "priority": (5,),
     "dedup_window": ("7d",),
-    "keep_types": ("by_name", "by_value"),
-    "pool_scope": ("connection", "process"),
     "max_failed": (0,),
 }
 """Values that must not change the result. `overlap: allow` gives the order up, so it is absent."""

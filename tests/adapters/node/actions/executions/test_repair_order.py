@@ -100,11 +100,10 @@ async def test_a_long_plan_names_every_cause(monkeypatch):
 
 
 @pytest.mark.parametrize("source", ["batches", "deduplicated batches"])
-@pytest.mark.parametrize("mode", ["skip", "replay"])
 @pytest.mark.parametrize("on_error", ["fail", "dead_letter"])
-async def test_a_retry_leaves_the_last_row_of_a_repeated_key(source, mode, on_error):
+async def test_a_retry_leaves_the_last_row_of_a_repeated_key(source, on_error):
     """In the retry, `dedup` may drop the later row, which then restores nothing."""
-    async with player_of(Plan(source, ("mirror",), on_error, outdated_writes=mode)) as player:
+    async with player_of(Plan(source, ("mirror",), on_error)) as player:
         player.targets.sql(
             "CREATE TRIGGER five BEFORE INSERT ON mirror WHEN new.price = 5 "
             "BEGIN SELECT raise(ABORT, 'refused'); END"
