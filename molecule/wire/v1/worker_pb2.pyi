@@ -1392,7 +1392,6 @@ class SessionShare(_message.Message):
     OPEN_FIELD_NUMBER: _builtins.int
     GRANTED_FIELD_NUMBER: _builtins.int
     EPOCH_FIELD_NUMBER: _builtins.int
-    OVERFLOW_MAX_FIELD_NUMBER: _builtins.int
     holder: _builtins.str
     """A random ID."""
     name: _builtins.str
@@ -1407,8 +1406,6 @@ class SessionShare(_message.Message):
     """The latest grant that the worker has received."""
     epoch: _builtins.int
     """The epoch of the leader that it last received grants from."""
-    overflow_max: _builtins.int
-    """The server's default limit while a process overflows its pool, or 0."""
     def __init__(
         self,
         *,
@@ -1421,11 +1418,10 @@ class SessionShare(_message.Message):
         open: _builtins.int = ...,
         granted: _builtins.int = ...,
         epoch: _builtins.int = ...,
-        overflow_max: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["epoch", b"epoch", "granted", b"granted", "holder", b"holder", "least", b"least", "most", b"most", "name", b"name", "open", b"open", "overflow_max", b"overflow_max", "sessions_max", b"sessions_max", "wanted", b"wanted"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["epoch", b"epoch", "granted", b"granted", "holder", b"holder", "least", b"least", "most", b"most", "name", b"name", "open", b"open", "sessions_max", b"sessions_max", "wanted", b"wanted"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

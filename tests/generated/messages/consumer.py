@@ -11,11 +11,11 @@ from molecule.worker.services.trigger_runner import TriggerRunner
 from tests.fakes.working_node import working_node
 
 
-def files_of(steps, database, trigger=(), version=2, **process):
+def files_of(steps, database, trigger=(), **process):
     trigger = dict(trigger)
     if "type" not in trigger:
         trigger |= {"type": "nats", "connection": "bus", "subject": "s"}
-    process |= {"molecule": version, "process": "job", "trigger": trigger, "steps": steps}
+    process |= {"molecule": 2, "process": "job", "trigger": trigger, "steps": steps}
     connections = {"db": database, "bus": {"servers": ["127.0.0.1:1"], "tls": "off"}}
     settings = {"environment": "dev", "connections": connections, "triggers": {"job": "on"}}
     return {
