@@ -6,10 +6,12 @@ duration is a field of `Timing`.
 """
 
 import ipaddress
+import json
 from typing import Annotated, Final, Literal, Self
 
 from pydantic import Field, field_validator, model_validator
 
+from molecule.migrations import node_settings
 from molecule.model.naming.locations import DEFAULT_LOCATION
 from molecule.model.settings.audit_settings import AuditStreamSettings
 from molecule.model.settings.backup_settings import BackupSettings
@@ -284,6 +286,11 @@ class NodeConfig(Settings):
     network: NetworkSettings = Field(
         NetworkSettings(), description="See [network probes](../hybrid/network.md#settings)."
     )
+
+    @classmethod
+    def from_supervisor(cls, settings: str) -> Self:
+        """Read the JSON that a supervisor passes to its children."""
+        return cls.model_validate(node_settings.migrate(json.loads(settings)))
 
     @field_validator("trusted_proxies", mode="before")
     @classmethod

@@ -65,7 +65,7 @@ class GatewaySettings:
         """Read the settings. Raises `InvalidConfig` if no supervisor started this process."""
         try:
             return cls(
-                config=NodeConfig.model_validate_json(environ["MOLECULE_NODE_CONFIG"]),
+                config=NodeConfig.from_supervisor(environ["MOLECULE_NODE_CONFIG"]),
                 socket_path=Path(environ["MOLECULE_LOCAL_SOCKET"]),
                 secret=environ["MOLECULE_LOCAL_SECRET"],
                 supervisor=int(environ["MOLECULE_SUPERVISOR_PID"]),

@@ -116,9 +116,7 @@ def extra_modules(registry: Registry) -> dict[str, tuple[str, ...]]:
     for _, spec in _connectors(registry):
         declared |= spec.extra_modules
         if spec.extra and spec.extra not in CORE_EXTRAS:
-            # An install without its dependencies can lack the libraries of an empty extra too.
-            own = _optional_modules(spec) or _library_modules(spec)
-            modules = (*implied.get(spec.extra, ()), *own)
+            modules = (*implied.get(spec.extra, ()), *_optional_modules(spec))
             implied[spec.extra] = tuple(dict.fromkeys(modules))
     return implied | declared
 
@@ -165,10 +163,8 @@ def _release_problems(component: Component, registry: Registry) -> Iterator[str]
 
 
 def _library_problems(spec: object) -> Iterator[str]:
-    if isinstance(spec, ConnectorSpec) and (modules := _optional_modules(spec)):
-        installs_nothing = _project()["optional-dependencies"].get(spec.extra) == []
-        if not spec.extra or installs_nothing:
-            yield f'no extra installs {", ".join(modules)}; set extra="NAME" in its spec'
+    if isinstance(spec, ConnectorSpec) and not spec.extra and (modules := _optional_modules(spec)):
+        yield f'no extra installs {", ".join(modules)}; set extra="NAME" in its spec'
 
 
 def _connectors(registry: Registry) -> Iterator[tuple[str, ConnectorSpec]]:

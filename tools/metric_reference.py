@@ -8,7 +8,6 @@ from prometheus_client import CollectorRegistry
 
 from molecule.api.middleware.metrics import GatewayMetrics
 from molecule.config import Limits
-from molecule.telemetry.metrics.metric_alias import MetricAlias
 from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from tools.markdown_format import code_list, table
 
@@ -39,17 +38,7 @@ def metrics() -> str:
         (f"`{name}`", kind, code_list(labels), source, description)
         for name, kind, labels, source, description in all_metrics()
     )
-    listing = table(("Name", "Type", "Labels", "Source", "Description"), rows)
-    renamed = ", ".join(f"`{old}` (now `{new}`)" for old, new in _former_names())
-    return f"{listing}\n\nRenamed metrics are also exported under their former names: {renamed}."
-
-
-def _former_names() -> Iterator[tuple[str, str]]:
-    for collector in _collectors(NodeMetrics(software="", limits=Limits()).registry):
-        if isinstance(collector, MetricAlias):
-            for old, new in zip(collector.collect(), collector.metric.collect(), strict=True):
-                suffix = "_total" if new.type == "counter" else ""
-                yield old.name + suffix, new.name + suffix
+    return table(("Name", "Type", "Labels", "Source", "Description"), rows)
 
 
 def _collectors(registry: CollectorRegistry) -> list[Any]:
@@ -59,8 +48,6 @@ def _collectors(registry: CollectorRegistry) -> list[Any]:
 
 def _registered(registry: CollectorRegistry, source: str) -> Iterator[Metric]:
     for collector in _collectors(registry):
-        if isinstance(collector, MetricAlias):
-            continue
         for family in collector.collect():
             kind, name = family.type, family.name
             labels = getattr(collector, "_labelnames", None)

@@ -83,7 +83,7 @@ def prebuild(environ: Mapping[str, str]) -> None:
     """Build the application for the node in `environ`, or with the defaults if there is none."""
     limits, metrics_require_token, oidc = Limits(), False, None
     if settings := environ.get("MOLECULE_NODE_CONFIG"):
-        config = NodeConfig.model_validate_json(settings)
+        config = NodeConfig.from_supervisor(settings)
         limits, metrics_require_token = config.limits, config.metrics_require_token
         oidc = config.oidc
     application = GatewayApplication(limits, metrics_require_token=metrics_require_token, oidc=oidc)

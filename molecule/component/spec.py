@@ -371,8 +371,6 @@ class Spec:
     """True if a list step only filters or reorders its input documents. Other list steps may merge
     documents, so a later error cannot be attributed to one input.
     """
-    hands_back: bool = False
-    """The former name of `returns`. Setting either one sets both."""
     per: Per = "document"
     effect: Effect | None = Effect.PURE
     connection: bool = False
@@ -478,14 +476,11 @@ class Spec:
     """The seconds after which a trigger that waits for a backlog takes one more batch."""
 
     def __post_init__(self) -> None:
-        """Keep `returns` and its former name equal, and clear the effect of an operation."""
+        """Check `backpressure`, and clear the effect of an operation."""
         if self.backpressure not in ("poll", "submit", "none", None):
             raise InvalidConfig('backpressure: must be "poll", "submit" or "none"')
         if (self.connection or self.inside) and self.effect is Effect.PURE:
             object.__setattr__(self, "effect", None)
-        returns = self.returns or self.hands_back
-        object.__setattr__(self, "returns", returns)
-        object.__setattr__(self, "hands_back", returns)
 
     @property
     def runs(self) -> bool:

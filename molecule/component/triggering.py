@@ -72,8 +72,6 @@ class Stamper(Protocol):
         ...
 
 
-Door = Stamper
-"""The name that `Stamper` had in release 0.2.0."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -314,30 +312,6 @@ class TriggerContext(Protocol):
     def now_ms(self) -> int:
         """Return the current cluster time in milliseconds."""
         ...
-
-    # Triggers written for release 0.2.0 use the names below. A context inherits them by
-    # subclassing this protocol.
-
-    @property
-    def door(self) -> Stamper:
-        """The former name of `stamper`."""
-        return self.stamper
-
-    @door.setter
-    def door(self, stamper: Stamper) -> None:
-        self.stamper = stamper
-
-    def tell_lag(self, messages: int) -> None:
-        """Call `report_lag` by its former name."""
-        self.report_lag(messages)
-
-    def tell_fired(self, late_ms: int) -> None:
-        """Call `report_fired` by its former name."""
-        self.report_fired(late_ms)
-
-    def tell_missed(self, times: int) -> None:
-        """Call `report_missed` by its former name."""
-        self.report_missed(times)
 
 
 @runtime_checkable

@@ -527,8 +527,6 @@ def format_value(value: Any) -> str:
     return text if len(text) <= _PREVIEW_LENGTH else f"{text[:_PREVIEW_LENGTH]}..."
 
 
-told = format_value
-"""The name of `format_value` in release 0.2.0, kept for compatibility."""
 
 
 def _with_lists(items: Mapping[str, Expression], results: dict[str, Any]) -> dict[str, Any]:

@@ -204,9 +204,6 @@ class Document:
             {"name": self.value.name, "size_bytes": self.value.size_bytes}, NO_TYPES
         )
 
-    def told(self) -> Document:
-        """Return `summarized()`. This former name of the method is kept for compatibility."""
-        return self.summarized()
 
 
 def nested_type(documents: Sequence[Document]) -> str:

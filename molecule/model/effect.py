@@ -78,8 +78,6 @@ COMPENSATION_PREFIX: Final = "takes back "
 This string is stored and parsed, so it must not change.
 """
 
-TAKES_BACK: Final = COMPENSATION_PREFIX
-"""The name of `COMPENSATION_PREFIX` in release 0.2.0, kept for compatibility."""
 
 
 class WriteKind(StrEnum):

@@ -34,5 +34,3 @@ def format_utc(at_ms: int) -> str:
     return at.strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-shown = format_utc
-"""The name of `format_utc` in release 0.2.0, kept for compatibility."""

@@ -206,7 +206,7 @@ def main() -> int:
     The code is 78 if the configuration or the data is invalid, so that a restart would not help.
     It is 65 if the keyed store is damaged.
     """
-    config = NodeConfig.model_validate_json(os.environ["MOLECULE_NODE_CONFIG"])
+    config = NodeConfig.from_supervisor(os.environ["MOLECULE_NODE_CONFIG"])
     kernel_calls.use_batch_scheduling(config.limits.cpu_slice_ms)
     _die_with_parent(int(os.environ["MOLECULE_SUPERVISOR_PID"]))
     logs.configure(node=config.id, role="node", level=config.log_level, form=config.log_format)

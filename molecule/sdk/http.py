@@ -1,4 +1,4 @@
-"""The kit for connectors to JSON APIs. It needs the `http` extra."""
+"""The kit for connectors to JSON APIs."""
 
 from molecule.connector_base.http.api_operations import (
     ApiStep,

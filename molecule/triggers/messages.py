@@ -598,10 +598,8 @@ def _decompress(content: bytes, compression: str) -> bytes:
 def _submission(
     context: TriggerContext, message: Message, documents: Sequence[Document], *, is_batched: bool
 ) -> TriggerSubmission | str:
-    # A context that an extension wrote for release 0.2.0, such as a test double, has only `door`.
-    stamper = getattr(context, "stamper", None) or context.door
     try:
-        stamp = stamper.stamp(documents, now_ms=context.now_ms())
+        stamp = context.stamper.stamp(documents, now_ms=context.now_ms())
     except StepError as error:
         return error.message
     key = "" if is_batched else _key(context, message, stamp)
@@ -674,12 +672,3 @@ def _fingerprint(dead_letter: BadRecord) -> str:
 def _recent_fingerprints(name: str, now_s: int) -> dict[str, int]:
     entries = (entry.split("@") for entry in name.split()[1:])
     return {each: int(at_s) for each, at_s in entries if now_s - int(at_s) < _REMEMBERED_S}
-
-
-# The names in release 0.2.0.
-KEPT_TOGETHER: Final = DEAD_LETTERS_PER_ENTRY
-NEVER: Final = PERMANENT_REJECTIONS
-Turns = TimeSlicer
-in_turn = with_ordering_key
-letters = to_dead_letters
-shown = header_to_json

@@ -179,7 +179,7 @@ def main() -> int:
     # Ctrl-C in a terminal reaches every process of a node, but the supervisor stops the workers.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     kernel_lease.die_with_parent(int(os.environ["MOLECULE_SUPERVISOR_PID"]))
-    config = NodeConfig.model_validate_json(os.environ["MOLECULE_NODE_CONFIG"])
+    config = NodeConfig.from_supervisor(os.environ["MOLECULE_NODE_CONFIG"])
     kernel_calls.use_batch_scheduling(config.limits.cpu_slice_ms)
     worker = os.environ["MOLECULE_WORKER"]
     reading.MEMORY_LIMIT.load_from_environment(os.environ)

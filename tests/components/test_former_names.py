@@ -7,16 +7,10 @@ import pytest
 import yaml
 
 from molecule import sdk
-from molecule.component import triggering
 from molecule.connector_base.http.authentication.settings import read_auth
-from molecule.connectors import target_errors
 from molecule.definition.authoring.process_schema import process_schema
 from molecule.definition.package import build, open_package
-from molecule.expression import expression
-from molecule.model import effect, instants
 from molecule.sdk import testing
-from molecule.triggers import messages
-from molecule.worker.services.trigger_runner import TriggerRunner
 from tests.components.builders import REGISTRY
 from tests.components.faults import faults_of
 
@@ -150,71 +144,3 @@ def test_an_environment_overrides_a_setting_under_either_name(shared: str, overr
     options = f"options: {{{shared}: base64}}"
     assert connection_of(repository(options)).config.text("encoding") == "base64"
     assert connection_of(repository(options, f"{override}: hex")).config.text("encoding") == "hex"
-
-
-@pytest.mark.parametrize(
-    ("old", "new"),
-    [
-        (triggering.Door, sdk.Stamper),
-        (expression.told, sdk.format_value),
-        (instants.shown, sdk.format_utc),
-        (effect.TAKES_BACK, effect.COMPENSATION_PREFIX),
-        (messages.letters, sdk.to_dead_letters),
-        (messages.shown, sdk.header_to_json),
-        (messages.in_turn, sdk.with_ordering_key),
-        (messages.Turns, sdk.TimeSlicer),
-        (messages.NEVER, messages.PERMANENT_REJECTIONS),
-        (messages.KEPT_TOGETHER, messages.DEAD_LETTERS_PER_ENTRY),
-    ],
-)
-def test_a_former_python_name_is_the_same_object(old: object, new: object) -> None:
-    assert old is new
-
-
-def test_a_document_is_summarized() -> None:
-    document = testing.make_document(sdk.Stored("a.csv", ()))
-    assert document.told() == document.summarized()
-    assert document.summarized().value == {"name": "a.csv", "size_bytes": 0}
-
-
-def test_a_spec_returns() -> None:
-    assert sdk.Spec("A.", hands_back=True).returns
-    assert sdk.Spec("A.", returns=True).hands_back
-    assert not sdk.Spec("A.").returns
-
-
-def test_the_message_parameter_of_target_errors() -> None:
-    assert target_errors.refused(told="no", code="c").message == "no"
-    assert sdk.refused(message="no", code="c").message == "no"
-    assert target_errors.no_answer(told="lost", code="c", sent=None).message == "lost"
-    assert sdk.no_answer(message="lost", code="c", sent=None).message == "lost"
-
-
-def test_a_trigger_may_use_the_former_names_of_its_context() -> None:
-    context = testing.FakeTriggerContext(testing.FakeCluster(), None)
-    context.tell_lag(1)
-    context.tell_fired(2)
-    context.tell_missed(3)
-    assert (context.lags, context.fired_late_ms, context.missed) == ([1], [2], 3)
-    assert context.door is context.stamper
-    assert sdk.TriggerContext in TriggerRunner.__mro__, "the worker's context inherits them too"
-
-
-async def test_intake_accepts_a_context_that_has_only_the_former_names() -> None:
-    cluster = testing.FakeCluster()
-
-    class OldContext:
-        process, environment, door = "p", "dev", testing.FieldStamper("id")
-
-        def now_ms(self) -> int:
-            return 0
-
-        async def submit(self, submissions: Any, group: Any = None) -> list[str]:
-            cluster.take(submissions, group)
-            return []
-
-    values = {"compression": "none", "format": "json", "charset": "utf-8"}
-    intake = sdk.Intake(sdk.Config({**values, "dedup": None, "layout": None}), "old")
-    context: Any = OldContext()
-    await intake.take(context, [sdk.Message("1", b'{"id": 7}')])
-    assert [one.stamp.concurrency_key for one in cluster.executions.values()] == ["7"]

@@ -103,7 +103,7 @@ def test_files_of_a_cluster_whose_making_broke_off_are_made_anew(
             new_cluster_files.create_bundles(
                 new, cluster="molecule", hosts={"n1": "192.0.2.11"}, data="/d", days=9
             )
-    words = ["cluster", "create", str(new), "--once", "--node", "n1=192.0.2.11"]
+    words = ["cluster", "create", str(new), "--if-missing", "--node", "n1=192.0.2.11"]
     assert main.main(words) == 0
     assert [path.name for path in tmp_path.iterdir()] == ["new"]
     assert serve.load_config(tmp_path / "new" / "n1" / "node.yaml", {}).id == "n1"

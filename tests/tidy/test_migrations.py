@@ -9,8 +9,12 @@ PACKAGE = "molecule.migrations"
 START_UP = """
 node.__main__
 node.worker_runtime
+cli.server.commands
+config
+node.agent.registration
 """
 RESTORE = """
+node.backup.settings_file
 """
 DECODERS = """
 cli.authoring.language_upgrade
@@ -18,7 +22,9 @@ definition.package
 engine.checkpoints.positions
 model.codec.payload
 model.codec.shared_values
+definition.resources.environment_codec
 node.documents.package_cache
+node.queries.deployed.source_files
 node.services.peer_service
 node.tenants.hub_source_files
 """

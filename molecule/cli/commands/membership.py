@@ -58,10 +58,9 @@ def create(
     if_missing: Annotated[
         bool, Parameter(help="Do nothing if FOLDER already contains the files of a cluster.")
     ] = False,
-    once: Annotated[bool, Parameter(show=False)] = False,  # The name in release 0.2.0.
 ) -> None:
     """Generate the files for a new cluster whose nodes run on separate machines."""
-    if (if_missing or once) and (folder / cluster_folder.CONTEXT_FILE).exists():
+    if if_missing and (folder / cluster_folder.CONTEXT_FILE).exists():
         output.print_status(f"{folder} already exists")
         return
     witnesses = dict(map(new_cluster_files.parse_node_host, witness))

@@ -288,7 +288,6 @@ def release_key(
     _send_action(routes.RELEASE_KEY, process, body, shared)
 
 
-app.command(release_key, name="settle-key", show=False)  # The name in release 0.2.0.
 
 
 def _send_action(

@@ -13,7 +13,7 @@ from molecule.cli.client import output
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.config import Limits, NodeConfig
 from molecule.definition.syntax import safe_yaml
-from molecule.definition.syntax.findings import Findings
+from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.model.errors import InvalidConfig
 from molecule.model.settings.audit_settings import STREAM_FILE_SETTINGS
 from molecule.model.settings.backup_settings import BackupSettings
@@ -141,8 +141,16 @@ def node_config(
             at = tuple(map(str, problem["loc"]))
             origins = (name for path, name in variables.items() if at[: len(path)] == path)
             field = ".".join(at) or "settings"
-            problems.append(f"{next(origins, source)}: {field}: {problem['msg']}")
+            is_unknown = problem["type"] == "extra_forbidden"
+            message = _unknown_setting(at) if is_unknown else problem["msg"]
+            problems.append(f"{next(origins, source)}: {field}: {message}")
         raise InvalidConfig("\n".join(problems), source=source) from None
+
+
+def _unknown_setting(path: tuple[str, ...]) -> str:
+    known = {(): NodeConfig.model_fields, ("limits",): Limits.model_fields}.get(path[:-1], ())
+    hint = did_you_mean(path[-1], known, or_all=False)
+    return f"unknown setting; {hint or 'check its name in docs/reference/configuration.md'}"
 
 
 def _set_at(settings: dict[str, object], path: list[str], text: str) -> None:

@@ -21,6 +21,7 @@ from molecule.cli.preflight import joining_node
 from molecule.cli.server import checks, machine, node_files, startup, upgrade_commands
 from molecule.cli.server.node_files import ServerOptions
 from molecule.config import NodeConfig
+from molecule.migrations import node_settings
 from molecule.model.settings.named_policies import PolicyName
 from molecule.support import shared_config
 from molecule.support.shared_config import ADMIN_DIGEST, ADMIN_TOKEN, MASTER_KEY, SharedConfig
@@ -122,7 +123,7 @@ def _stage_joined(
         **({"witness": True} if witness else {}),
         "peers": [{"id": voter["id"], "rpc": voter["rpc"]} for voter in cluster["voters"]],
     }
-    shared = SharedConfig(cluster["settings"]).overridden_by(own)
+    shared = SharedConfig(node_settings.migrate(cluster["settings"])).overridden_by(own)
     node = node_files.for_server(shared, server, **membership)
     checks.check_server(node, server)
     checks.require_no_fault(joining_node.check_voters(cluster, clock))

@@ -169,7 +169,6 @@ SPEC: Final = ConnectorSpec(
         ),
     },
     libraries=("aiohttp",),
-    extra="http",
     addresses=(
         "base_url",
         "credential",

@@ -97,7 +97,7 @@ class JsonApi(Http):
             own,
             addresses=tuple(dict.fromkeys((*SPEC.addresses, *own.addresses, *secret))),
             libraries=(*SPEC.libraries, *own.libraries),
-            extra=own.extra or SPEC.extra,
+            extra=own.extra,
             cautions=lambda settings: tuple(text for check in checks for text in check(settings)),
         )
 

@@ -20,7 +20,6 @@ from molecule.connectors.http.sync.side import RestSide
         fields={**SPEC.fields, **FIELDS},
         is_shared=True,
         extra_modules={
-            "http": ("aiohttp",),
             "ntlm": ("spnego",),
             "kerberos": ("gssapi", "krb5", "spnego"),
         },

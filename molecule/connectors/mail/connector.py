@@ -95,7 +95,6 @@ class Envelope:
                 password: env:MAIL
             """
         ),
-        extra="mail",
     ),
 )
 class Mail:

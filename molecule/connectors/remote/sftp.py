@@ -92,7 +92,6 @@ def _known_hosts_file(settings: Config) -> list[Destination]:
                 root: /upload
             """
         ),
-        extra="sftp",
     ),
 )
 class Sftp(RemoteFiles):

@@ -22,7 +22,6 @@ from molecule.sdk.http import JsonApi
             config='{base_url: "https://example.my.salesforce.com", credential: "env:SALESFORCE", '
             "auth: {type: oauth2.client_credentials, client: CONSUMER_KEY}}"
         ),
-        extra="http",
     ),
 )
 class SalesforceConnector(Salesforce):

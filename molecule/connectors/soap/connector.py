@@ -60,7 +60,6 @@ def _cautions(settings: Config) -> list[str]:
                 '{base_url: "https://erp.example.com", wss_user: shop, wss_password: "env:ERP_KEY"}'
             )
         ),
-        extra="soap",
     ),
 )
 class Soap(Http):

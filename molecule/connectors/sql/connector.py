@@ -207,8 +207,6 @@ def _server(settings: Config) -> str:
         untested=("Oracle", "SQL Server"),
         example=Example(config='{url: "sqlite:////srv/late.db", pool: 4}'),
         extra_modules={
-            "postgres": ("asyncpg", "sqlalchemy"),
-            "sqlite": ("sqlalchemy",),
             "mysql": ("aiomysql", "sqlalchemy"),
             "oracle": ("oracledb", "sqlalchemy"),
             "sqlserver": ("mssql_python", "sqlalchemy"),
@@ -256,9 +254,9 @@ class Sql:
         try:
             engine = await asyncio.to_thread(self.dialect.create_engine)
         except ImportError as failure:
+            hint = install_hint(self.dialect.extra) if self.dialect.extra else install_hint()
             raise StepError(
-                f"sql requires the library {failure.name}, which is missing on this node: "
-                f"{install_hint(self.dialect.extra)}",
+                f"sql requires the library {failure.name}, which is missing on this node: {hint}",
                 error_class=ErrorClass.PERMANENT,
                 error_code="missing_library",
             ) from None

@@ -1,8 +1,7 @@
 """Encode and decode the environment settings that the cluster stores.
 
 The settings include the connection files that notification routes use, because those files may not
-be in any process's package. An environment without routes encodes to the same bytes as in earlier
-releases.
+be in any process's package. A setting that is unused is left out, so that it changes no digest.
 """
 
 from collections.abc import Mapping
@@ -19,6 +18,7 @@ from molecule.definition.resources.connection_and_environment_files import (
 )
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import as_node
+from molecule.migrations import environment_settings
 from molecule.model.alerting.notification_routes import Route, routes_from_settings
 from molecule.model.codec import lossless_json
 from molecule.model.errors import DamagedData, InvalidProcess, NotFound
@@ -52,7 +52,7 @@ def encode(environment: Environment, files: Mapping[str, str]) -> bytes:
 def decode(settings: bytes) -> Environment:
     """Decode stored environment settings. Raises `DamagedData`."""
     try:
-        stored = lossless_json.loads_stored(settings)
+        stored = lossless_json.loads_stored(environment_settings.migrate(settings))
         return Environment(
             stored["environment"],
             stored["values"],
@@ -66,7 +66,7 @@ def decode(settings: bytes) -> Environment:
             stored.get("require_replay"),
             stored.get("strict"),
         )
-    except orjson.JSONDecodeError, KeyError, TypeError:
+    except orjson.JSONDecodeError, KeyError, TypeError, AttributeError:
         raise DamagedData(
             "the stored environment settings are corrupt or in an unknown format"
         ) from None
@@ -79,7 +79,7 @@ def open_route(
 
     Raises `NotFound` if either is missing, or `InvalidProcess` if the connection is invalid.
     """
-    stored = lossless_json.loads_stored(settings)
+    stored = lossless_json.loads_stored(environment_settings.migrate(settings))
     route = next(
         (
             candidate

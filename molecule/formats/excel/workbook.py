@@ -50,7 +50,7 @@ def missing_library_error(name: str) -> StepError:
     """Return the error for an Excel library that is not installed on this node."""
     return StepError(
         f"format excel requires the {name} library, which is not installed on this node; "
-        f"{install_hint('excel')}",
+        f"{install_hint()}",
         error_class=ErrorClass.PERMANENT,
         error_code="missing_library",
     )

@@ -27,7 +27,7 @@ def import_etree() -> Any:
     except ImportError:
         raise StepError(
             "format xml requires the lxml library, which is not installed on this node; "
-            f"{install_hint('xml')}",
+            f"{install_hint()}",
             error_class=ErrorClass.PERMANENT,
             error_code="missing_library",
         ) from None

@@ -15,8 +15,6 @@ BASE: Final = "molecule"
 """Every node lists this, so that a plain install differs from a node that reports nothing."""
 _EXTENSION: Final = "extension:"
 _EXTRA_BY_URL_SCHEME: Final = {
-    "postgresql": "postgres",
-    "postgres": "postgres",
     "mysql": "mysql",
     "mariadb": "mysql",
     "oracle": "oracle",

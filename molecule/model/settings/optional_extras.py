@@ -18,13 +18,10 @@ class Extra(NamedTuple):
 
 
 CORE_EXTRAS: Final[Mapping[str, Extra]] = {
-    "jsonata-python": Extra(()),
     "script": Extra(("pydantic_monty",)),
     "javascript": Extra(("quickjs",)),
     "transform": Extra(("duckdb",), ("sql.transform",)),
-    "xml": Extra(("lxml",), ("xml",)),
     "xslt": Extra(("saxonche",), ("xml.transform",)),
-    "excel": Extra(("openpyxl", "xlsxwriter"), ("excel",)),
     "parquet": Extra(("duckdb", "fsspec", "pyarrow"), ("parquet",)),
     "avro": Extra(("fastavro",), ("avro",)),
     "protobuf": Extra(("grpc_tools",), ("protobuf",)),
@@ -57,10 +54,12 @@ def required_extras(keywords: Iterable[str]) -> set[str]:
 
 
 def install_hint(*extras: str) -> str:
-    """Tell an operator how to install extras.
+    """Tell an operator how to install extras or, without any, the libraries of every install.
 
     The hint names no package, because pip would look for it on PyPI, where it is not published.
     """
+    if not extras:
+        return "install Molecule again with its dependencies"
     named = "these extras" if extras[1:] else f"the `{extras[0]}` extra"
     return (
         f"install Molecule again with {named}, from the same wheel, git URL or "

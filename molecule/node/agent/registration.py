@@ -12,6 +12,7 @@ from importlib.util import find_spec
 from typing import Final
 
 from molecule.cluster.state.command_outcome import Outcome, Rejected
+from molecule.migrations.required_software import IN_EVERY_INSTALL
 from molecule.model.errors import MoleculeError
 from molecule.model.settings import node_software, optional_extras
 from molecule.node.replication.forwarder import Forwarder
@@ -26,7 +27,8 @@ def installed_software() -> list[str]:
     """Return this node's extras and extensions, without importing any of them."""
     missing = optional_extras.missing_extras(lambda name: find_spec(name) is not None)
     extensions = entry_points(group=node_software.ENTRY_POINT_GROUP)
-    return node_software.installed(missing, (point.module for point in extensions))
+    installed = node_software.installed(missing, (point.module for point in extensions))
+    return sorted([*installed, *IN_EVERY_INSTALL])
 
 
 async def register(

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import IO, Any, Final
 
 from molecule.config import NodeConfig
+from molecule.migrations import node_settings
 from molecule.node.backup import file_format
 from molecule.node.backup.ledger import Origin
 from molecule.rpc.pki import certificate_signing
@@ -37,4 +38,6 @@ def encode(origin: Origin, config: NodeConfig, members: Mapping[str, str], key: 
 
 def decode(file: IO[bytes], keys: Sequence[MasterKey]) -> dict[str, Any]:
     """Return `shared` and `members`. Raises `DamagedData` or `CredentialUnavailable`."""
-    return dict(json.loads(b"".join(part for _, part in file_format.read_records(file, keys))))
+    record = json.loads(b"".join(part for _, part in file_format.read_records(file, keys)))
+    record["shared"]["settings"] = node_settings.migrate(record["shared"]["settings"])
+    return dict(record)

@@ -6,7 +6,6 @@ from prometheus_client.samples import Sample
 
 _OMITTED: Final = frozenset(
     {
-        "molecule_dead_letters_kept_total",
         "molecule_execution_last_failure_timestamp_seconds",
         "molecule_trigger_moves_total",
     }

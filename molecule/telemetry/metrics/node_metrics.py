@@ -30,7 +30,6 @@ from molecule.telemetry.metrics.label_cardinality import (
     SeriesCache,
     SnapshotGauge,
 )
-from molecule.telemetry.metrics.metric_alias import MetricAlias
 from molecule.telemetry.metrics.network_metrics import NetworkMetrics
 from molecule.telemetry.metrics.notification_metrics import NotificationMetrics
 from molecule.telemetry.metrics.os_metrics import COMMON_EXITS, OsMetrics, RestartCollector
@@ -183,8 +182,6 @@ class NodeMetrics:
             registry=registry,
         )
         self._dead_letters = processes.track(SeriesCache(dead_letters))
-        registry.register(MetricAlias(self._stale_commands, "molecule_raft_stale_words_rejected"))
-        registry.register(MetricAlias(dead_letters, "molecule_dead_letters_kept", PROCESS))
         self._breaches = processes.track(
             SeriesCache(
                 Counter(

@@ -2,7 +2,6 @@
 
 from prometheus_client import CollectorRegistry, Counter, Gauge
 
-from molecule.telemetry.metrics.metric_alias import MetricAlias
 
 
 class NotificationMetrics:
@@ -22,7 +21,6 @@ class NotificationMetrics:
             "reported by the leader.",
             registry=registry,
         )
-        registry.register(MetricAlias(self._waiting, "molecule_notices_kept"))
 
     def delivery_finished(self, route: str, outcome: str) -> None:
         """Count a delivery with its outcome."""

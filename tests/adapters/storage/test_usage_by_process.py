@@ -50,5 +50,5 @@ def test_extras_are_those_of_the_package() -> None:
     result = project.split("[project.optional-dependencies]")[1].split("\n[")[0]
     names = {line.partition(" = ")[0] for line in result.splitlines() if " = [" in line}
     assert set(optional_extras.EXTRAS) == names - {"all"}
-    assert optional_extras.missing_extras(lambda name: name != "lxml") == ["xml", "soap"]
+    assert optional_extras.missing_extras(lambda name: name != "duckdb") == ["transform", "parquet"]
     assert optional_extras.required_extras(["kafka.publish", "map", "sql.insert"]) == {"kafka"}

@@ -47,11 +47,10 @@ def test_a_limit_for_which_zero_means_none_accepts_it(name: str) -> None:
     assert getattr(configured({name: 0}).limits, name) == 0
 
 
-@pytest.mark.parametrize("command", ["release-key", "settle-key"])
-def test_a_key_is_released(shell: Shell, service: FakeGatewayService, command: str) -> None:
+def test_a_key_is_released(shell: Shell, service: FakeGatewayService) -> None:
     process = {"process": "echo", "deployments": [], "versions": [], "held_keys": []}
     service.resources["settle_key/echo"] = process
-    assert shell.run("process", command, "echo", "N14228").code == 0
+    assert shell.run("process", "release-key", "echo", "N14228").code == 0
     assert [json.loads(call.json)["concurrency_key"] for call in service.calls] == ["N14228"]
 
 
@@ -65,23 +64,8 @@ def test_changes_are_filtered_by_overrides(
     assert call.query["kind"] == "lever"
 
 
-@pytest.mark.parametrize("flag", ["--if-missing", "--once"])
-def test_an_existing_cluster_is_left_alone(shell: Shell, tmp_path: Path, flag: str) -> None:
+def test_an_existing_cluster_is_left_alone(shell: Shell, tmp_path: Path) -> None:
     command = ("cluster", "create", str(tmp_path / "new"), "--node", "n1=192.0.2.11")
-    assert shell.run(*command, flag).code == 0
-    assert shell.run(*command, flag).code == 0
+    assert shell.run(*command, "--if-missing").code == 0
+    assert shell.run(*command, "--if-missing").code == 0
     assert shell.run(*command).code != 0
-
-
-@pytest.mark.parametrize(
-    ("command", "new", "old"),
-    [
-        ("process", "release-key", "settle-key"),
-        ("cluster create", "--if-missing", "--once"),
-        ("cluster changes", "override", "lever"),
-    ],
-)
-def test_help_shows_only_the_current_name(shell: Shell, command: str, new: str, old: str) -> None:
-    text = shell.run(*command.split(), "--help").stdout
-    assert new in text
-    assert old not in text

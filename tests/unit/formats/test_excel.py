@@ -461,7 +461,7 @@ def test_a_node_without_the_library_says_what_to_install(
     monkeypatch.setitem(sys.modules, name, None)
     with pytest.raises(
         StepError,
-        match=rf"{name} library, .* on this node; install .* the `excel` extra",
+        match=rf"{name} library, .* on this node; install Molecule again",
     ) as raised:
         read_records(book) if name == "openpyxl" else written([{"a": 1}])
     assert raised.value.error_class is ErrorClass.PERMANENT

@@ -271,9 +271,9 @@ def test_an_installation_without_the_library_says_what_is_missing(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setitem(sys.modules, "lxml", None)
-    with pytest.raises(StepError, match=r"with the `xml` extra"):
+    with pytest.raises(StepError, match=r"lxml .* install Molecule again"):
         values(ORDERS)
-    with pytest.raises(StepError, match=r"with the `xml` extra"):
+    with pytest.raises(StepError, match=r"lxml .* install Molecule again"):
         written({})
 
 

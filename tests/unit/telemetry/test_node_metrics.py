@@ -198,14 +198,3 @@ def test_a_queue_that_is_empty_leaves_its_label_to_others() -> None:
         assert figure(metrics.registry, "queue_depth", environment="prod", queue=name) == 3
 
 
-def test_renamed_metrics_are_exported_under_both_names() -> None:
-    metrics = a_node()
-    metrics.stale_commands_rejected(2)
-    metrics.dead_letters(("prod", "orders"), 3)
-    metrics.notifications.set_stored_count(4)
-    for name in ("stale_commands_rejected_total", "raft_stale_words_rejected_total"):
-        assert figure(metrics.registry, name) == 2
-    for name in ("dead_letters_stored_total", "dead_letters_kept_total"):
-        assert figure(metrics.registry, name, environment="prod", process="orders") == 3
-    for name in ("notifications_stored", "notices_kept"):
-        assert figure(metrics.registry, name) == 4

@@ -62,8 +62,8 @@ ColumnType = Any
 class Dialect(ABC):
     """The database-specific parts of `sql`: connecting, transactions, values and errors."""
 
-    extra: str
-    """The package extra that installs the driver."""
+    extra: str = ""
+    """The package extra that installs the driver, unless every install has it."""
     key_type: str
     """The column type for effect keys, which must be usable as a primary key."""
     text_type: str

@@ -14,6 +14,7 @@ from molecule.definition.imported import packaging
 from molecule.definition.imported.connector_file import is_connector_file
 from molecule.definition.resources import environment_export, stored_connections
 from molecule.definition.resources.process_settings import ProcessSettings, connections_in
+from molecule.migrations import environment_settings
 from molecule.model.codec import lossless_json
 from molecule.model.design_tasks import Task
 from molecule.model.errors import Conflict, InvalidInput, NotFound, Unavailable
@@ -59,7 +60,8 @@ class SourceQueries:
         """Return an environment's current settings, or empty bytes if it does not exist."""
         if environment not in self._state().environments:
             return b""
-        return await self._read(f"environment/{environment}", "settings")
+        stored = await self._read(f"environment/{environment}", "settings")
+        return environment_settings.migrate(stored)
 
     async def describe(self, package: bytes, settings: bytes = b"") -> JsonObject:
         """Have a worker describe a process package, and check it against `settings` if given."""

@@ -170,7 +170,7 @@ async def test_a_lost_node_tells_how_long_its_work_stood_still(watched: Watched)
     assert watched.figure("reassignments_total", reason="lease_expired") == 1
     assert watched.figure("assignments_total", outcome="lost") == 1
     assert watched.figure("failover_seconds_sum") == 4
-    assert watched.figure("raft_stale_words_rejected_total") == 1
+    assert watched.figure("stale_commands_rejected_total") == 1
 
 
 async def test_reassignment_after_a_later_wait_is_not_counted_as_a_second_failover(
@@ -341,7 +341,7 @@ async def test_open_dead_letters_are_counted_by_their_cause(watched: Watched) ->
     await flushed
     await watched.cluster.count_dead_letters()
     await watched.cluster.update()
-    assert watched.figure("dead_letters_kept_total", process="orders") == 3
+    assert watched.figure("dead_letters_stored_total", process="orders") == 3
     assert watched.figure("dead_letters", process="orders", cause="data") == 1
     assert watched.figure("dead_letters", process="orders", cause="limit") == 1
     assert watched.figure("dead_letters_oldest_seconds", process="orders") == 7

@@ -52,9 +52,9 @@ def test_a_refused_file_exits_with_1_and_the_reason(tmp_path, capsys):
     assert "2 columns have the name 'a'" in err
 
 
-def test_a_missing_extra_is_named(tmp_path, capsys, monkeypatch):
+def test_a_missing_library_is_named(tmp_path, capsys, monkeypatch):
     monkeypatch.setitem(sys.modules, "lxml", None)
     code, _, error = preview(tmp_path, capsys, "a.xml", b"<a><b/><b/></a>")
     assert code == 1
     assert error.startswith(f"error: cannot read {tmp_path / 'a.xml'}")
-    assert "`xml` extra" in error
+    assert "requires the lxml library" in error

@@ -448,7 +448,7 @@ def test_process_is_paused_with_its_reason_and_resumed(
 
     assert shell.run("process", "pause", "echo", "--reason", "a fault there").code == 0
     assert shell.run("process", "resume", "echo", "--environment", "dev").code == 0
-    assert shell.run("process", "settle-key", "echo", "N14228").code == 0
+    assert shell.run("process", "release-key", "echo", "N14228").code == 0
 
     result = [(call.action, json.loads(call.json)) for call in service.calls]
     assert result == [

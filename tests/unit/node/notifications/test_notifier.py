@@ -179,10 +179,10 @@ async def test_messages_are_counted_by_route_and_outcome_from_nothing_on() -> No
     site.arrives, site.now_s = True, site.now_s + 5
     await site.round()
     assert (counted("sent"), counted("failed")) == (1, 1)
-    assert registry.get_sample_value("molecule_notices_kept") == 1
+    assert registry.get_sample_value("molecule_notifications_stored") == 1
     site.notifier._epoch = lambda: None
     await site.round()
-    assert registry.get_sample_value("molecule_notices_kept") == 0, "another leader tells it"
+    assert registry.get_sample_value("molecule_notifications_stored") == 0, "another leader tells it"
 
 
 async def test_a_replaced_leader_refuses_notifications() -> None:

@@ -115,7 +115,6 @@ _UNDECODABLE: Final = ("cannot decode type", "unhandled standard data type", "no
 class Postgresql(ServerDialect):
     """The `Dialect` for PostgreSQL."""
 
-    extra = "postgres"
     has_static_columns = True
     key_type = "text"
     text_type = "text"

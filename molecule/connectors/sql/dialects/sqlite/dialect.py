@@ -53,7 +53,6 @@ _OTHER_AFFINITY_PARTS: Final = (*_TEXT_TYPE_PARTS, "BLOB", "REAL", "FLOA", "DOUB
 class Sqlite(base.Dialect):
     """The `Dialect` for a SQLite file on the node."""
 
-    extra = "sqlite"
     has_static_columns = True
     key_type = "TEXT"
     text_type = "TEXT"

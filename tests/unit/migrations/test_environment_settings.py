@@ -1,0 +1,57 @@
+"""Stored environment settings open although they have former names of connection fields."""
+
+import orjson
+
+from molecule.definition.package import build, open_package
+from molecule.definition.resources import environment_codec
+from molecule.migrations.environment_settings import migrate
+from tests.components.builders import REGISTRY
+
+HMAC = {"type": "hmac", "signature": "x-s"}
+
+
+def stored(**sections):
+    settings = {"environment": "dev", "values": {}, "connections": {}, "triggers": {}}
+    return orjson.dumps(settings | sections, option=orjson.OPT_SORT_KEYS)
+
+
+def test_a_stored_version_runs_with_the_overrides_under_their_former_names():
+    files = {
+        "processes/p.yaml": b"{molecule: 2, process: p, steps: ["
+        b"{id: a, type: data.sign, connection: k}, {id: b, type: http.request, connection: h}]}",
+        "connections/k.yaml": b"{connection: k, connector: data}",
+        "connections/h.yaml": b"{connection: h, connector: http}",
+        "environments/dev.yaml": b"{environment: dev, connections: "
+        b"{k: {credential: 'env:K'}, h: {base_url: 'https://a.example'}}}",
+    }
+    (version,) = build(files, "dev", REGISTRY).versions
+    overrides = {
+        "k": {"credential": "env:K", "written": "hex"},
+        "h": {"base_url": "https://a.example", "refuses_by_503": True},
+    }
+    connections = open_package(version.package, stored(connections=overrides), REGISTRY).connections
+    assert connections["k"].config.text("encoding") == "hex"
+    assert connections["h"].config.anything("treat_503_as_definite") is True
+
+
+def test_the_overrides_of_a_site_are_renamed():
+    site = {"connections": {"h": {"auth": {**HMAC, "written": "base64"}}}}
+    sites = environment_codec.decode(stored(sites={"east": site})).sites
+    assert sites["east"]["connections"] == {"h": {"auth": {**HMAC, "encoding": "base64"}}}
+
+
+def test_stored_connection_files_are_renamed():
+    text = "connection: h\nconnector: http\n{}: 3\noptions: {{{}: true}}  # at_once\n"
+    old = {"connections/h.yaml": text.format("at_once", "refuses_by_503")}
+    new = {"connections/h.yaml": text.format("concurrency", "treat_503_as_definite")}
+    migrated = migrate(stored(route_files=old, connection_files=old))
+    assert migrated == stored(route_files=new, connection_files=new)
+
+
+def test_other_uses_of_the_same_words_keep_their_bytes():
+    settings = stored(
+        values={"refuses_by_503": 1, "at_once": 2},
+        connections={"extension": {"written": "yesterday"}},
+        routes={"team": {"written": {"connection": "h"}}},
+    )
+    assert migrate(settings) is settings
