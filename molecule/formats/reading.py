@@ -41,6 +41,7 @@ from molecule.formats.records import (
     JSON_ITEMS_FIX,
     LINES,
     BadRecord,
+    Readers,
     ReadOptions,
     ReadResult,
     Record,
@@ -113,7 +114,7 @@ def _parse(plain: Iterable[bytes], options: ReadOptions) -> Iterator[ReadResult]
     if isinstance(layout, XmlLayout):
         return _read_xml(plain, options, layout)
     if isinstance(layout, ExcelLayout):
-        return excel_records(plain, options, layout)
+        return _readers(options).excel(plain, options, layout)
     if isinstance(layout, BinaryLayout):
         from molecule.formats.binary.reading import binary_records
 
@@ -163,7 +164,7 @@ def _read_text(chunks: Iterable[bytes], options: ReadOptions) -> Iterator[ReadRe
     elif options.format in {"json", "text"}:
         yield from _single_record(plain, options)
     elif isinstance(layout, EdiLayout):
-        yield from edi_records(plain, options, layout)
+        yield from _readers(options).edi(plain, options, layout)
     elif isinstance(layout, Hl7Layout):
         yield from hl7_records(plain, options, layout)
     elif isinstance(layout, FixedLayout) and not layout.line_end:
@@ -196,7 +197,11 @@ def _read_lines(
         return _text_lines(resumed or from_start, options)
     if isinstance(options.layout, FixedLayout):
         return fixed_width_records(resumed or from_start, options, options.layout)
-    return csv_records(from_start, options, _csv_layout(options), resumed)
+    return _readers(options).csv(from_start, options, _csv_layout(options), resumed)
+
+
+def _readers(options: ReadOptions) -> Readers:
+    return options.readers or Readers(csv_records, edi_records, excel_records)
 
 
 def _csv_layout(options: ReadOptions) -> CsvLayout:

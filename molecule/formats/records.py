@@ -86,6 +86,15 @@ class ReadReport:
 
 
 @dataclass(frozen=True, slots=True)
+class Readers:
+    """The readers that detect an input's structure, with the arguments of the standard ones."""
+
+    csv: Callable[..., Iterator[ReadResult]]
+    edi: Callable[..., Iterator[ReadResult]]
+    excel: Callable[..., Iterator[ReadResult]]
+
+
+@dataclass(frozen=True, slots=True)
 class ReadOptions:
     """The options for reading an input. `record_bytes_max` limits the size of one record."""
 
@@ -100,8 +109,8 @@ class ReadOptions:
     """Receives the reader's findings. To reuse options for another input, replace the report."""
     members: str = ""
     """The name pattern of the files to read from a zip archive. Empty selects all of them."""
-    is_legacy: bool = False
-    """True to accept and skip the rows that release 0.2.0 does, to restore a batch that it read."""
+    readers: Readers | None = None
+    """Replaces the standard readers, to restore a batch that other ones have read."""
     in_blocks: bool = False
     """True if the caller accepts `RecordBlock`s, ignores record numbers and keeps no records."""
     spool: Callable[[Iterable[bytes]], AbstractContextManager[IO[bytes]]] | None = None
@@ -126,8 +135,8 @@ class ReadOptions:
 class _Numbered:
     """The position of a record among those that share its number.
 
-    Records share a number if release 0.2.0 reads them as one, such as the CSV rows between two
-    stray quotes.
+    Records share a number if the reader recovers them from one row, such as the CSV lines between
+    two stray quotes.
     """
 
     part: int = 0

@@ -26,14 +26,12 @@ ChunksFrom = Callable[[int], Iterator[bytes]]
 class Mark:
     """A position in the input from which reading can resume.
 
-    `offset`, `lines` and `records` count the bytes, lines and records before it. `header` is the
-    number of lines before the first record, which a worker of release 0.2.0 needs to resume.
+    `offset`, `lines` and `records` count the bytes, lines and records before it.
     """
 
     offset: int = 0
     lines: int = 0
     records: int = 0
-    header: int = 0
 
 
 class ResumableRecords:
@@ -56,15 +54,12 @@ class ResumableRecords:
             records = read_rest(self._chunks(0), self._rest(), start.lines + 1, self._options)
         else:
             records = read(self._rest(), self._options)
-        is_first = not start.offset
         for record in records:
-            if is_first:
-                self.mark, is_first = replace(start, header=record.line - 1), False
             number = record.number + start.records
             while boundaries and boundaries[0].lines < record.line:
                 boundary = boundaries.popleft()
                 if boundary.lines + 1 == record.line and not record.part and self._has_marks:
-                    self.mark = replace(boundary, records=number, header=self.mark.header)
+                    self.mark = replace(boundary, records=number)
             yield replace(record, number=number) if start.records else record
 
     @property

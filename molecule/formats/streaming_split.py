@@ -12,6 +12,7 @@ from molecule.expression.expression import data_error
 from molecule.formats.reading import record_facts
 from molecule.formats.records import (
     BadRecord,
+    Readers,
     ReadOptions,
     ReadResult,
     UnreadableInput,
@@ -35,10 +36,8 @@ class Cursor:
 
     next: int = 0
     mark: Mark = field(default_factory=Mark)
-    is_legacy: bool = False
-    """True at the start of a batch that release 0.2.0 read. A checkpoint refers to the documents of
-    a batch by index, so the batch must be read again by the rules of that release.
-    """
+    readers: Readers | None = None
+    """Set at the start of a stored batch that the standard readers would not reproduce."""
 
 
 START: Final = Cursor()
@@ -87,7 +86,7 @@ class PartReader:
         self.report = options.report
         self._document = document
         self._source = ResumableRecords(
-            chunks, replace(options, is_legacy=cursor.is_legacy), cursor.mark
+            chunks, replace(options, readers=cursor.readers), cursor.mark
         )
         self._records = self._records_from(cursor.next)
         self._read_error: UnreadableInput | None = None

@@ -101,7 +101,7 @@ class Lake:
         return [snapshot.snapshot_id for snapshot in self.table().snapshots()]
 
     async def write_thinned_history(self) -> None:
-        """Append the ids 0 to 3, and remove the second snapshot, as release 0.5.0 would."""
+        """Append the ids 0 to 3, and remove the second snapshot, which leaves a gap."""
         for number in range(4):
             await self.write("append", {"id": [number]})
         self.table().maintenance.expire_snapshots().by_id(self.history()[1]).commit()

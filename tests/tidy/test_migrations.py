@@ -18,11 +18,13 @@ node.backup.settings_file
 """
 DECODERS = """
 cli.authoring.language_upgrade
+connectors.sql.polling.incremental
 definition.package
 engine.checkpoints.positions
 model.codec.payload
 model.codec.shared_values
 definition.resources.environment_codec
+engine.checkpoints.stream_codec
 node.documents.package_cache
 node.queries.deployed.source_files
 node.services.peer_service

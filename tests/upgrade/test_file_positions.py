@@ -17,6 +17,7 @@ from molecule.formats.reading import read
 from molecule.formats.records import ReadOptions, Record
 from molecule.formats.resumable_reading import Mark
 from molecule.formats.streaming_split import Cursor, PartReader
+from molecule.migrations import split_batches
 from molecule.model.document import Document, Stored
 from molecule.model.naming.ids import DocumentId
 from tests.components.trigger_fakes import Cluster
@@ -54,8 +55,35 @@ def test_edi_segments_that_the_release_rejects_do_not_shift_record_numbers():
     )
     options = ReadOptions("edifact", layout=read_layout("edifact", {"wrapped": True}))
     assert [record.number for record in read([content], options)] == [2, 3, 4]
-    legacy = read([content], replace(options, is_legacy=True))
+    legacy = read([content], replace(options, readers=split_batches.readers_of({})))
     assert [record.number for record in legacy if isinstance(record, Record)] == [4]
+
+
+@pytest.mark.parametrize(
+    ("rows", "layout", "today", "restored"),
+    [
+        ([["Report"], ["id", "n"], [1, 2]], None, [{"id": 1, "n": 2}], []),
+        ([["n"], [1, " "], [2]], None, [{"n": 1}, {"n": 2}], [{"n": 2}]),
+        ([[None, 1]], {"header": False, "columns": ["n"]}, [{"n": 1}], []),
+        (
+            [["id", "n"], ["a", 1], ["b", 2], ["Total", 3]],
+            None,
+            [{"id": "a", "n": 1}, {"id": "b", "n": 2}],
+            [{"id": "a", "n": 1}, {"id": "b", "n": 2}, {"id": "Total", "n": 3}],
+        ),
+    ],
+    ids=["title", "space outside", "margin", "totals"],
+)
+def test_a_restored_excel_batch_has_the_rows_that_the_release_read(rows, layout, today, restored):
+    options = ReadOptions("excel", layout=read_layout("excel", layout))
+    for readers, expected in ((None, today), (split_batches.readers_of({}), restored)):
+        records = read([a_book(*rows)], replace(options, readers=readers))
+        assert [record.value for record in records if isinstance(record, Record)] == expected
+
+
+def test_a_later_checkpoint_keeps_the_readers_of_its_batch():
+    for readers in (None, split_batches.readers_of({})):
+        assert split_batches.readers_of(split_batches.readers_entry(readers)) == readers
 
 
 @pytest.mark.parametrize(
@@ -82,7 +110,7 @@ def test_a_split_restores_its_batch_and_continues_after_it(
     frame = {"streamed": "rows", "scope": 1, "next": 0, "began": began, "cursor": cursor}
     (stored,) = records_to_reread([{"documents": [], "inner": frame}], lambda _: [document])
     assert take(stored.cursor, until=stored.until)[0] == batch
-    assert take(Cursor(cursor[0], Mark(*cursor[1:])))[0] == rest
+    assert take(Cursor(cursor[0], Mark(*cursor[1:4])))[0] == rest
 
 
 @pytest.mark.parametrize("dies_at", range(-1, 8))

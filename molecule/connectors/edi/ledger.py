@@ -53,7 +53,6 @@ class Ledger:
         self.partner, self._cluster = partner, call.cluster
         self._scope = f"{partner.standard}/{partner.local}/{partner.remote}"
         self.effects = list(effects)
-        self.reads_ahead = self._cluster.batches_rows
         self._rows = RowBuffer(self._cluster)
         self._outgoing: list[tuple[Outgoing, Exchange]] = []
         self._contents: dict[Exchange, bytes] = {}
@@ -66,8 +65,7 @@ class Ledger:
     @property
     def is_full(self) -> bool:
         """Whether the current update should end."""
-        writes_max = _WRITES_MAX if self._cluster.batches_rows else _EFFECTS_MAX - len(self.effects)
-        return len(self._rows.writes) >= writes_max or len(self._outgoing) >= self.capacity
+        return len(self._rows.writes) >= _WRITES_MAX or len(self._outgoing) >= self.capacity
 
     async def update[Result](
         self, decide: Callable[[int], Awaitable[Result]]
@@ -121,8 +119,6 @@ class Ledger:
         self, finds: Iterable[tuple[str, str]], verdicts: Iterable[Verdict] = (), **added: int
     ) -> None:
         """Read the rows for these `find` and `settle` calls, and for new exchanges by direction."""
-        if not self.reads_ahead:
-            return
         names = [self._unique_name(by, value) for by, value in finds]
         names += (self._name("sent", _answered_number(each)) for each in verdicts)
         names += map(self._counter_name, _DIRECTIONS)

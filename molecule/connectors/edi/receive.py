@@ -219,8 +219,6 @@ def _tasks(interchange: Interchange, role: str) -> list[Envelope | tuple[Outgoin
 
 async def _read_ahead(ledger: Ledger, interchanges: list[Interchange], first_task: int) -> None:
     """Read the rows that new interchanges need, and then those for the roles that they reveal."""
-    if not ledger.reads_ahead:
-        return
 
     async def read(roles: list[str]) -> None:
         finds: list[tuple[str, str]] = []

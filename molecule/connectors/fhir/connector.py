@@ -58,7 +58,7 @@ class Fhir(JsonApi):
         error = super().response_error(request, status, headers, content)
         return with_issues(error, request.target)
 
-    async def request(  # type: ignore[override]  # released with this signature
+    async def request(  # type: ignore[override]
         self, request: sdk.Request, call: sdk.CallContext
     ) -> Response:
         """Send a request and parse the resource in its response. Raises `StepError`."""

@@ -3,30 +3,10 @@
 from dataclasses import replace
 
 from molecule import sdk
-from molecule.connectors.hubspot.client import (
-    ERRORS,
-    OBJECT,
-    HubSpot,
-    describe_error,
-    object_type,
-    property_text,
-    record_id,
-)
+from molecule.connectors.hubspot.client import HubSpot
 from molecule.connectors.hubspot.sync_side import HubSpotSide
 from molecule.sdk import Config, Example, Field
 from molecule.sdk.http import JsonApi
-
-# Earlier releases defined the client and its helpers here.
-__all__ = [
-    "ERRORS",
-    "OBJECT",
-    "HubSpot",
-    "HubSpotConnector",
-    "describe_error",
-    "object_type",
-    "property_text",
-    "record_id",
-]
 
 
 def _cautions(settings: Config) -> tuple[str, ...]:

@@ -105,7 +105,7 @@ class TimestampSource:
     `$skip` would miss entities while others change. Timestamps cannot mark a page's end either,
     because services return them less exactly than they store them.
 
-    The position's `after` holds the window's start, which earlier releases followed with a key.
+    The position's `after` holds the window's start, as the first values of `order`.
     Between pages, it also holds the window's end (`until`), the last `key`, and the `latest`
     timestamp that was read.
     """

@@ -188,7 +188,7 @@ class ODataQuery(Capabilities, standard=True):
             keys=fingerprints(entities),
             has_next=bool(link),
             links_to_itself=link == path,
-            # Release 0.7.0 checkpoints no options, without which a total proves nothing.
+            # A total proves nothing unless the query's `$skip` and `$top` are known.
             total=page.total if "options" in state else None,
         )
         verdict = progress.advance(

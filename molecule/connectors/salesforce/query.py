@@ -112,7 +112,7 @@ class SalesforceQuery(sdk.Capabilities, standard=True):
                 error_code="records_max",
             )
         link = "" if page["done"] else next_page(page)
-        # Release 0.7.0 checkpoints no count, without which a total proves nothing.
+        # A total proves nothing unless the earlier pages were counted.
         is_counted = "page" not in request.body or "progress" in request.body
         records, warning, progress = self._check.advance(
             request.body.get("progress", {}),

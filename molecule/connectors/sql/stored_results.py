@@ -112,7 +112,7 @@ async def _store(
 
 
 def types_key(key: str | bytes) -> str:
-    """Return the key of a result's field types. Older nodes read only the result's own row."""
+    """Return the key of the row that holds a result's field types."""
     content = key.encode() if isinstance(key, str) else key  # MySQL stores keys as bytes.
     return f"types:{hashlib.sha256(content).hexdigest()}"
 

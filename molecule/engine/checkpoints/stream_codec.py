@@ -13,6 +13,7 @@ from molecule.data.lists.document_lists import DocumentList
 from molecule.engine.state.frames import Streamed
 from molecule.formats.resumable_reading import Mark
 from molecule.formats.streaming_split import Cursor
+from molecule.migrations import split_batches
 from molecule.model.document import Document
 
 
@@ -37,7 +38,7 @@ def encode(block: Streamed) -> dict[str, Any]:
         "last": block.is_last,
         "told": block.emitted,
         "counts": [block.bypassed, block.produced],
-        "legacy": block.batch_start is not None and block.batch_start.is_legacy,
+        **split_batches.readers_entry(block.batch_start.readers if block.batch_start else None),
     }
 
 
@@ -72,8 +73,7 @@ def records_to_reread(
 
 
 def _batch_start(tree: Mapping[str, Any]) -> Cursor:
-    # Release 0.2.0 neither writes nor reads the key `legacy`.
-    return replace(_decode_cursor(tree["began"]), is_legacy=tree.get("legacy", True))
+    return replace(_decode_cursor(tree["began"]), readers=split_batches.readers_of(tree))
 
 
 def _encode_cursor(cursor: Cursor) -> list[int]:
@@ -81,4 +81,4 @@ def _encode_cursor(cursor: Cursor) -> list[int]:
 
 
 def _decode_cursor(numbers: list[int]) -> Cursor:
-    return Cursor(numbers[0], Mark(*numbers[1:]))
+    return Cursor(numbers[0], Mark(*split_batches.mark_numbers(numbers)))

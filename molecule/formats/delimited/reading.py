@@ -13,7 +13,7 @@ from typing import Any, Final, cast
 from molecule.formats.delimited.columnar_reading import Block, BlockReader, LineBuffer
 from molecule.formats.delimited.detection import COMMENT_PREFIXES
 from molecule.formats.delimited.layout import CsvLayout
-from molecule.formats.delimited.record_numbering import RowNumbers, legacy_records
+from molecule.formats.delimited.record_numbering import RowNumbers
 from molecule.formats.delimited.row_splitting import Row, RowReader, is_blank, split_line
 from molecule.formats.delimited.table_structure import Table, read_table
 from molecule.formats.delimited.text_formulas import MARK, TextFormulas
@@ -55,9 +55,6 @@ def csv_records(
     If `lines` is a `LineBuffer`, regular rows come in blocks, and the record numbers are arbitrary.
     Raises `UnreadableInput` if the header is invalid or the structure is ambiguous.
     """
-    if options.is_legacy:
-        yield from legacy_records(lines, options, layout, resumed)
-        return
     buffer = lines if isinstance(lines, LineBuffer) else None
     if layout.first_row > 1:
         lines = dropwhile(lambda line: line[0] < layout.first_row, lines)

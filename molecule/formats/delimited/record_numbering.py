@@ -2,22 +2,15 @@
 
 Record numbers are stored in checkpoints, watcher positions, idempotency keys and effect keys, so
 they must be the same in every release. They count the *plain rows* after the first one: non-empty
-lines, joined wherever a quote opens a field that a later line closes. Release 0.2.0 reads each
-plain row as one record.
+lines, joined wherever a quote opens a field that a later line closes.
 """
 
-import csv
 from collections import deque
 from collections.abc import Iterator
 from functools import partial
 
 from molecule.formats.delimited.layout import CsvLayout
-from molecule.formats.delimited.row_splitting import Dialect, split_line
 from molecule.formats.records import (
-    BadRecord,
-    ReadOptions,
-    ReadResult,
-    Record,
     UnreadableInput,
 )
 from molecule.formats.text_input import NumberedLine
@@ -42,7 +35,7 @@ def _ends_open(quote: bytes, delimiter: bytes, line: bytes) -> bool:
         at += len(delimiter)
 
 
-def _plain_rows(
+def plain_rows(
     first: NumberedLine, lines: Iterator[NumberedLine], layout: CsvLayout, bytes_max: int
 ) -> Iterator[list[NumberedLine]]:
     """Yield the plain row or empty line that starts at `first`, and those read ahead to end it."""
@@ -97,7 +90,7 @@ class RowNumbers:
                 number += 1
                 yield first
                 continue
-            for row in _plain_rows(first, lines, self._layout, self._bytes_max):
+            for row in plain_rows(first, lines, self._layout, self._bytes_max):
                 line, content = row[0]
                 is_after_gap = not content.strip(b"\r\n")
                 if not is_after_gap:
@@ -115,37 +108,3 @@ class RowNumbers:
         if number < 0:
             self._shift = 1  # A stray quote in the header has joined it with records.
         return number + self._shift, line - first
-
-
-def legacy_records(
-    lines: Iterator[NumberedLine],
-    options: ReadOptions,
-    layout: CsvLayout,
-    resumed: Iterator[NumberedLine] | None,
-) -> Iterator[ReadResult]:
-    """Yield each plain row as a record, as release 0.2.0 does."""
-    bytes_max = options.record_bytes_max
-    dialect = Dialect(layout.delimiter or ",", layout.quote, options.charset, options.codec)
-    csv.field_size_limit(max(csv.field_size_limit(), bytes_max))
-
-    def split(row: list[NumberedLine]) -> tuple[int, bytes, list[str]]:
-        content = b"".join(text for _, text in row)
-        try:
-            fields, is_open = split_line(content.decode(dialect.codec), dialect)
-        except csv.Error, UnicodeDecodeError:
-            return row[0][0], content, []
-        return row[0][0], content, [] if is_open or len(content) > bytes_max else fields
-
-    def split_all(source: Iterator[NumberedLine]) -> Iterator[tuple[int, bytes, list[str]]]:
-        for first in source:
-            yield from map(split, _plain_rows(first, source, layout, bytes_max))
-
-    rows = split_all(lines)
-    names = next(rows, (1, b"", []))[2] if layout.has_header else layout.columns
-    if resumed is not None:
-        rows = split_all(resumed)
-    for number, (line, content, fields) in enumerate(row for row in rows if row[1].strip(b"\r\n")):
-        if len(fields) == len(names):
-            yield Record(number, line, dict(zip(names, fields, strict=True)), len(content))
-        else:
-            yield BadRecord(number, line, "the row is invalid", content)

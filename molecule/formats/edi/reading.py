@@ -6,7 +6,7 @@ after its messages. Reading resumes at the next interchange after anything that 
 that ends inside an interchange raises `UnreadableInput`.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
@@ -44,12 +44,15 @@ _WRAPPING_HINT: Final = "if the file is wrapped into lines, set `wrapped: true` 
 
 
 def edi_records(
-    chunks: Iterable[bytes], options: ReadOptions, layout: EdiLayout
+    chunks: Iterable[bytes],
+    options: ReadOptions,
+    layout: EdiLayout,
+    reader: type[EdiReader] | None = None,
 ) -> Iterator[ReadResult]:
     """Yield the messages of all interchanges. Raises `UnreadableInput`."""
     source = SegmentScanner(chunks, options.record_bytes_max, options.codec)
     counter = _Counter(source, options, replace(layout, schema=None))
-    return link_parts(_messages(EdiReader(source, options, layout), counter))
+    return link_parts(_messages((reader or EdiReader)(source, options, layout), counter))
 
 
 def _messages(reader: EdiReader, counter: _Counter) -> Iterator[ReadResult]:
@@ -111,6 +114,8 @@ class InvalidSegment(ValueError):
 class EdiReader:
     """Reads interchanges one segment at a time."""
 
+    declared_codecs: Mapping[bytes, str] = _DECLARED_CODECS
+
     def __init__(self, source: SegmentScanner, options: ReadOptions, layout: EdiLayout) -> None:
         self.source = source
         self.number = 0
@@ -120,7 +125,7 @@ class EdiReader:
         self._envelope_tags = layout.standard.envelope_tags
         self._below = layout.below
         self._rejects_wrong_counts = layout.rejects_wrong_counts
-        self._wrapped = False if options.is_legacy else layout.wrapped
+        self._wrapped = layout.wrapped
         self._start = INTERCHANGE_START[layout.standard.name]
         self.delimiters = DELIMITERS[layout.standard.name]
         self._element = b""
@@ -145,8 +150,10 @@ class EdiReader:
         first = self._next(level)
         if self._tag(first) != level.begin:
             raise NoInterchange(f"found {self._tag(first)[:20]!r} instead of {level.begin}")
-        is_default = self._options.charset == "utf-8" and not self._options.is_legacy
-        self._declared_codec = _DECLARED_CODECS.get(first.content[4:8], "") if is_default else ""
+        is_default = self._options.charset == "utf-8"
+        self._declared_codec = (
+            self.declared_codecs.get(first.content[4:8], "") if is_default else ""
+        )
         try:
             interchange = OpenEnvelope(level, self._parse_segment(first), first)
         except InvalidSegment as error:
@@ -167,9 +174,7 @@ class EdiReader:
                     "previous one has ended"
                 )
             number = counter.count(raw, tag)
-            if raw.is_irregular and self._options.is_legacy:
-                yield from self._handle_segment(interchange, raw._replace(content=b""), "")
-            elif self._message is not None and tag not in self._envelope_tags:
+            if self._message is not None and tag not in self._envelope_tags:
                 self._add_segment(self._message, raw)
             else:
                 self.number = max(number, self.number - 1)
@@ -399,8 +404,8 @@ class EdiReader:
 class _Counter(EdiReader):
     """Counts the records that a reader finds if it does not recognize irregular segments.
 
-    Record numbers are stored in checkpoints and idempotency keys, so they must be those of release
-    0.2.0, which reads this way.
+    Record numbers are stored in checkpoints and idempotency keys, so they must not depend on what
+    the reader can recover.
     """
 
     _interchange: OpenEnvelope

@@ -52,15 +52,17 @@ _LONG_FILE_BYTES_MAX: Final = 256 * 1024 * 1024
 
 
 def excel_records(
-    chunks: Iterable[bytes], options: ReadOptions, layout: ExcelLayout
+    chunks: Iterable[bytes],
+    options: ReadOptions,
+    layout: ExcelLayout,
+    reader: type[SheetReader] | None = None,
 ) -> Iterator[ReadResult]:
     """Yield the sheet's rows in order, skipping empty ones. Raises `UnreadableInput`."""
     content = join_chunks(
         chunks, _LONG_FILE_BYTES_MAX if options.in_blocks or options.spool else None
     )
     try:
-        sheet = sheet_rows(content, layout, options)
-        yield from _SheetReader(sheet.title, options, layout).records(sheet)
+        yield from (reader or SheetReader)(options, layout).records(content)
     except _CORRUPTION_ERRORS as error:
         raise UnreadableInput(f"invalid Excel file: {error}"[:MESSAGE_LENGTH_MAX]) from None
 
@@ -73,11 +75,11 @@ def _without_footer(rows: Iterable[Row], count: int) -> Iterator[Row]:
             yield held.popleft()
 
 
-class _SheetReader:
+class SheetReader:
     """Converts the rows of a sheet to records."""
 
-    def __init__(self, title: str, options: ReadOptions, layout: ExcelLayout) -> None:
-        self._title = title
+    def __init__(self, options: ReadOptions, layout: ExcelLayout) -> None:
+        self._title, self._options = "", options
         self._bytes_max = options.record_bytes_max
         self._limit = options.size_limit("characters")
         self._report = options.report
@@ -87,23 +89,28 @@ class _SheetReader:
         self._written = WrittenValues(layout, record)
         self._cleans = bool(layout.nulls or layout.trim)
         self._fields = {name.casefold(): field for name, field in fields.items()} | dict(fields)
-        self._is_legacy = options.is_legacy
         self._numbers: dict[int, int] = {}
         """The record numbers of the rows that have been read ahead, by row number."""
         self._outside = "the cell has a value but is beyond the last column"
         self._is_text: dict[str, bool] = {}
         """Whether the first value of each column was text."""
 
-    def records(self, sheet: Sheet) -> Iterator[ReadResult]:
-        """Yield a record for each non-empty row below the header."""
-        first_row = self._layout.first_row
+    def _open(self, content: bytes) -> Sheet:
+        return sheet_rows(content, self._layout, self._options)
+
+    def _is_empty(self, cells: Sequence[Any]) -> bool:
+        return all(map(is_blank, cells))
+
+    def records(self, content: bytes) -> Iterator[ReadResult]:
+        """Yield a record for each non-empty row below the header of a workbook's table."""
+        sheet = self._open(content)
+        self._title, first_row = sheet.title, self._layout.first_row
         table = self._numbered((row for row in sheet.rows if row[0] >= first_row), sheet.skipped)
         sample = list(islice(table, SAMPLE_ROWS))
         if self._layout.has_header:
             columns, sample = self._take_header(sample)
         else:
-            margin = 0 if self._is_legacy else self._margin(sample)
-            columns = dict(enumerate(self._layout.columns, start=margin))
+            columns = dict(enumerate(self._layout.columns, start=self._margin(sample)))
         self._report.columns = tuple(columns.values())
         rows: Iterable[Row] = chain(sample, table)
         if self._layout.footer_rows is None:
@@ -136,7 +143,7 @@ class _SheetReader:
             if may_be_totals(fields[min(columns, default=0) :]) and sums.are_in(fields):
                 self._report.warn(_KEPT_TOTALS.format(last_rows[-1][0]))
             return
-        if self._layout.skips_title and not self._is_legacy and sums.are_in(fields):
+        if self._layout.skips_title and sums.are_in(fields):
             self._report.warn(
                 f"row {held[0]} holds the column totals and is skipped; set layout.footer_rows to "
                 "1 to confirm this, or to 0 to read it as a record"
@@ -154,7 +161,7 @@ class _SheetReader:
         number = skipped - self._layout.has_header
         for line, cells in rows:
             if any(cell.value is not None or cell.data_type == "str" for cell in cells):
-                if self._is_legacy or not all(map(is_blank, cells)):
+                if not self._is_empty(cells):
                     self._numbers[line] = number
                     yield line, cells
                 number += 1
@@ -162,7 +169,7 @@ class _SheetReader:
     def _take_header(self, sample: list[Row]) -> tuple[dict[int, str], list[Row]]:
         """Return the column names and the rows of the sample below the header."""
         layout = self._layout
-        start = find_header(sample, layout) if layout.skips_title and not self._is_legacy else 0
+        start = find_header(sample, layout) if layout.skips_title else 0
         header = sample[start] if sample else (layout.first_row, ())
         line = header[0]
         columns = column_names(header, self._title, layout, self._report)
@@ -194,7 +201,7 @@ class _SheetReader:
         size, types = 0, {}
         for at, cell in enumerate(cells):
             name = columns.get(at)
-            if cell.value is None or (name is None and is_blank(cell) and not self._is_legacy):
+            if cell.value is None or (name is None and is_blank(cell)):
                 continue
             try:
                 if name is None:

@@ -36,9 +36,9 @@ _EMPTY: Final = Cell()
 class SheetCells:
     """The rows of a read-only sheet, each with its number and its cells from column A."""
 
-    def __init__(self, sheet: Any, *, is_legacy: bool) -> None:
+    def __init__(self, sheet: Any) -> None:
         book = sheet.parent
-        self._sheet, self._is_legacy = sheet, is_legacy
+        self._sheet = sheet
         self._parser = WorkSheetParser(
             None,
             sheet._shared_strings,  # noqa: SLF001
@@ -89,7 +89,7 @@ class SheetCells:
         parsed = self._parser.parse_cell(element)
         value, kind = parsed["value"], parsed["data_type"]
         # A cell of type `str` without a value is a formula whose result is the empty string.
-        is_unsaved = value is None and (self._is_legacy or kind != "str")
+        is_unsaved = value is None and kind != "str"
         if is_unsaved and element.find(FORMULA_TAG) is not None:
             return Cell("formula", "f")
         return Cell(value, kind, style, self._format_of)

@@ -1,7 +1,7 @@
 """Open a sheet with openpyxl and iterate over its rows."""
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from io import BytesIO
 from itertools import islice
 from typing import Any, Final, NamedTuple
@@ -60,14 +60,14 @@ def sheet_rows(content: bytes, layout: ExcelLayout, options: ReadOptions) -> She
     """Return the selected sheet. Raises `UnreadableInput`."""
     merged = check_archive(content)
     report = options.report
-    sheet = _open_sheet(content, layout)
+    sheet = open_sheet(content, layout)
     others = [
         each
         for each in sheet.parent.worksheets
         if each is not sheet and each.sheet_state == "visible"
     ]
     skipped = None
-    if len(others) == 1 and not layout.sheet and not options.is_legacy:
+    if len(others) == 1 and not layout.sheet:
         skipped = _cover_rows(sheet, others[0], layout)
     if skipped is not None:
         report.warn(
@@ -83,7 +83,7 @@ def sheet_rows(content: bytes, layout: ExcelLayout, options: ReadOptions) -> She
             f"only the sheet {sheet.title} is read, and not {names}; set layout.sheet to choose a "
             "sheet"
         )
-    rows, part = _numbered_rows(sheet, is_legacy=options.is_legacy), sheet._worksheet_path  # noqa: SLF001
+    rows, part = _numbered_rows(sheet), sheet._worksheet_path  # noqa: SLF001
     return Sheet(sheet.title, rows, skipped or 0, merged.get(part, ()))
 
 
@@ -143,7 +143,8 @@ def _load_workbook(content: bytes) -> Any:
     return book
 
 
-def _open_sheet(content: bytes, layout: ExcelLayout) -> Any:
+def open_sheet(content: bytes, layout: ExcelLayout) -> Any:
+    """Return the named sheet, or else the first visible one. Raises `UnreadableInput`."""
     book = _load_workbook(content)
     sheets = {sheet.title: sheet for sheet in book.worksheets}
     visible = [sheet for sheet in sheets.values() if sheet.sheet_state == "visible"]
@@ -157,10 +158,15 @@ def _open_sheet(content: bytes, layout: ExcelLayout) -> Any:
     return sheets[layout.sheet] if layout.sheet else (visible or list(sheets.values()))[0]
 
 
-def _numbered_rows(sheet: Any, *, is_legacy: bool = False) -> Iterator[Row]:
+def _numbered_rows(sheet: Any) -> Iterator[Row]:
     from molecule.formats.excel.sheet_cells import SheetCells
 
-    for number, cells in SheetCells(sheet, is_legacy=is_legacy):
+    return limited_rows(SheetCells(sheet))
+
+
+def limited_rows(rows: Iterable[Row]) -> Iterator[Row]:
+    """Pass rows through. Raises `UnreadableInput` beyond the size of an Excel sheet."""
+    for number, cells in rows:
         if number > ROWS_MAX or len(cells) > COLUMNS_MAX:
             raise UnreadableInput(
                 f"the sheet exceeds Excel's limit of {ROWS_MAX} rows or {COLUMNS_MAX} columns"

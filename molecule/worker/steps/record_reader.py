@@ -76,7 +76,7 @@ class RecordReader:
             for warning in reader.report.take_warnings():
                 source = reader.name
                 _log.warning("input_may_be_misread", step=step.path, source=source, reason=warning)
-            if not cursor.is_legacy:
+            if cursor.readers is None:
                 self._open[step.path, document.id, batch.cursor] = reader
             while len(self._open) > _OPEN_MAX:
                 self._open.popitem(last=False)

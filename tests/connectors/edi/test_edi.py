@@ -8,6 +8,7 @@ from unittest import mock
 
 import pytest
 
+from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.component.contract import TableChange
 from molecule.component.paging import page_key
 from molecule.connectors.edi import parsed_input
@@ -64,12 +65,11 @@ class Shop:
 
     execution, types = "e1", None
 
-    def __init__(self, dies_after=0, rules=9, **settings):
+    def __init__(self, dies_after=0, **settings):
         self.cluster = InMemoryCluster("e1", "dev", at_ms=1)
         self.state = self.cluster._machine.state
         self.queries = PartnerQueries(state=lambda: self.state, page_size_max=500)
         self.started, self.commands, self.dies_after = {}, 0, dies_after
-        self.rules, self.batches_rows = rules, rules >= 9
         self.keys, self.checkpoints = itertools.count(), itertools.count(1)
         self.steps = {}
         self.define("send", "receive")
@@ -93,10 +93,10 @@ class Shop:
         return await self.answer(await self.cluster.calls._apply(command, effect_key))
 
     async def read_rows(self, reads):
-        return await TableBatches(self.apply, self.rules).read(reads)
+        return await TableBatches(self.apply, RULES_VERSION).read(reads)
 
     async def write_rows(self, writes, *, effect_key):
-        return await TableBatches(self.apply, self.rules).write(writes, effect_key)
+        return await TableBatches(self.apply, RULES_VERSION).write(writes, effect_key)
 
     async def start(self, process, document, *, effect_key):
         assert self.started.setdefault(effect_key, document.value) == document.value
@@ -337,10 +337,9 @@ async def test_an_acknowledgement_of_other_messages_with_the_same_number_settles
 @pytest.mark.parametrize(
     ("step", "value", "outputs"), [("send", INVOICE, 1), ("receive", x12(), 2)]
 )
-@pytest.mark.parametrize("rules", [8, 9])
-async def test_a_death_after_any_command_loses_and_doubles_nothing(step, value, outputs, rules):
+async def test_a_death_after_any_command_loses_and_doubles_nothing(step, value, outputs):
     for dies_after in itertools.count(1):
-        shop = Shop(dies_after, rules)
+        shop = Shop(dies_after)
         assert len(await shop.run(step, value)) == outputs
         has_died = shop.commands >= dies_after
         await shop.run("send", INVOICE)
@@ -381,8 +380,8 @@ async def test_a_file_gives_the_results_of_its_separate_interchanges_despite_a_d
     parts[3] = parts[3].replace("IEA*1", "IEA*2")
     parts += [x12(number=13).replace("SA*B", "SA*C"), x12(number=12), x12(number=17)]
 
-    async def receive(files, dies_after=0, rules=9):
-        shop = Shop(rules=rules, history=10)
+    async def receive(files, dies_after=0):
+        shop = Shop(history=10)
         await shop.run("receive", interchanges([1, 2]))
         shop.commands, shop.dies_after = 0, dies_after
         orders = [order for each in files for order in await shop.run("receive", each)]
@@ -391,15 +390,13 @@ async def test_a_file_gives_the_results_of_its_separate_interchanges_despite_a_d
 
     _, expected = await receive(parts)
     assert expected[0] == [11, 13, 14, 15, 16, 17, 12]
-    assert (await receive(["".join(parts)], rules=8))[1] == expected
     commands, _ = await receive(["".join(parts)])
     for dies_after in range(commands + 1):
         assert (await receive(["".join(parts)], dies_after))[1] == expected
 
 
-@pytest.mark.parametrize("rules", [8, 9])
-async def test_competing_workers_accept_each_interchange_of_a_file_once(rules):
-    shop, content = Shop(rules=rules), interchanges(range(1, 21))
+async def test_competing_workers_accept_each_interchange_of_a_file_once():
+    shop, content = Shop(), interchanges(range(1, 21))
     *results, _ = await asyncio.gather(
         *(shop.run("receive", content, shop.configure()) for _ in range(3)),
         shop.run("send", INVOICE, shop.configure()),

@@ -3,6 +3,7 @@
 import pytest
 import pytest_asyncio
 
+from molecule.connector_base.support.saved_cursors import SavedCursor
 from tests.components.faults import faults_of
 from tests.connectors.sql import test_sql_batches
 from tests.connectors.sql.test_sql_long_queries import COUNT, NUMBERS, steps
@@ -67,6 +68,22 @@ async def test_later_loads_keep_the_order_of_the_statement(source):
         for _ in range(2):
             await source.ids(statement)
             assert [row["id"] for row in source.outcome.values] == [3, 2, 1]
+
+
+async def test_a_stored_cursor_with_only_its_highest_value_continues(source, monkeypatch):
+    submit = SavedCursor.submit
+
+    async def submit_value(self, state):
+        await submit(self, {name: state[name] for name in ("settings", "value")})
+
+    await source.insert((1, "09:00:00"), (2, "09:55:00"), (3, "10:00:00"))
+    with monkeypatch.context() as patch:
+        patch.setattr(SavedCursor, "submit", submit_value)
+        await source.ids(lookback="10m")
+    await source.insert((4, "11:00:00"))
+    assert await source.ids(lookback="10m") == [2, 3, 4]
+    await source.insert((5, "09:52:00"))
+    assert await source.ids(lookback="10m") == [2, 3, 4, 5]
 
 
 async def test_a_lookback_finds_rows_that_were_committed_late(source):

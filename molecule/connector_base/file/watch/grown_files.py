@@ -67,7 +67,7 @@ class Readings:
             known[file.digest] = reading
             # If the folder is not writable, the file still runs, and its move reports the error.
             with suppress(OSError):
-                name = json.dumps({"name": file.name})  # Release 0.3.0 expects this in any marker.
+                name = json.dumps({"name": file.name})  # Only a person reads the content.
                 await self._markers.write(reading.marker_key, name.encode())
 
     def grown_from(self, file: StableFile) -> list[Reading]:

@@ -15,7 +15,7 @@ BATCH_BYTES: Final = 4 * 1024 * 1024
 class Position:
     """Everything that has been submitted. LSNs are positions in the write-ahead log.
 
-    Release 0.3.0 reads stored positions during an upgrade, and rejects unknown fields.
+    A node rejects a stored position with an unknown field, so new facts belong in the notes.
 
     Invariant: the slot's confirmed LSN is between `first_lsn` and `lsn`.
     """

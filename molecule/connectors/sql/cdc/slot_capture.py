@@ -103,7 +103,7 @@ class SlotCapture(Capture):
         return is_polling_backlog or super()._is_worth_committing(position)
 
     def _encode(self, position: Position) -> dict[str, Any]:
-        """Keep the timeline in the notes, because earlier releases reject unknown fields."""
+        """Keep the timeline in the notes, because the fields of a stored position are fixed."""
         stored = asdict(position)
         if timeline := stored.pop("timeline", None):
             self._store.notes["timeline"] = timeline

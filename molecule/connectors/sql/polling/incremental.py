@@ -22,6 +22,7 @@ from molecule.connector_base.support.cursor_values import NOT_FINITE, NUMBER, TI
 from molecule.connector_base.support.saved_cursors import CursorSettings, SavedCursor, cursor_text
 from molecule.connectors.sql.dialects.base import Dialect, check_column_name, statement_error
 from molecule.data.rows.columns import Column
+from molecule.migrations import sql_cursors
 from molecule.model.errors import InvalidConfig
 from molecule.model.types.exact_number import exact_fraction, exact_integer
 from molecule.model.types.field_types import is_binary
@@ -95,14 +96,19 @@ class IncrementalLoad:
                 f"cursor: the statement's {clause} applies before the cursor does, so rows beyond "
                 f"it would never be read; remove {clause}, because a result may have any length"
             )
-        state, bound = await self._saved.read(), cursor.since
+        bound = cursor.since
+        state = sql_cursors.upgraded(
+            await self._saved.read(),
+            settings=self._settings,
+            statement=cursor.statement.fingerprint(),
+            minus_lookback=cursor.minus_lookback,
+        )
         if state.get("value") is not None and self._accept(state):
-            self._highest, self._column = state["value"], state.get("column", cursor.column)
+            self._highest, self._column = state["value"], state["column"]
             self._is_rowversion = state.get("rowversion", False)
-            self._floor = bound = cursor.minus_lookback(state["value"])
-            if "recent" in state:  # Release 0.4.0 saved only the highest value.
-                self._floor, self._saved_values = state["floor"], len(state["recent"])
-                bound = await self._include_late_rows(dialect, read, bound, state["recent"])
+            self._floor, self._saved_values = state["floor"], len(state["recent"])
+            bound = cursor.minus_lookback(state["value"])
+            bound = await self._include_late_rows(dialect, read, bound, state["recent"])
         self._lower_bound = bound
         if bound is None:
             return cursor.statement, self._values
@@ -126,7 +132,7 @@ class IncrementalLoad:
         fingerprint = self._cursor.statement.fingerprint()
         if state["settings"] != self._settings:
             reason = "`cursor` or `since` has changed"
-        elif state.get("statement", fingerprint) != fingerprint:
+        elif state["statement"] != fingerprint:
             reason = "the statement has changed"
         elif is_future(state["value"], self._now_ms):
             reason = "it is in the future"

@@ -48,7 +48,7 @@ _STATEMENT_ROWS: Final = 20_000
 
 
 async def _warn_of_kept_children(removal: Removal) -> None:
-    """Warn where a reload cascaded before release 0.7.0, because another writer may rely on it."""
+    """Warn of child rows that a reload keeps, because another writer may expect a cascade."""
     writer, references = removal.writer, removal.references
     remedy = "in that case, use `sql.replace` with `table_rules: trust`"
     await refills.warn_of_hidden_children(writer, references, remedy)

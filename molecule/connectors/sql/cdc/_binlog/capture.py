@@ -56,7 +56,7 @@ class BinlogCapture(Capture):
     async def _restore(self, stored: dict[str, Any]) -> None:
         source = self._source
         position = self._position = source.restore(stored)
-        # Release 0.5.0 keeps the notes while it advances the position.
+        # GTIDs that were noted for another position would resume at the wrong transaction.
         stamp, gtids = self._store.notes.get("gtids", (None, {}))
         if stamp == _stamp(stored):
             position = self._position = replace(position, **gtids)
@@ -67,7 +67,7 @@ class BinlogCapture(Capture):
                 self._position = replace(position, seen=str(await history.executed(session)))
 
     def _encode(self, position: Position) -> dict[str, Any]:
-        """Keep the GTIDs in the notes, because earlier releases reject unknown fields."""
+        """Keep the GTIDs in the notes, because the fields of a stored position are fixed."""
         stored, gtids = split_gtids(asdict(position))
         self._store.notes["gtids"] = [_stamp(stored), gtids]
         return stored

@@ -89,7 +89,7 @@ class BinlogPosition(Position):
 
 
 def split_gtids(stored: dict[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
-    """Split a position into the fields that release 0.5.0 accepts, and those about GTIDs."""
+    """Split a position into its stored fields, and those about GTIDs."""
     known = {name: value for name, value in stored.items() if name not in _GTID_FIELDS}
     return known, {name: stored[name] for name in _GTID_FIELDS if stored.get(name)}
 

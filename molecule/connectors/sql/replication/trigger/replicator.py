@@ -290,8 +290,7 @@ class Replicator:
             position = self._failover.encode(oldest.stored) if self._failover else oldest.stored
             stored = replace(stored, position=position)
         await self._store(stored)
-        if self._context.destinations_of is not None:  # Every node knows rules version 10.
-            await self._names.write(names)
+        await self._names.write(names)
         if log is not None:
             log.confirm(stored.position)
 
