@@ -63,7 +63,7 @@ def setting_paths() -> str:
 
 def _paths(model: type[BaseModel]) -> Iterator[str]:
     for name, field in model.model_fields.items():
-        yield from {name, field.serialization_alias or name}
+        yield name
         if get_origin(field.annotation) is dict:
             continue  # The user chooses its keys.
         for section in (field.annotation, *get_args(field.annotation)):

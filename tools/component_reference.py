@@ -42,8 +42,7 @@ def describe_field(name: str, field: Field) -> FieldDoc:
     """Extract the documented properties of a field."""
     kind = "map of expressions" if field.kind is FieldKind.MAPPING else field.kind.value
     default = "required" if field.required else default_value(field.default)
-    doc = f"**Deprecated.** {field.deprecated} {field.doc}" if field.deprecated else field.doc
-    return FieldDoc(name, code_list(field.choices) or kind, default, doc)
+    return FieldDoc(name, code_list(field.choices) or kind, default, field.doc)
 
 
 def field_table(fields: Mapping[str, Field]) -> str:
@@ -89,38 +88,6 @@ def index() -> str:
         name = f"[{page.removeprefix('reference/').removesuffix('.md')}]({address})"
         rows.append((name, _links(triggers, address), _links(steps, address)))
     return table(("Page", "Triggers", "Steps"), rows)
-
-
-def former_names() -> str:
-    """Return the table of renamed fields and values."""
-    owners: dict[tuple[str, str], list[str]] = {}
-    for components in pages().values():
-        for component in components:
-            for name, field in component.spec.fields.items():
-                # A new component shares old fields, but no file has used their former names in it.
-                if _is_without_history(component) and name in _renamed_in_older_components():
-                    continue
-                pairs = [(field.former_name, name)] if field.former_name else []
-                pairs += [(f"{name}: {old}", f"{name}: {new}") for old, new in field.former_choices]
-                for pair in pairs:
-                    owners.setdefault(pair, []).append(component.type)
-    rows = ((f"`{old}`", f"`{new}`", code_list(owners[old, new])) for old, new in sorted(owners))
-    return table(("Former name", "Current name", "Of"), rows)
-
-
-def _is_without_history(component: Component) -> bool:
-    return registry.is_release_from(component.since, "0.8.0")
-
-
-@cache
-def _renamed_in_older_components() -> frozenset[str]:
-    older = (one for each in pages().values() for one in each if not _is_without_history(one))
-    return frozenset(
-        name
-        for component in older
-        for name, field in component.spec.fields.items()
-        if field.former_name or field.former_choices
-    )
 
 
 def _entry(component: Component, first_use: dict[str, Component]) -> str:

@@ -102,11 +102,11 @@ def _is_new_to_all(path: str, rules: int, registry: Registry) -> bool:
 
 def _field_releases(fields: Mapping[str, Field], prefix: str = "") -> Iterator[tuple[str, str]]:
     for name, field in fields.items():
-        for path in (prefix + each for each in (name, field.former_name) if each):
-            if field.since:
-                yield path, field.since
-            yield from ((f"{path}={value}", release) for value, release in field.values_since)
-            yield from _field_releases(field.parts or {}, f"{path}.")
+        path = prefix + name
+        if field.since:
+            yield path, field.since
+        yield from ((f"{path}={value}", release) for value, release in field.values_since)
+        yield from _field_releases(field.parts or {}, f"{path}.")
 
 
 def extra_modules(registry: Registry) -> dict[str, tuple[str, ...]]:

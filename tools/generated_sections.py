@@ -37,7 +37,7 @@ from tools import (
     sizing,
 )
 from tools.markdown_format import table
-from tools.settings_reference import defaults, former_limit_names, limits, settings
+from tools.settings_reference import defaults, limits, settings
 
 
 def state_diagram() -> str:
@@ -89,11 +89,9 @@ GENERATORS: Final[Mapping[str, Callable[[], str]]] = {
     "timings": partial(defaults, Timing, "Default (ms)"),
     "limits": limits,
     "internal limits": partial(limits, "Internal"),
-    "former limit names": former_limit_names,
     **component_reference.generators(),
     "component index": component_reference.index,
     "connector maturity": connector_maturity,
-    "former field names": component_reference.former_names,
     "commands": cli_reference.reference,
     **{
         f"rest {name}": partial(operation_reference.routes, name)

@@ -13,7 +13,7 @@ from typing import Final
 
 from pydantic import BaseModel
 
-from molecule.model.settings.limits import FORMER_LIMIT_NAMES, Limits
+from molecule.model.settings.limits import Limits
 from tools.markdown_format import code_list, default_value, table
 
 _UNITS: Final = {
@@ -74,9 +74,3 @@ def limits(kind: str = "") -> str:
             names = re.findall(r"^    (\w+): int\b", group, re.MULTILINE)
             sections.append(f"### {title[0].upper()}{title[1:]}\n\n{settings(Limits, names)}")
     return "\n\n".join(sections)
-
-
-def former_limit_names() -> str:
-    """Return the table of renamed limits."""
-    rows = ((f"`{old}`", f"`{new}`") for new, old in FORMER_LIMIT_NAMES.items())
-    return table(("Former name", "Current name"), rows)

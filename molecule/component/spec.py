@@ -84,10 +84,6 @@ class Field:
     """For an expression field: True if it is evaluated against the target system's response or the
     output of the nested steps, instead of the input document.
     """
-    former_name: str = ""
-    """An earlier name of the field. Files may use either name, but not both."""
-    former_choices: tuple[tuple[str, str], ...] = ()
-    """Pairs of an earlier choice that is still accepted and the choice that it is read as."""
     value_schema: ValueSchema | None = None
     """For a template field: the schema that its literal parts must match."""
     is_xsd: bool = False
@@ -108,8 +104,6 @@ class Field:
     """The release that added the field, if it is newer than its component. See `added_in`."""
     values_since: tuple[tuple[str, str], ...] = field(default=(), kw_only=True)
     """Pairs of a value, or a pattern of values, and the later release that added it."""
-    deprecated: str = field(default="", kw_only=True)
-    """For a deprecated field: a sentence that names its replacement. See `deprecate`."""
     applies_if: tuple[tuple[str, tuple[str, ...]], ...] = field(default=(), kw_only=True)
     """Pairs of another field and the patterns of its values that call for this one."""
 
@@ -131,24 +125,10 @@ class Field:
         added = tuple((value, release) for value in values)
         return replace(self, values_since=self.values_since + added)
 
-    def deprecate(self, advice: str) -> "Field":
-        """Return a copy that still works, but whose use lint reports with `advice`.
-
-        The advice names the replacement, as in "Use `timeout` instead."
-        """
-        return replace(self, deprecated=advice)
-
     def with_effect_key(self, header: str) -> "Field":
         """Return a copy of a map of headers, in which the component sets `header` itself."""
         doc = f"{self.doc} To choose the value of `{header}`, set `effect_key`."
         return replace(self, doc=doc, effect_key_entry=header)
-
-    def formerly(self, name: str = "", *, choices: Mapping[str, str] | None = None) -> "Field":
-        """Return a copy that also accepts an earlier field name, or earlier `{old: new}` choices.
-
-        The component sees only the current names.
-        """
-        return replace(self, former_name=name, former_choices=tuple((choices or {}).items()))
 
     @classmethod
     def expression(cls, doc: str, *, required: bool = True, of_answer: bool = False) -> "Field":
@@ -305,11 +285,6 @@ class Field:
     ) -> "Field":
         """Declare a field that accepts any JSON value. The component's constructor validates it."""
         return cls(FieldKind.ANY, doc, required, default, is_document=is_document)
-
-
-def former_names(fields: Mapping[str, Field]) -> dict[str, str]:
-    """Map the former name of each renamed field to its current name."""
-    return {declared.former_name: name for name, declared in fields.items() if declared.former_name}
 
 
 @dataclass(frozen=True, slots=True)

@@ -42,7 +42,7 @@ _PRIVATE: Final = "PRIVATE KEY-----"
                 "Encoding of the keys. Ed25519 keys are always PEM.",
                 ("text", "hex", "base64"),
                 default="text",
-            ).formerly("written"),
+            ),
             "public_url": Field.text(
                 "For a listener whose callers sign the URL: the URL at which they reach "
                 "`/in/ENVIRONMENT` through a reverse proxy.",

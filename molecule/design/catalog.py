@@ -175,15 +175,11 @@ def _sync_side(component: Component, *, of_children: bool = False) -> Schema | N
 
 
 def _fields(component: Component) -> Schema:
-    """Return the schema of a component's fields under their current names."""
+    """Return the schema of a component's fields."""
     spec = component.spec
     schema = process_schema.own_fields_schema(component)
     fields = schema["properties"]
     for name, declared in spec.fields.items():
-        if declared.former_name:
-            del fields[declared.former_name]
-            fields[name]["x-former-name"] = declared.former_name
-            schema["required"] += [name] if declared.required else []
         if declared.applies_if:
             fields[name]["x-applies-if"] = dict(declared.applies_if)
         if declared.of_answer:

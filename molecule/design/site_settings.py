@@ -3,7 +3,6 @@
 from dataclasses import asdict
 from typing import Any
 
-from molecule.component.spec import former_names
 from molecule.definition import network_dependencies, package
 from molecule.definition.resources import destinations
 from molecule.definition.resources.connection_and_environment_files import (
@@ -21,7 +20,6 @@ def describe(task: TaskInput) -> dict[str, Any]:
     return {
         name: {
             "kinds": {field: each.kind.value for field, each in file.spec.fields.items()},
-            "former": dict(former_names(file.spec.fields)),
             "addresses": list(file.spec.addresses),
             "required": [field for field, each in file.spec.fields.items() if each.required],
             "options": file.settings.plain(),

@@ -49,7 +49,7 @@ _STEPS: Final = {
   - id: each
     type: foreach
     size: 10
-    hand_on: false
+    pass_output: false
     steps: [{{id: make, type: map, to: {{flight: carrier & number}}}}, {_TOUCH}]
 """,
     "file": f"""
@@ -64,7 +64,7 @@ _STEPS: Final = {
   - id: each
     type: foreach
     size: 500
-    hand_on: false
+    pass_output: false
     steps:
       - {{id: make, type: map, to: {{flight: carrier & number, minutes: $number(delay)}}}}
       - {{id: all, type: combine, format: csv}}

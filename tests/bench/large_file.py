@@ -42,7 +42,7 @@ steps:
   - id: each
     type: foreach
     size: 500
-    hand_on: false
+    pass_output: false
     steps:
       - id: ask
         type: http.request

@@ -331,7 +331,7 @@ LARGE: Final = (
   - {id: rows, type: split, format: csv}
   - id: each
     type: foreach
-    hand_on: false
+    pass_output: false
     steps:
       - {id: short, type: map, to: {name: name}}
 """
@@ -389,7 +389,7 @@ def repository(*, target: str, inbox: Path, fragile: str = NOWHERE) -> dict[str,
         "connections/paced.yaml": (
             "connection: paced\nconnector: http\nrate: {limit: 4, per: 1s}\n"
         ),
-        "connections/narrow.yaml": "connection: narrow\nconnector: http\nat_once: 2\n",
+        "connections/narrow.yaml": "connection: narrow\nconnector: http\nconcurrency: 2\n",
         "connections/inbox.yaml": "connection: inbox\nconnector: file\n",
         f"environments/{ENVIRONMENT}.yaml": json.dumps(environment),
     }

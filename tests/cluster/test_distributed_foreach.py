@@ -22,7 +22,7 @@ steps:
   - {id: cut, type: split, path: "[1..6].{'name': $$.name & '-' & $}"}
   - id: each
     type: foreach
-    at_once: 6
+    concurrency: 6
     spread: true
     steps:
 """

@@ -25,7 +25,8 @@ PROCESSES = {
   - {id: keep, type: table.put, table: patients, key: patient}
   - {id: enqueue, type: queue.put, queue: visits, key: patient}
 """,
-    "spreads": "[{id: each, type: foreach, spread: true, at_once: 2, steps: [{id: n, type: log, "
+    "spreads": "[{id: each, type: foreach, spread: true, concurrency: 2, steps: [{id: n, "
+    "type: log, "
     'message: "${patient}"}]}]',
     "fails": '[{id: fail, type: raise, code: NO_BED, message: "no bed for ${patient}"}]',
     "rejects": '[{id: bad, type: raise, code: BAD, message: "${patient}", on_error: dead_letter}]',
@@ -40,7 +41,7 @@ steps:
   - {id: note, type: log, message: "saw ${patient}"}
   - {id: row, type: map, to: {name: name, bad: bad, ward: $parent.ward}}
   - {id: bad, type: raise, code: BAD, message: "${name}", when: bad, on_error: dead_letter}
-  - {id: each, type: foreach, spread: true, at_once: 2,
+  - {id: each, type: foreach, spread: true, concurrency: 2,
      steps: [{id: n, type: log, message: "${name}"}]}
 """
 

@@ -171,7 +171,7 @@ async def test_keys_are_read_as_they_are_written() -> None:
     assert await seen("data", '{credential: "env:KEY"}') == "the key can be read"
     both = '{credential: "env:KEY", previous: "env:BAD"}'
     assert await seen("data", both) == "both keys can be read"
-    assert (await refusal("data", '{credential: "env:KEY", written: hex}'))[0] == "bad_key"
+    assert (await refusal("data", '{credential: "env:KEY", encoding: hex}'))[0] == "bad_key"
     pem = "-----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY-----"
     assert (await refusal("data", '{credential: "env:KEY"}', **{"env:KEY": pem}))[0] == "bad_key"
 

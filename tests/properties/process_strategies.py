@@ -86,7 +86,7 @@ def block(draw: st.DrawFn, kind: str, depth: int, *, again: bool) -> Step:
             return {"type": kind, "until": until, **bounds, "steps": draw(inner)}
         case "foreach":
             size, at_once = draw(st.integers(1, 2)), draw(st.integers(1, 3))
-            return {"type": kind, "size": size, "at_once": at_once, "steps": draw(inner)}
+            return {"type": kind, "size": size, "concurrency": at_once, "steps": draw(inner)}
         case _:
             body = draw(inner)
             if draw(st.booleans()):

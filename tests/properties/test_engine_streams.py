@@ -17,7 +17,7 @@ from tests.properties.test_engine_crashes import without_reads
 FOREACH = """
 steps:
   - {{id: parts, type: split, format: json_lines}}
-  - {{id: each, type: foreach, size: {size}, at_once: {at_once}, steps: {steps}}}
+  - {{id: each, type: foreach, size: {size}, concurrency: {at_once}, steps: {steps}}}
   - {{id: behind, type: target.put}}
 """
 

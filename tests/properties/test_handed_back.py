@@ -40,7 +40,7 @@ def richer(steps: list[Step], chance: random.Random, *, races: bool) -> list[Ste
         if made["type"] == "try" and chance.random() < 0.5:
             made["finally"] = [{"id": f"{made['id']}-last", "type": "target.put"}]
         if races and made["type"] == "foreach":
-            made |= {"ordered": False, "at_once": 3}
+            made |= {"ordered": False, "concurrency": 3}
         if races and made["type"] == "parallel" and "take" not in made:
             made["wait_for"] = "any"
         found.append(made)

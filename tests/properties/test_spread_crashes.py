@@ -29,7 +29,7 @@ def spread_out(found: Any) -> Any:
     if not isinstance(found, dict) or found.get("each"):
         return found  # no document could leave a part alone
     if found.get("type") == "foreach" and found == _for_parts(found):
-        return {**found, "at_once": found["at_once"] + 1, "spread": True}
+        return {**found, "concurrency": found["concurrency"] + 1, "spread": True}
     return {name: spread_out(value) for name, value in found.items()}
 
 
@@ -46,7 +46,7 @@ def with_rounds(draw: st.DrawFn) -> list[Step]:
     """Steps that begin with a `foreach` that has several rounds."""
     size, at_once = draw(st.integers(1, 2)), draw(st.integers(1, 3))
     inner = _for_parts(draw(trees(depth=1)))
-    each: Step = {"type": "foreach", "size": size, "at_once": at_once, "steps": inner}
+    each: Step = {"type": "foreach", "size": size, "concurrency": at_once, "steps": inner}
     return [each, *draw(trees(depth=1))]
 
 

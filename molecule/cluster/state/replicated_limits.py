@@ -66,8 +66,8 @@ def from_wire(message: wire.Bounds) -> Bounds:
 
 def to_wire(limits: Limits, timing: Timing) -> wire.Bounds:
     """Encode the configured limits and timings for inclusion in a leadership claim."""
-    # A renamed limit is serialized under its former name, which is its protobuf field name.
     values = limits.model_dump() | timing.model_dump()
+    values["late_words_told_max"] = limits.stale_commands_recorded_max  # Its protobuf field.
     return wire.Bounds(**{name: values[name] for name in NAMES})
 
 

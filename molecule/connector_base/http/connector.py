@@ -156,7 +156,7 @@ SPEC: Final = ConnectorSpec(
             "Treat every 503, even from a proxy, as proof that the request had no "
             "effect. If false, a write that gets a 503 without `Retry-After` is in "
             "doubt: it may have taken effect."
-        ).formerly("refuses_by_503"),
+        ),
         "keep_cookies": Field.boolean(
             "Send the server's cookies back to it, and keep them out of documents. For a login, "
             "use `auth: {type: session}` instead."

@@ -57,7 +57,7 @@ _ADDRESS_FIELDS: Final = ("to", "cc", "bcc", "reply_to")
             ),
             "in_reply_to": sdk.Field.template(
                 "Message `id` of the email that this one replies to.", default=""
-            ).formerly("answers"),
+            ),
             "recipients_max": sdk.Field.integer(
                 "Fail if an email has more than this many recipients.",
                 default=20,

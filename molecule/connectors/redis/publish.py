@@ -55,7 +55,7 @@ _ADD_ONCE: Final = """
                 "How long Redis keeps each message's idempotency key (the effect key) "
                 "when `exactly_once` is set.",
                 default="7d",
-            ).formerly("remember"),
+            ),
         },
         effect=None,
         connection=True,

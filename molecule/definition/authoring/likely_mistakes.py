@@ -140,11 +140,10 @@ class MistakeChecker:
             if name in node.items:
                 self._check_expression(node.items[name], f"{where}.{name}", fields)
         for name, declared in step.spec.fields.items():
-            key = declared.former_name if declared.former_name in node.items else name
-            field_node = node.items.get(key)
+            field_node = node.items.get(name)
             if field_node is None:
                 continue
-            at = f"{where}.{key}"
+            at = f"{where}.{name}"
             visible = self._visible_fields(step, node, name, fields)
             if source_fields is not None and name in ("set", "on"):
                 visible = source_fields

@@ -401,12 +401,7 @@ def own_fields_schema(component: Component) -> Schema:
     """Return the schema of the fields that a component declares, without the common fields."""
     spec = component.spec
     fields: dict[str, Schema] = {}
-    # A renamed field may be set under either name, so only the parser can tell that it is missing.
-    required = [
-        name
-        for name, declared in spec.fields.items()
-        if declared.required and not declared.former_name
-    ]
+    required = [name for name, declared in spec.fields.items() if declared.required]
     if isinstance(spec, Spec) and spec.connection:
         fields["connection"] = {
             **_TEXT,
@@ -451,27 +446,13 @@ def _path_schemas(spec: Spec) -> dict[str, Schema]:
 
 
 def _field_schemas(fields: Mapping[str, Field]) -> dict[str, Schema]:
-    schemas = {}
-    for name, declared in fields.items():
-        schemas[name] = _field_schema(declared)
-        if declared.former_name:
-            schemas[declared.former_name] = _deprecated(_value_schema(declared), name)
-    return schemas
-
-
-def _deprecated(schema: Schema, new_name: str) -> Schema:
-    """Mark a former name, which editors then accept without suggesting it."""
-    return {**schema, "deprecationMessage": f"Renamed to `{new_name}`.", "doNotSuggest": True}
+    return {name: _field_schema(declared) for name, declared in fields.items()}
 
 
 def _field_schema(declared: Field) -> Schema:
     annotations: Schema = {"description": declared.doc, "x-kind": declared.kind.value}
     if declared.default not in (None, (), {}):
         annotations["default"] = declared.default
-    if declared.deprecated:
-        # `deprecated` is the standard keyword, and editors read the other two.
-        annotations |= {"deprecated": True, "doNotSuggest": True}
-        annotations["deprecationMessage"] = declared.deprecated
     return {**_value_schema(declared), **annotations}
 
 
@@ -482,9 +463,6 @@ def _value_schema(declared: Field) -> Schema:
     number: Schema = {"type": "integer", "minimum": declared.minimum, "maximum": declared.maximum}
     is_choice_or_number = declared.kind is FieldKind.CHOICE and declared.maximum is not None
     choice = _enum_schema(*declared.choices)
-    if declared.former_choices:
-        former = (_deprecated({"const": old}, new) for old, new in declared.former_choices)
-        choice = {"anyOf": [choice, *former]}
     return {
         FieldKind.EXPRESSION: _EXPRESSION,
         FieldKind.MAPPING: {"anyOf": [_EXPRESSION, mapping]} if declared.or_expression else mapping,

@@ -53,10 +53,9 @@ def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> N
             what = f"{step.type} seems to return a list in pages, and only the first one is read"
             findings.suggest(position, where, what, advice)
         for name, declared in step.spec.fields.items():
-            key = declared.former_name if declared.former_name in node.items else name
-            if declared.effect_key_entry and key in node.items:
-                at = f"{where}.{key}"
-                _check_effect_key_entry(declared.effect_key_entry, node.items[key], at, findings)
+            if declared.effect_key_entry and name in node.items:
+                at = f"{where}.{name}"
+                _check_effect_key_entry(declared.effect_key_entry, node.items[name], at, findings)
 
 
 def _check_grown_files(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> None:

@@ -20,7 +20,6 @@ from molecule.model.settings.connection_gate_policy import (
 )
 
 CONCURRENCY: Final = "concurrency"
-FORMER_CONCURRENCY: Final = "at_once"
 _BREAKER: Final = ("failures", "within", "open")
 _RATE: Final = ("limit", "per")
 _DURATION_MS_MAX: Final = 86_400_000
@@ -48,11 +47,10 @@ def read_gate(
 
 
 def _read_concurrency_limit(root: YamlNode, reader: ValueReader, *, prefix: str) -> int:
-    key = reader.key_of(root, CONCURRENCY, FORMER_CONCURRENCY, prefix.removesuffix("."))
-    field_node = root.items.get(key)
+    field_node = root.items.get(CONCURRENCY)
     if field_node is None:
         return 0
-    return reader.integer(field_node, f"{prefix}{key}", minimum=1, maximum=AT_ONCE_MAX) or 0
+    return reader.integer(field_node, prefix + CONCURRENCY, minimum=1, maximum=AT_ONCE_MAX) or 0
 
 
 def _read_section(

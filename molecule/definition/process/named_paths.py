@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from molecule.component.config import Config
-from molecule.component.spec import Spec, former_names
+from molecule.component.spec import Spec
 from molecule.definition.process.model import StepNode
 from molecule.definition.process.step_scope import ParseSteps, StepScope
 from molecule.definition.syntax.safe_yaml import YamlNode
@@ -97,7 +97,7 @@ class NamedPathParser:
             return Config({})
         if not reader.is_map(node, where):
             return None
-        reader.reject_unknown_fields(node, ("steps", *fields), where, former=former_names(fields))
+        reader.reject_unknown_fields(node, ("steps", *fields), where)
         if "steps" not in node.items:
             reader.report(node, where, "steps is missing", "add `steps:` with at least one step")
             return None

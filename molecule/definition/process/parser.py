@@ -12,7 +12,7 @@ from molecule.component.clients.queue_clients import EndSubscription
 from molecule.component.imported_api import WEBHOOK
 from molecule.component.listener_protocols import ListeningTrigger
 from molecule.component.registry import Registry
-from molecule.component.spec import Spec, former_names
+from molecule.component.spec import Spec
 from molecule.component.triggering import PER_MESSAGE
 from molecule.config import Limits
 from molecule.definition.analysis import (
@@ -338,9 +338,7 @@ class _ProcessParser:
             if node is None:
                 return None
         allowed = ("type", *spec.fields, *(("connection",) if spec.connection else ()))
-        self.reader.reject_unknown_fields(
-            node, allowed, "trigger", former=former_names(spec.fields)
-        )
+        self.reader.reject_unknown_fields(node, allowed, "trigger")
         if "shape" in spec.fields:
             node = removed_settings.without_removed_value(node, self.reader.findings)
         has_messages = spec.fields.get("per") is PER_MESSAGE

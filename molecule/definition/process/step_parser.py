@@ -18,7 +18,7 @@ from molecule.component.config import Config
 from molecule.component.contract import HasDefaultOutput
 from molecule.component.conversions import stored_rows
 from molecule.component.registry import Component, Registry
-from molecule.component.spec import Spec, former_names
+from molecule.component.spec import Spec
 from molecule.component.writes import UNDECLARED, declared_by
 from molecule.definition.analysis import block_members
 from molecule.definition.imported.profile_references import ProfileReferences
@@ -509,9 +509,7 @@ class StepParser:
             self.reader.report(
                 node.items["when"], f"{where}.when", what, "add a filter step before it"
             )
-        self.reader.reject_unknown_fields(
-            node, allowed, where, unsupported, former=former_names(spec.fields)
-        )
+        self.reader.reject_unknown_fields(node, allowed, where, unsupported)
 
     def _paths(
         self, node: YamlNode, spec: Spec, where: str, nested_scope: StepScope

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from molecule.component.registry import Component, Registry
-from molecule.component.spec import ConnectorSpec, FieldKind, former_names
+from molecule.component.spec import ConnectorSpec, FieldKind
 from molecule.config import Limits
 from molecule.definition.process import gate_settings
 from molecule.definition.resources.build_results import Connection, Environment
@@ -71,9 +71,7 @@ def read_connection(
     reader = ValueReader(findings, registry.expressions, limits)
     if root is None or not reader.is_map(root, ""):
         return None
-    reader.reject_unknown_fields(
-        root, _CONNECTION_FIELDS, "", former=(gate_settings.FORMER_CONCURRENCY,)
-    )
+    reader.reject_unknown_fields(root, _CONNECTION_FIELDS, "")
     _check_name(root, "connection", stem, reader)
     field_node = root.items.get("connector")
     type_ = reader.text(field_node, "connector") if field_node else None
@@ -91,9 +89,7 @@ def read_connection(
     if not isinstance(spec, ConnectorSpec):
         return None
     settings = _shared_settings(root, reader)
-    former = former_names(spec.fields)
-    addresses = (*spec.addresses, *(old for old, new in former.items() if new in spec.addresses))
-    for name in addresses:
+    for name in spec.addresses:
         if name in settings.items:
             reader.report(
                 settings.items[name],
@@ -102,9 +98,8 @@ def read_connection(
                 f"connections.{stem} in each file in environments/",
             )
     allowed = {name for name in spec.fields if name not in spec.addresses}
-    others = {name: at for name, at in settings.keys.items() if name not in addresses}
-    reader.reject_unknown_fields(replace(settings, keys=others), allowed, "options", former=former)
-    reader.warn_of_deprecated(settings, spec.fields, "options")
+    others = {name: at for name, at in settings.keys.items() if name not in spec.addresses}
+    reader.reject_unknown_fields(replace(settings, keys=others), allowed, "options")
     gate = gate_settings.read_gate(root, reader, connection=stem)
     return ConnectionFile(stem, component, spec, file, settings, gate)
 
@@ -121,17 +116,9 @@ def resolve_connection(
     """Merge a connection file with an environment's `overrides`. Return None on error."""
     where = connection_path(connection.name, site)
     reader = ValueReader(findings, registry.expressions, limits)
-    former = former_names(connection.spec.fields)
-    reader.reject_unknown_fields(overrides, connection.spec.fields, where, former=former)
-    # The environment overrides a renamed field whichever name each file uses.
-    overridden = {former.get(key, key) for key in overrides.items}
-    shared = {
-        key: item
-        for key, item in connection.settings.items.items()
-        if former.get(key, key) not in overridden
-    }
-    merged = replace(overrides, items=shared | overrides.items)
-    config = reader.config(merged, connection.spec.fields, where, written=overrides)
+    reader.reject_unknown_fields(overrides, connection.spec.fields, where)
+    merged = replace(overrides, items=connection.settings.items | overrides.items)
+    config = reader.config(merged, connection.spec.fields, where)
     if config is None:
         return None
     try:
@@ -279,9 +266,8 @@ def _with_literal_strings(
         if (overrides := nodes.get(connection_path(name, site))) is None:
             continue
         fields = files[name].spec.fields if name in files else {}
-        former = former_names(fields)
         for field, node in overrides.items.items():
-            declared = fields.get(former.get(field, field))
+            declared = fields.get(field)
             is_texts = declared is not None and declared.kind is FieldKind.TEXT_MAP
             if is_texts and node.kind == "map":
                 texts = {key: _as_written(item) for key, item in node.items.items()}

@@ -79,19 +79,13 @@ class ValueReader:
         in_verify: bool = False,
         catches: tuple[tuple[str, ...], ...] = (),
         named: Mapping[str, Config] | None = None,
-        written: YamlNode | None = None,
     ) -> Config | None:
-        """Read the declared fields from a map. Return None if any of them is invalid.
-
-        If `node` merges several files, `written` is the part that is in this reader's file.
-        """
-        self.warn_of_deprecated(written or node, fields, where)
+        """Read the declared fields from a map. Return None if any of them is invalid."""
         values: dict[str, Any] = {}
         omitted, is_valid = [], True
         for name, declared in fields.items():
-            key = self.key_of(node, name, declared.former_name, where)
-            field_node = node.items.get(key)
-            at = f"{where}.{key}" if where else key
+            field_node = node.items.get(name)
+            at = f"{where}.{name}" if where else name
             if field_node is None or (field_node.value is None and field_node.kind == "scalar"):
                 if declared.required:
                     self.report(node, where, f"{name} is missing", declared.doc)
@@ -100,7 +94,7 @@ class ValueReader:
                     values[name] = self._default(declared, at)
                     omitted += [name]
                 continue
-            value = self._field(declared, field_node, at, key)
+            value = self._field(declared, field_node, at, name)
             is_valid = is_valid and value is not _MISSING
             values[name] = value
         if not is_valid:
@@ -115,44 +109,16 @@ class ValueReader:
             omitted=omitted,
         )
 
-    def warn_of_deprecated(self, node: YamlNode, fields: Mapping[str, Field], where: str) -> None:
-        """Record a suggestion for each deprecated field that a map sets."""
-        for name, declared in fields.items():
-            for key in (name, declared.former_name) if declared.deprecated else ():
-                item = node.items.get(key)
-                # A default of the language version has the position of the map that received it.
-                if item and (position := (item.line, item.column)) != (node.line, node.column):
-                    at = f"{where}.{key}" if where else key
-                    self.findings.suggest(position, at, f"{key} is deprecated", declared.deprecated)
-
-    def key_of(self, node: YamlNode, name: str, former_name: str, where: str) -> str:
-        """Return the name under which a map sets a field. Record an error if it uses both."""
-        if not former_name or former_name not in node.items:
-            return name
-        if name in node.items:
-            self.report(
-                node.items[former_name],
-                f"{where}.{former_name}" if where else former_name,
-                f"{name} and its former name {former_name} are both set",
-                f"remove {former_name}",
-            )
-        return former_name
-
     def reject_unknown_fields(
         self,
         node: YamlNode,
         allowed: Collection[str],
         where: str,
         unsupported: Mapping[str, str] | None = None,
-        *,
-        former: Collection[str] = (),
     ) -> None:
-        """Report each key that is not `allowed`. Keys in `unsupported` get their own message.
-
-        The `former` names of renamed fields are accepted but never suggested.
-        """
+        """Report each key that is not `allowed`. Keys in `unsupported` get their own message."""
         for key, position in node.keys.items():
-            if key in allowed or key in former:
+            if key in allowed:
                 continue
             at = f"{where}.{key}" if where else key
             if unsupported and key in unsupported:
@@ -308,8 +274,6 @@ class ValueReader:
 
     def _choice(self, declared: Field, node: YamlNode, where: str, name: str) -> str | None:
         del name
-        if renamed := dict(declared.former_choices).get(node.text):
-            return renamed
         if declared.maximum is None or not isinstance(node.value, int) or node.value is True:
             return self.choice(node, where, declared.choices)
         result = self.integer(node, where, minimum=declared.minimum, maximum=declared.maximum)

@@ -134,7 +134,7 @@ class Columns:
     def _kind(self, column: Column) -> str:
         if (described := self.connections.get(column.connection)) is None:
             return ""
-        return str(described["kinds"].get(described["former"].get(column.name, column.name), ""))
+        return str(described["kinds"].get(column.name, ""))
 
     def credentials_used(self, site: str, connections: Collection[str] | None = None) -> set[str]:
         """Return the credentials that the connections name with a site's settings."""

@@ -4,34 +4,12 @@ The configuration reference is generated from each field's docstring and the `# 
 it. Operators should not need to change the limits under `Internal:`.
 """
 
-from collections.abc import Mapping
-from typing import Any, Final
+from typing import Final
 
-from pydantic import AliasChoices, AliasGenerator, ConfigDict, Field, model_validator
+from pydantic import Field
 
 from molecule.model.settings.batch_size import DEFAULT_BATCH_SIZE, BatchSize
 from molecule.model.settings.storage_settings import Settings
-
-FORMER_LIMIT_NAMES: Final = {
-    "documents_missing_reported_max": "documents_missing_told_max",
-    "gateway_response_ms": "door_answer_ms",
-    "gateway_retry_ms": "door_repeat_ms",
-    "gateway_wait_for_leader_ms": "door_wait_for_leader_ms",
-    "stale_commands_recorded_max": "late_words_told_max",
-    "timeline_iterations_max": "rounds_told_max",
-    "volatile_steps_recorded_max": "volatile_steps_told_max",
-    "worker_command_ms_max": "worker_word_ms_max",
-}
-"""The name that each renamed limit had in release 0.2.0. Both names are accepted."""
-
-
-def _former_name(name: str) -> str:
-    return FORMER_LIMIT_NAMES.get(name, name)
-
-
-def _accepted_names(name: str) -> str | AliasChoices:
-    return AliasChoices(name, _former_name(name)) if name in FORMER_LIMIT_NAMES else name
-
 
 FEW_DEAD_LETTERS: Final = 1_000
 """An execution may have this many dead letters whatever their share, and without batches."""
@@ -39,16 +17,6 @@ FEW_DEAD_LETTERS: Final = 1_000
 
 class Limits(Settings):
     """Limits on waits, queues, retries and sizes. A rejection names the field it exceeded."""
-
-    # Limits are serialized under their former names, because those are protobuf field names and
-    # JSON keys that nodes of release 0.2.0 read.
-    model_config = ConfigDict(
-        alias_generator=AliasGenerator(
-            validation_alias=_accepted_names, serialization_alias=_former_name
-        ),
-        populate_by_name=True,
-        serialize_by_alias=True,
-    )
 
     # ---- Submissions
     submission_body_bytes_max: int = 8 * 1024 * 1024
@@ -547,13 +515,3 @@ class Limits(Settings):
     def batch_size(self) -> BatchSize:
         """The row counts that follow from `batch_rows`."""
         return BatchSize(self.batch_rows)
-
-    @model_validator(mode="before")
-    @classmethod
-    def _one_name_each(cls, values: Any) -> Any:
-        if isinstance(values, Mapping):
-            for name, former in FORMER_LIMIT_NAMES.items():
-                if name in values and former in values:
-                    message = f"{name} and its former name {former} are both set; remove {former}"
-                    raise ValueError(message)
-        return values

@@ -15,7 +15,6 @@ from typing import Any
 from molecule.component.contract import CallContext, Emit, Reply, ReportSent, StepContext, Table
 from molecule.component.paging import perform_all
 from molecule.component.registry import Registry, discover
-from molecule.component.spec import former_names
 from molecule.component.triggering import Trigger
 from molecule.config import Limits
 from molecule.definition.process.model import ProcessDefinition, StepNode
@@ -100,7 +99,7 @@ def make_client(
     if root is None:
         raise _invalid(findings.errors)
     reader = ValueReader(findings, registry.expressions, limits)
-    reader.reject_unknown_fields(root, fields, "", former=former_names(fields))
+    reader.reject_unknown_fields(root, fields, "")
     config = reader.config(root, fields, "")
     if config is None or findings.errors:
         raise _invalid(findings.errors)

@@ -113,9 +113,6 @@ def check_spec(component: Component, _registry: Registry) -> None:
             problems.expect(
                 field.doc.endswith((".", ":")), f"the description of {name} must be a sentence"
             )
-            problems.expect(
-                field.former_name not in spec.fields, f"the former name of {name} is in use"
-            )
             if field.kind is FieldKind.CHOICE:
                 is_valid = field.default is None or field.default in field.choices
                 problems.expect(is_valid, f"the default of {name} is not one of its choices")

@@ -31,7 +31,7 @@ _AT_ONCE_MAX: Final = 1_000
                 default=1,
                 minimum=1,
                 maximum=_AT_ONCE_MAX,
-            ).formerly("at_once"),
+            ),
             "ordered": Field.boolean(
                 "Output results in input order. If false, output results in the order in "
                 "which iterations finish.",
@@ -41,7 +41,7 @@ _AT_ONCE_MAX: Final = 1_000
                 "Pass the output of the iterations to the next step. Set to false to "
                 "discard that output and save memory.",
                 default=True,
-            ).formerly("hand_on"),
+            ),
             "spread": Field.boolean(
                 "Distribute iterations across nodes, `concurrency` at a time. The parent "
                 "execution waits without holding a worker slot."

@@ -40,7 +40,7 @@ from molecule.model.settings.connection_gate_policy import AT_ONCE_MAX
                 required=False,
                 minimum=1,
                 maximum=AT_ONCE_MAX,
-            ).formerly("at_once"),
+            ),
         },
         paths=("body",),
         required_paths=("body",),

@@ -40,7 +40,7 @@ from molecule.steps.data.stored_content import chunks_of, gathered, loads_stored
                 "them with `?`.",
                 ("fail", "replace"),
                 default="fail",
-            ).formerly("lacking"),
+            ),
             "from": FROM,
         },
         errors=(

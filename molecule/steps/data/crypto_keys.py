@@ -26,7 +26,7 @@ AS: Final = Field.choice(
 )
 SIGNATURE_ENCODING: Final = Field.choice(
     "Encoding of the signature.", ("hex", "base64", "base64url"), default="hex"
-).formerly("written")
+)
 ASSOCIATED: Final = Field.expression(
     "Expression for associated data, such as an id, that must be the same to encrypt and "
     "decrypt. The associated data is not kept secret.",

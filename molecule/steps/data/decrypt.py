@@ -32,7 +32,7 @@ from molecule.steps.data.stored_content import input_content, load, size_of, unl
             "associated": crypto_keys.ASSOCIATED,
             "encoding": Field.choice(
                 "Encoding of the encrypted input.", ("bytes", "base64"), default="bytes"
-            ).formerly("written"),
+            ),
             "charset": Field.choice(
                 "Charset for turning the result into a string. By default, the output is bytes.",
                 CHARSETS,

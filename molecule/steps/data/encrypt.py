@@ -45,7 +45,7 @@ _NONCE_LABEL: Final = b"molecule: nonces of data.encrypt"
                 "Encoding of the encrypted output. Use `base64` to embed the output in JSON.",
                 ("bytes", "base64"),
                 default="bytes",
-            ).formerly("written"),
+            ),
             "from": FROM,
         },
         effect=None,

@@ -32,9 +32,7 @@ _ALGORITHMS: Final = {"sha256": "sha256", "sha512": "sha512", "md5_checksum": "m
                 tuple(_ALGORITHMS),
                 default="sha256",
             ),
-            "encoding": Field.choice(
-                "Encoding of the hash.", ("hex", "base64"), default="hex"
-            ).formerly("written"),
+            "encoding": Field.choice("Encoding of the hash.", ("hex", "base64"), default="hex"),
             "from": FROM,
             "xml_declaration": XML_DECLARATION,
         },

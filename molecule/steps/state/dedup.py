@@ -34,13 +34,13 @@ from molecule.model.errors import StepError
                 "with `{duplicate, execution}` available to `output`.",
                 ("drop", "report"),
                 default="drop",
-            ).formerly(choices={"tell": "report"}),
+            ),
             "in_progress": Field.choice(
                 "Action when an unfinished execution holds the key: treat the document "
                 "as a duplicate, or fail with a retryable error.",
                 ("duplicate", "fail"),
                 default="duplicate",
-            ).formerly("under_way"),
+            ),
             "protect": Field.choice(
                 "Which `once` steps do not get a row again after a failed execution: `all`, "
                 "only those `declared` with `effect: once` or as appending, or `none`.",

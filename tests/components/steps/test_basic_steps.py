@@ -135,7 +135,7 @@ def test_an_error_that_no_catch_names_is_not_caught() -> None:
 
 
 def test_documents_inside_foreach_fail_alone_by_default() -> None:
-    step = a_step("{type: foreach, size: 5, at_once: 2, steps: [{id: a, type: stop}]}")
+    step = a_step("{type: foreach, size: 5, concurrency: 2, steps: [{id: a, type: stop}]}")
     numbers = step.component
     assert (numbers.size, numbers.at_once, numbers.ordered) == (5, 2, True)
     assert step.paths["steps"][0].on_error == "fail_document"

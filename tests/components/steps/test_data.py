@@ -166,11 +166,11 @@ def test_charsets_are_read_and_written_without_a_loss() -> None:
     assert made("charset, read: ibm273, write: utf-8", b"\xc1\x81") == b"Aa"
     refused("charset, read: utf-8", b"ab\xff", "not valid utf-8 at byte 2")
     refused("charset, write: ascii", "5 €", "ascii cannot represent '€'")
-    assert made("charset, write: ascii, lacking: replace", "5 €") == b"5 ?"
+    assert made("charset, write: ascii, on_unmappable: replace", "5 €") == b"5 ?"
 
 
 def test_hashes_are_written_as_asked() -> None:
-    assert made("hash, as: md5_checksum, written: base64", b"") == "1B2M2Y8AsgTpgAmY7PhCfg=="
+    assert made("hash, as: md5_checksum, encoding: base64", b"") == "1B2M2Y8AsgTpgAmY7PhCfg=="
     assert len(made("hash, as: sha512", "ü")) == 128
 
 

@@ -62,7 +62,7 @@ async def refused(
 async def test_a_signature_is_what_partners_compute_by_hmac() -> None:
     (signature,) = await made(SIGN, {"body": "abc"})
     assert signature == hmac.new(SECRET.encode(), b"abc", hashlib.sha256).hexdigest()
-    (short,) = await made(SIGN.replace("from", "written: base64url, from"), {"body": "abc"})
+    (short,) = await made(SIGN.replace("from", "encoding: base64url, from"), {"body": "abc"})
     assert base64.urlsafe_b64decode(short + "=") == bytes.fromhex(signature)
 
 
@@ -70,7 +70,7 @@ async def test_a_signature_is_what_partners_compute_by_hmac() -> None:
 @pytest.mark.parametrize("algorithm", ["hmac-sha256", "ed25519"])
 async def test_verify_accepts_only_the_matching_signature(algorithm: str, written: str) -> None:
     key = SECRET if algorithm == "hmac-sha256" else pem(PAIR)
-    how = f"as: {algorithm}, written: {written}, from"
+    how = f"as: {algorithm}, encoding: {written}, from"
     sign, verify = SIGN.replace("from", how), VERIFY.replace("from", how)
     (signature,) = await made(sign, {"body": b"abc"}, key)
     assert await made(verify, {"body": "abc", "signed": signature}, key) == ()
@@ -115,8 +115,8 @@ async def test_encrypted_content_is_plain_aes_gcm_and_bound_to_its_text() -> Non
 
 
 async def test_a_text_for_json_comes_back_too() -> None:
-    (sealed,) = await made(ENCRYPT.replace("from", "written: base64, from"), {"body": "", "id": 7})
-    decrypt = DECRYPT.replace("from", "written: base64, from")
+    (sealed,) = await made(ENCRYPT.replace("from", "encoding: base64, from"), {"body": "", "id": 7})
+    decrypt = DECRYPT.replace("from", "encoding: base64, from")
     assert await made(decrypt, {"sealed": sealed, "id": "7"}) == (b"",)
     await refused("not_decrypted", decrypt, {"sealed": "a-b", "id": "7"})
 
@@ -146,8 +146,8 @@ async def test_a_large_content_is_worked_on_beside_the_loop() -> None:
     ("config", "settings", "key"),
     [
         (ENCRYPT, ONE, "too short"),
-        (ENCRYPT, '{credential: "env:KEY", written: base64}', SECRET),
-        (ENCRYPT, '{credential: "env:KEY", written: hex}', SECRET),
+        (ENCRYPT, '{credential: "env:KEY", encoding: base64}', SECRET),
+        (ENCRYPT, '{credential: "env:KEY", encoding: hex}', SECRET),
         (SIGN, ONE, pem(PAIR)),
         (SIGN.replace("from", "as: ed25519, from"), ONE, SECRET),
         (
@@ -168,7 +168,7 @@ async def test_a_key_of_another_kind_is_refused_and_not_told(
 async def test_keys_may_be_written_as_texts(written: str, of: Any) -> None:
     text = of(SECRET.encode())
     key = text if isinstance(text, str) else text.decode()
-    settings = f'{{credential: "env:KEY", written: {written}}}'
+    settings = f'{{credential: "env:KEY", encoding: {written}}}'
     assert await made(SIGN, {"body": "abc"}, f"{key}\n", settings) == await made(
         SIGN, {"body": "abc"}
     )
@@ -176,7 +176,7 @@ async def test_keys_may_be_written_as_texts(written: str, of: Any) -> None:
 
 async def test_a_key_that_is_missing_or_empty_is_told_by_its_reference() -> None:
     with pytest.raises(InvalidConfig, match="credential is missing"):
-        a_client("data", "{written: hex}")
+        a_client("data", "{encoding: hex}")
     for empty in ("", " \n"):
         client = a_client("data", ONE, {"env:KEY": empty})
         with pytest.raises(InvalidConfig, match="env:KEY is empty"):

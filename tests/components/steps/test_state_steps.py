@@ -162,7 +162,7 @@ def test_long_lists_are_compared_beside_the_loop(
 
 
 def test_dedup_drops_a_duplicate_or_names_its_first_execution() -> None:
-    drop, tell = "{type: dedup, key: id}", "{type: dedup, key: id, duplicate: tell}"
+    drop, tell = "{type: dedup, key: id}", "{type: dedup, key: id, duplicate: report}"
     found = perform(drop, Keys("duplicate", "e1"), {"id": "x"})
     assert found.ends
     assert found.detail == "claim x: duplicate of e1"
@@ -173,7 +173,7 @@ def test_dedup_drops_a_duplicate_or_names_its_first_execution() -> None:
 
 def test_dedup_says_scope_window_and_whether_to_wait() -> None:
     keys = Keys("claimed")
-    config = "{type: dedup, key: id, scope: s, window: 5s, under_way: fail}"
+    config = "{type: dedup, key: id, scope: s, window: 5s, in_progress: fail}"
     perform(config, keys, {"id": "x"})
     assert keys.asked == [("s", "x", {"window_ms": 5_000, "wait": True, "effect_key": "e/s/d"})]
 

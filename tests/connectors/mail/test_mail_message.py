@@ -93,7 +93,7 @@ def test_an_invalid_address_is_a_data_error(who: Any) -> None:
         (", attachments: [{from: nothing}]", "nothing: must be a string or bytes"),
         (", attachments: [photo]", "must be a list of"),
         (", attachments: [{from: photo, media_type: jpeg}]", "invalid name or media type"),
-        (', answers: "a\\r\\nBcc: b@example.com"', "single line"),
+        (', in_reply_to: "a\\r\\nBcc: b@example.com"', "single line"),
         (", cc: 'a@example.com', recipients_max: 1", "exceed the limit of 1"),
     ],
 )

@@ -82,13 +82,13 @@ PROCESSES = {
     ),
     "many": _process(
         "many",
-        "  - id: each\n    type: foreach\n    at_once: 3\n    steps:\n"
+        "  - id: each\n    type: foreach\n    concurrency: 3\n    steps:\n"
         + _inside(_once_step("say", verified=False), 4)
         + _put("close"),
     ),
     "batch": _process(
         "batch",
-        "  - id: each\n    type: foreach\n    at_once: 2\n    steps:\n"
+        "  - id: each\n    type: foreach\n    concurrency: 2\n    steps:\n"
         + _inside(_once_step("post", verified=False, timeout="4s"), 4)
         + _put("count"),
         ORDERED,
@@ -134,7 +134,7 @@ _GUARDED = (
 
 SPREAD = "spread"
 _ROUNDS = (
-    "  - id: each\n    type: foreach\n    at_once: 3\n    spread: true\n    steps:\n"
+    "  - id: each\n    type: foreach\n    concurrency: 3\n    spread: true\n    steps:\n"
     + _inside(_put("one") + _once_step("two", verified=True, below="each/"), 4)
 )
 """A distributed `foreach`, whose iterations run on any node."""
@@ -171,7 +171,7 @@ LONG = {
     ),
     "calls": _process(
         "calls",
-        "  - id: each\n    type: foreach\n    at_once: 2\n    steps:\n"
+        "  - id: each\n    type: foreach\n    concurrency: 2\n    steps:\n"
         + _inside(_once_step("call", verified=True, timeout="8s", below="each/"), 4),
     ),
 }
@@ -203,7 +203,7 @@ FAST = {
     ),
     "fast-spread": _process(
         "fast-spread",
-        "  - id: each\n    type: foreach\n    at_once: 3\n    spread: true\n    steps:\n"
+        "  - id: each\n    type: foreach\n    concurrency: 3\n    spread: true\n    steps:\n"
         + _inside(_put("one", "3s") + _put("two"), 4)
         + _put("three"),
         "{fast_failover: true}",

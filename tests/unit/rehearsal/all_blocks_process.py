@@ -31,7 +31,7 @@ steps:
   - {id: lines, type: split, path: "lines.{'line': $, 'order': $$.order}"}
   - id: each
     type: foreach
-    at_once: 1
+    concurrency: 1
     steps:
       - {id: call, type: call, process: sub}
       - {id: keep, type: sql.upsert, connection: store, table: t, match: [line], timeout: 5s}

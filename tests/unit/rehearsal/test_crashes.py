@@ -173,7 +173,7 @@ def test_blocks_inside_of_blocks_come_out_the_same_wherever_the_worker_dies(
         **CONNECTIONS,
         "processes/sub.yaml": all_blocks_process.SUB.encode(),
         "processes/big.yaml": all_blocks_process.BIG.replace(
-            "at_once: 1", f"at_once: {at_once}"
+            "concurrency: 1", f"concurrency: {at_once}"
         ).encode(),
         "tests/big.yaml": all_blocks_process.CASE.replace("500", status).encode(),
     }

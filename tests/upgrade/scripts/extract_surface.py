@@ -271,7 +271,7 @@ def components() -> Items:
     for component in registry.discover(extensions=False).components():
         details = []
         for current_name, field in component.spec.fields.items():
-            # The fields of release 0.2.0 have no former names.
+            # Only the fields of release 0.8.0 have former names.
             choices = (*field.choices, *dict(getattr(field, "former_choices", ())))
             for name in filter(None, (current_name, getattr(field, "former_name", ""))):
                 details += [name, *(f"{name} = {choice}" for choice in choices)]

@@ -60,10 +60,10 @@ function settingNames(
   if (!catalog) return [];
   const schemas =
     kind === "process" ? [catalog.process, catalog.options] : [component?.fields ?? {}];
-  const common = fieldsOf(catalog.common, {}).filter(({ name }) =>
+  const common = fieldsOf(catalog.common).filter(({ name }) =>
     component?.common_fields.includes(name),
   );
-  return [...schemas.flatMap((schema) => fieldsOf(schema, {})), ...common].map(({ name }) => name);
+  return [...schemas.flatMap((schema) => fieldsOf(schema)), ...common].map(({ name }) => name);
 }
 
 /** The settings of the selected step or trigger, or else of the process. */
@@ -100,7 +100,7 @@ export function Inspector(props: Props) {
     startsWith(each.keyPath, keyPath);
   // The form already marks these fields as required.
   const required = component
-    ? fieldsOf(component.fields, value).filter((each) => each.isRequired)
+    ? fieldsOf(component.fields).filter((each) => each.isRequired)
     : [];
   const isMarked = ({ message }: Problem) =>
     required.some(({ name }) => message.startsWith(`${name} is missing`));

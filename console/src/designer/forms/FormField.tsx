@@ -198,7 +198,7 @@ function ObjectControl(props: ControlProps) {
   const toLabel = schema["x-kind"] === "template" ? labelOf : nestedLabel;
   return (
     <div className={styles.nested} role="group" aria-label={label}>
-      {[...fieldsOf(schema, value), ...unknown].map((field) => (
+      {[...fieldsOf(schema), ...unknown].map((field) => (
         <FormField
           key={field.key}
           label={field.schema.label ?? toLabel(field.name)}

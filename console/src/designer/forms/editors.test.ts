@@ -45,13 +45,13 @@ test("a map is created with its first key and removed with its last", () => {
   ]);
 });
 
-test("required fields come first, former names are kept, and unknown keys are shown", () => {
+test("required fields come first, and unknown keys are shown", () => {
   const schema: FieldSchema = {
-    properties: { delay: { "x-former-name": "pause" }, then: { "x-kind": "steps" }, until: {} },
+    properties: { delay: {}, then: { "x-kind": "steps" }, until: {} },
     required: ["until"],
   };
-  const value = { pause: "1s", then: [], untl: "a" };
-  expect(fieldsOf(schema, value).map(({ key }) => key)).toEqual(["until", "pause"]);
+  const value = { delay: "1s", then: [], untl: "a" };
+  expect(fieldsOf(schema).map(({ key }) => key)).toEqual(["until", "delay"]);
   expect(unknownFields(value, [schema]).map(({ key }) => key)).toEqual(["untl"]);
 });
 

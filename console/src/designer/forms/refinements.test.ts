@@ -7,7 +7,7 @@ import { fieldsOf } from "./sections";
 import { matchByName, newColumns } from "./sql/columns";
 
 function formOf(properties: Record<string, FieldSchema>, value: Record<string, unknown>) {
-  return fieldsOf(refine({ type: "t", fields: { properties } } as Component, value).fields, value);
+  return fieldsOf(refine({ type: "t", fields: { properties } } as Component, value).fields);
 }
 
 test("a field that does not apply is hidden unless it is set", () => {

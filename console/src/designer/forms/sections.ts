@@ -8,7 +8,6 @@ import { fieldLabel } from "./labels";
 export type FormKind = "step" | "trigger" | "connection" | "process";
 
 export interface FormField {
-  /** The key in the file, which is the former name if the file uses that. */
   key: string;
   name: string;
   schema: FieldSchema;
@@ -42,12 +41,11 @@ const IDENTITY = ["id", "label"];
 const STRUCTURE = ["type", "connection", "connector", "molecule", "trigger", "steps", "options"];
 
 /** Return the fields of an object's schema, required ones first and a block's paths last. */
-export function fieldsOf(schema: FieldSchema, value: unknown): FormField[] {
+export function fieldsOf(schema: FieldSchema): FormField[] {
   const fields = Object.entries(schema.properties ?? {}).map(([name, field]) => {
-    const former = field["x-former-name"];
-    const key = former && isRecord(value) && Object.hasOwn(value, former) ? former : name;
     const refined: FieldSchema = CONDITIONS.test(name) ? { ...field, isCondition: true } : field;
-    return { key, name, schema: refined, isRequired: schema.required?.includes(name) ?? false };
+    const isRequired = schema.required?.includes(name) ?? false;
+    return { key: name, name, schema: refined, isRequired };
   });
   const rank = ({ schema, isRequired }: FormField) =>
     schema["x-kind"] === "paths" ? 3 : isRequired ? 0 : schema.isProminent ? 1 : 2;
@@ -66,12 +64,7 @@ export function settingsIn(message: string, names: readonly string[]): string[] 
 
 /** Return the keys that a schema does not declare, so that the user can see and remove them. */
 export function unknownFields(value: unknown, schemas: FieldSchema[], known: string[] = []) {
-  const declared = schemas.flatMap((schema) =>
-    Object.entries(schema.properties ?? {}).flatMap(([name, field]) => [
-      name,
-      field["x-former-name"],
-    ]),
-  );
+  const declared = schemas.flatMap((schema) => Object.keys(schema.properties ?? {}));
   const schema = { description: "This field is not known here. Clear it to remove it." };
   return Object.keys(isRecord(value) ? value : {})
     .filter((key) => !declared.includes(key) && !known.includes(key))
@@ -122,13 +115,13 @@ export function componentSections(
   value: Record<string, unknown>,
   pinned: readonly string[],
 ): Section[] {
-  const own = fieldsOf(component.fields, value).filter(
+  const own = fieldsOf(component.fields).filter(
     (f) => !component.addresses.includes(f.name),
   );
   const isSection = ({ key, schema }: FormField) => schema.isSection && isRecord(value[key] ?? {});
   const usual = own.filter((field) => !isSection(field));
   const [main, more] = fold(usual, component, pinned);
-  const common = fieldsOf(catalog.common, value).filter(
+  const common = fieldsOf(catalog.common).filter(
     ({ name }) => component.common_fields.includes(name) && !component.fields.properties?.[name],
   );
   const named = (names: string[]) =>
@@ -158,7 +151,7 @@ export function componentSections(
     ...own.filter(isSection).map(({ key, schema }) => ({
       title: schema.label,
       under: key,
-      fields: [...fieldsOf(schema, value[key]), ...unknownFields(value[key], [schema])],
+      fields: [...fieldsOf(schema), ...unknownFields(value[key], [schema])],
     })),
     { title: "More settings", fields: [...more, ...(showsOutput ? [] : output)] },
     ...Object.entries(COMMON_SECTIONS).map(([title, names]) => ({ title, fields: named(names) })),
@@ -173,10 +166,10 @@ export function processSections(
   catalog: Catalog,
   value: Record<string, unknown>,
 ): Section[] {
-  const usual = fieldsOf(catalog.options, value.options).map(labelled({ type: "options", kind: "options" }));
+  const usual = fieldsOf(catalog.options).map(labelled({ type: "options", kind: "options" }));
   const options = [...usual, ...unknownFields(value.options, [catalog.options])];
   return [
-    { fields: fieldsOf(catalog.process, value) },
+    { fields: fieldsOf(catalog.process) },
     { title: "Options", under: "options", fields: options },
   ].filter((section) => section.fields.length);
 }

@@ -99,7 +99,7 @@ function Place(props: {
   const main: Record<string, FieldSchema> = {};
   const more: Record<string, FieldSchema> = {};
   for (const each of schema
-    ? [...fieldsOf(schema, value), ...unknownFields(value, [schema])]
+    ? [...fieldsOf(schema), ...unknownFields(value, [schema])]
     : []) {
     // Most lines have one column for their parent, which needs no list editor.
     const isColumn = each.name === "parent" && !Array.isArray(value.parent);

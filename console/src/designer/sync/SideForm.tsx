@@ -67,7 +67,7 @@ export function SideForm({ side, ...form }: { side: Side; path: KeyPath; onChang
   const wording = wordingOf(side);
   const main: Record<string, FieldSchema> = {};
   const more: Record<string, FieldSchema> = {};
-  for (const each of [...fieldsOf(all, value), ...unknownFields(value, [all])]) {
+  for (const each of [...fieldsOf(all), ...unknownFields(value, [all])]) {
     if (isCreateSwitch(each.key, value[each.key])) continue;
     if (side.recordType && ["record", "params"].includes(each.key)) continue;
     // A side's expressions never read the step's input.

@@ -46,10 +46,6 @@ def read_auth(auth: Any, *, has_credential: bool) -> dict[str, str] | None:
         types = ", ".join((*_FIELDS, *GRANTS, cookie_sessions.TYPE))
         raise InvalidConfig(f"auth.type: must be one of {types}")
     kind = auth["type"]
-    if kind == "hmac" and "written" in auth:
-        if "encoding" in auth:
-            raise InvalidConfig("auth: encoding and its former name written are both set")
-        auth = {"encoding" if name == "written" else name: value for name, value in auth.items()}
     if unknown := set(auth) - _FIELDS[kind]:
         raise InvalidConfig(f"auth: unknown field {min(unknown)}")
     if not all(isinstance(value, str) for value in auth.values()):

@@ -64,9 +64,7 @@ FIELDS: Final = {
         required=False,
     ),
     "algorithm": Field.choice("Hash algorithm of the HMAC signature.", HASHES, default=HASHES[0]),
-    "encoding": Field.choice(
-        "Encoding of the HMAC signature.", ENCODINGS, default=ENCODINGS[0]
-    ).formerly("written"),
+    "encoding": Field.choice("Encoding of the HMAC signature.", ENCODINGS, default=ENCODINGS[0]),
     "timestamp": Field.text(
         "For `auth: hmac`: the header that holds the signing time, as Unix seconds, Unix "
         "milliseconds or `2026-01-31T12:00:00Z`.",

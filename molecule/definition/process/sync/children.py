@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
-from molecule.component.spec import Field, former_names
+from molecule.component.spec import Field
 from molecule.component.sync.children import ChildRule
 from molecule.component.sync.declaration import (
     ChildDeclaration,
@@ -249,8 +249,7 @@ def add_to_side(
             what = f"the mapping also reads a field `{own.name}`"
             reader.report(node, where, what, "give the children another name")
         else:
-            former = former_names(cls.child_settings)
-            reader.reject_unknown_fields(node, (*cls.child_settings, "when"), where, former=former)
+            reader.reject_unknown_fields(node, (*cls.child_settings, "when"), where)
             if config := reader.config(node, cls.child_settings, where):
                 stored.append(StoredChildren(own.name, config, line))
     if len(reader.findings.errors) > errors:

@@ -9,7 +9,7 @@ from typing import Final
 
 from molecule.component.capabilities import sync_side_of
 from molecule.component.registry import Registry
-from molecule.component.spec import Field, former_names
+from molecule.component.spec import Field
 from molecule.component.sync.declaration import (
     RecordDeclaration,
     SideDeclaration,
@@ -198,7 +198,7 @@ class SyncParser:
             node = replace(node, items=dict(node.items), keys=dict(node.keys))
             del node.items["create"], node.keys["create"]
         allowed = (*cls.settings, *_ON_CREATE, "when", "steps", "empty")
-        reader.reject_unknown_fields(node, allowed, where, former=former_names(cls.settings))
+        reader.reject_unknown_fields(node, allowed, where)
         if (config := reader.config(node, cls.settings, where)) is None:
             return
         read, declared.required = fields_read(_sources(record, side))

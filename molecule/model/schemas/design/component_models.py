@@ -37,9 +37,6 @@ class FieldSchema(Shape):
     connector: str | None = Field(
         None, alias="x-connector", description="The connector that a connection must have."
     )
-    former_name: str | None = Field(
-        None, alias="x-former-name", description="An earlier name that files may still use."
-    )
     applies_if: dict[str, list[str]] | None = Field(
         None,
         alias="x-applies-if",

@@ -54,7 +54,8 @@ async def test_a_late_flight_costs_one_commit_and_the_completion() -> None:
     [
         "steps: [{id: copy, type: map, to: {late: minutes}}]",
         LATE,
-        "steps: [{id: each, type: foreach, at_once: 5, steps: [{id: tell, type: target.tell}]}]",
+        "steps: [{id: each, type: foreach, concurrency: 5, "
+        "steps: [{id: tell, type: target.tell}]}]",
     ],
     ids=["local", "effects", "concurrent"],
 )
@@ -92,7 +93,8 @@ async def test_finished_attempts_are_freed_without_the_garbage_collector(
 
 async def test_concurrent_documents_share_commits() -> None:
     found = owners(
-        "steps: [{id: each, type: foreach, at_once: 5, steps: [{id: tell, type: target.tell}]}]",
+        "steps: [{id: each, type: foreach, concurrency: 5, "
+        "steps: [{id: tell, type: target.tell}]}]",
         *range(20),
     )
     await found.run()
@@ -161,7 +163,7 @@ async def test_without_a_lease_nothing_is_sent() -> None:
 
 async def test_without_a_lease_no_concurrent_request_is_sent() -> None:
     found = owners(
-        "steps: [{id: each, type: foreach, at_once: 5, steps: [{id: put, type: target.put}]}]",
+        "steps: [{id: each, type: foreach, concurrency: 5, steps: [{id: put, type: target.put}]}]",
         *range(9),
     )
     found.lease.is_over = True
@@ -275,7 +277,7 @@ async def test_ten_steps_with_the_owner_killed_at_every_message() -> None:
     assert number > 10
 
 
-MANY = "steps: [{id: each, type: foreach, at_once: 3, steps: [{id: tell, type: target.tell}]}]"
+MANY = "steps: [{id: each, type: foreach, concurrency: 3, steps: [{id: tell, type: target.tell}]}]"
 
 
 async def drained(found: Owners, *, at: int, at_once: bool = False) -> None:

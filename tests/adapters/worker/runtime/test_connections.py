@@ -20,7 +20,7 @@ SEALED = """
     type: data.encrypt
     connection: key
     from: iban
-    written: base64
+    encoding: base64
     output: {into: iban}
   - {id: sign, type: data.sign, connection: key, from: iban, output: {into: signature}}
   - {id: check, type: data.verify, connection: key, from: iban, signature: signature}
@@ -28,7 +28,7 @@ SEALED = """
     type: data.decrypt
     connection: key
     from: iban
-    written: base64
+    encoding: base64
     charset: utf-8
     output: {into: iban}
 """

@@ -15,7 +15,7 @@ from tests.fakes.node_side import NodeSide, OwnerDied, Owners
 EACH = """
 steps:
   - {id: rows, type: split, format: csv}
-  - {id: each, type: foreach, size: 10, hand_on: false, steps: [{id: put, type: target.put}]}
+  - {id: each, type: foreach, size: 10, pass_output: false, steps: [{id: put, type: target.put}]}
 """
 ROWS = 400
 PART = 100

@@ -513,3 +513,20 @@ def test_submit_shows_the_warnings_and_the_next_step(
         "where     field to.a",
     ]
     assert lines[-1].endswith("molecule why e1")
+
+
+@pytest.mark.parametrize("kind", ["override", "lever"])
+def test_changes_are_filtered_by_overrides(
+    shell: Shell, service: FakeGatewayService, kind: str
+) -> None:
+    service.resources["changes"] = {"items": [], "next": None}
+    assert shell.run("cluster", "changes", "--kind", kind).code == 0
+    (call,) = service.calls
+    assert call.query["kind"] == "lever"
+
+
+def test_an_existing_cluster_is_left_alone(shell: Shell, tmp_path: Path) -> None:
+    command = ("cluster", "create", str(tmp_path / "new"), "--node", "n1=192.0.2.11")
+    assert shell.run(*command, "--if-missing").code == 0
+    assert shell.run(*command, "--if-missing").code == 0
+    assert shell.run(*command).code != 0

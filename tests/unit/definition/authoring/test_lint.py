@@ -126,7 +126,7 @@ def test_an_option_without_effect_on_its_step_gets_a_warning() -> None:
   output: {into: x}
   body: [{id: b, type: sort, by: amount, output: keep}]
   finally: [{id: c, type: map, output: {into: x}, to: {n: amount}, retry: {max: 3}}]
-- {id: d, type: dedup, key: amount, retry: {max: 3}, output: keep, under_way: fail}
+- {id: d, type: dedup, key: amount, retry: {max: 3}, output: keep, in_progress: fail}
 - {id: e, type: decision, if: amount > 1, output: keep, then: [{id: f, type: stop}]}
 """
     assert lint_warnings(steps) == [
@@ -188,7 +188,7 @@ def test_dedup_wants_to_know_what_becomes_of_the_second_while_the_first_may_fail
     assert result.startswith(
         "5:3 a duplicate that arrives while the first execution is running is dropped"
     )
-    assert lint_warnings("- {id: once, type: dedup, key: amount, under_way: duplicate}") == []
+    assert lint_warnings("- {id: once, type: dedup, key: amount, in_progress: duplicate}") == []
 
 
 def test_the_into_field_of_parallel_is_available_after_it() -> None:

@@ -18,7 +18,7 @@ def with_gate(text: str) -> dict[str, bytes]:
 def test_breaker_rate_and_concurrency_settings_reach_the_cluster_and_the_worker() -> None:
     files = with_gate(
         "breaker: {failures: 5, within: 30s, open: 60s}\nrate: {limit: 50, per: 1s, burst: 10}\n"
-        "at_once: 20\n"
+        "concurrency: 20\n"
     )
     built = build(files, "dev", REGISTRY)
     assert format_findings(built.findings) == []
@@ -48,7 +48,7 @@ def test_a_connection_without_limits_gets_an_empty_policy_that_replaces_an_old_o
         ("rate: {limit: 5, per: 0s}", "rate.per: must be from 1ms to 1d"),
         ("rate: {limit: 5, per: 1s, bursts: 2}", "rate.bursts: unknown field bursts"),
         ("rate: {limit: 5, per: 1s, burst: -1}", "rate.burst: must be from 0 to"),
-        ("at_once: 0", "at_once: must be from 1 to 1000"),
+        ("concurrency: 0", "concurrency: must be from 1 to 1000"),
     ],
 )
 def test_incomplete_or_invalid_limit_settings_are_a_finding(text: str, what: str) -> None:

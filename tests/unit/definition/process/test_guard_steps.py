@@ -38,7 +38,7 @@ def test_a_guard_policy_is_deployed_for_direct_and_called_requests(inside: str) 
 
 
 def test_a_guard_may_bound_how_many_are_under_way_beside_a_rate_of_the_connection() -> None:
-    faults, gates = built(guard(gate="at_once: 3"), "rate: {limit: 5, per: 1s}")
+    faults, gates = built(guard(gate="concurrency: 3"), "rate: {limit: 5, per: 1s}")
     assert faults == []
     assert GatePolicy("guard:partner", at_once=3) in gates
 

@@ -11,7 +11,7 @@ from tests.unit.definition.builders import (
     with_steps,
 )
 
-EACH = "{id: each, type: foreach, at_once: 2, spread: true, steps: [%s]}"
+EACH = "{id: each, type: foreach, concurrency: 2, spread: true, steps: [%s]}"
 LOG = "{id: l, type: log, message: a}"
 UNDONE = (
     "{id: x, type: http.request, connection: desk, method: POST, path: /a, verify: "

@@ -58,7 +58,7 @@ RACES = {
 steps:
   - id: each
     type: foreach
-    at_once: 2
+    concurrency: 2
     ordered: false
     steps: [{id: rest, type: wait, for: 1s}]
   - {id: all, type: combine}

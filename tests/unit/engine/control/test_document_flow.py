@@ -83,7 +83,7 @@ def test_foreach_runs_few_at_once_and_hands_on_in_input_order() -> None:
 steps:
   - id: each
     type: foreach
-    at_once: 3
+    concurrency: 3
     steps:
       - {id: put, type: target.put}
       - {id: line, type: map, to: {n: n * 10}}
@@ -169,7 +169,7 @@ def test_the_same_process_gives_the_same_result_in_any_order_of_answers() -> Non
 steps:
   - id: each
     type: foreach
-    at_once: 4
+    concurrency: 4
     steps: [{id: put, type: target.put}, {id: tell, type: target.tell}]
 """)
     given = documents(*({"n": n} for n in range(6)))
@@ -184,7 +184,7 @@ UNORDERED = """
 steps:
   - id: each
     type: foreach
-    at_once: 2
+    concurrency: 2
     ordered: %s
     steps: [{id: rest, type: wait, for: 1h, when: n = 1}]
   - {id: put, type: target.put}

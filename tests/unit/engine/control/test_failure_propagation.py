@@ -29,7 +29,7 @@ def test_a_block_that_waits_for_what_is_under_way_before_it_fails_survives_a_cra
 steps:
   - id: outer
     type: foreach
-    at_once: 2
+    concurrency: 2
     size: 2
     steps:
       - id: safe
@@ -37,7 +37,7 @@ steps:
         body:
           - id: each
             type: foreach
-            at_once: 2
+            concurrency: 2
             steps:
               - {{id: tell, type: target.tell, {verify("outer/safe/each/tell")}}}
               - {{id: more, type: target.tell, {verify("outer/safe/each/more")}}}

@@ -231,7 +231,7 @@ SCENARIO = a_process(f"""
 steps:
   - id: all
     type: foreach
-    at_once: 2
+    concurrency: 2
     steps:
       - {{id: s1, type: target.tell, {VERIFY % ("s1", "all/s1")}}}
       - id: s2

@@ -14,7 +14,7 @@ steps:
   - {id: rows, type: split, format: csv}
   - id: each
     type: foreach
-    hand_on: false
+    pass_output: false
     steps: [{id: put, type: target.put}]
   - {id: behind, type: target.put, when_empty: run}
 """

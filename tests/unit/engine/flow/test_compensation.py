@@ -123,7 +123,7 @@ def test_a_guard_decides_nothing_about_what_is_undone() -> None:
       - id: few
         type: guard
         name: few
-        at_once: 5
+        concurrency: 5
         body: [{compensable_step("hotel", "safe/few/")}, {BAD[:-1]}, when: n = 2}}]
     catch: [{{steps: [{{id: caught, type: target.put}}]}}]
 """
@@ -324,7 +324,7 @@ steps:
     body:
       - id: s3
         type: foreach
-        at_once: 2
+        concurrency: 2
         steps: [{strict("s4", "s2/s3/")}]
       - {{id: s5, type: raise, code: X}}
     catch: [{{errors: [X], steps: [{strict("s6", "s2/")}]}}]

@@ -117,7 +117,7 @@ def test_rounds_of_a_foreach_have_empty_documents_of_their_own() -> None:
     steps = """
   - id: each
     type: foreach
-    at_once: 2
+    concurrency: 2
     steps:
       - {id: none, type: filter, if: n > 9}
       - {id: tell, type: target.tell, when_empty: run}

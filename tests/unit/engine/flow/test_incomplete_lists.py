@@ -35,7 +35,7 @@ def changes(finish: Finish) -> list[tuple[str, str]]:
     ("on_error", "behind"),
     [
         ("dead_letter", DIFF),
-        ("fail_document", f"{{id: in, type: guard, name: g, at_once: 1, body: [{DIFF}]}}"),
+        ("fail_document", f"{{id: in, type: guard, name: g, concurrency: 1, body: [{DIFF}]}}"),
     ],
 )
 def test_a_document_that_failed_is_not_taken_for_gone(on_error: str, behind: str) -> None:
@@ -84,7 +84,7 @@ def test_a_verified_doubt_in_a_part_keeps_the_list_complete_but_a_dead_letter_do
     """One that was in doubt went on alone there, and came back with the others."""
     verify = "{steps: [{id: ask, type: target.ask, of: each/tell}], done_if: count > 0}"
     tell = f"{{id: tell, type: target.tell, verify: {verify}, on_error: {on_error}}}"
-    each = f"{{id: each, type: foreach, size: 2, at_once: 2, spread: true, steps: [{tell}]}}"
+    each = f"{{id: each, type: foreach, size: 2, concurrency: 2, spread: true, steps: [{tell}]}}"
     unknown = (ErrorClass.TRANSIENT_UNKNOWN, True)
     refused = (ErrorClass.PERMANENT, False)
     target = Target(failures={"each/tell": [unknown if on_error == "fail" else refused]})

@@ -56,7 +56,7 @@ SORT = "{id: order, type: sort, by: n}"
         (f"type: try, body: [{SORT}], finally: [{{id: l, type: log, message: x}}]", [1, 2, 3, 4]),
         ("type: call, process: sorts", [1, 2, 3, 4]),
         (f"type: repeat, until: n > 0, max: 2, delay: 1s, steps: [{SORT}]", [1, 2, 3, 4]),
-        (f"type: foreach, size: 2, at_once: 2, steps: [{SORT}]", [3, 4, 1, 2]),
+        (f"type: foreach, size: 2, concurrency: 2, steps: [{SORT}]", [3, 4, 1, 2]),
         # What goes by stands before the first that came behind it.
         (f"type: repeat, when: n != 3, until: n > 0, max: 2, steps: [{SORT}]", [3, 1, 2, 4]),
         (f"type: foreach, when: n != 1, size: 3, steps: [{SORT}]", [1, 2, 3, 4]),

@@ -171,7 +171,7 @@ steps:
     body:
       - id: each
         type: foreach
-        at_once: 4
+        concurrency: 4
         steps:
           - {id: put, type: target.put}
           - {id: bad, type: raise, code: STOP, when: n = 2, on_error: fail}

@@ -60,7 +60,7 @@ def assert_same_with_spread(steps: str, *values: Any, **options: Any) -> Any:
 
 
 def foreach_step(inner: str, more: str = "") -> str:
-    return f"{{id: each, type: foreach, size: 2, at_once: 3, SPREAD, steps: [{inner}]{more}}}"
+    return f"{{id: each, type: foreach, size: 2, concurrency: 3, SPREAD, steps: [{inner}]{more}}}"
 
 
 NUMBERS = tuple({"n": n} for n in range(7))

@@ -96,7 +96,7 @@ def test_concurrent_requests_all_complete_when_some_are_held() -> None:
   - id: each
     type: foreach
     size: 1
-    at_once: 3
+    concurrency: 3
     steps: [{id: a, type: target.put}]
 """
     execution = gated(steps, count=6, held=2)
@@ -111,7 +111,7 @@ def test_concurrent_held_requests_put_the_execution_in_the_breaker_queue(
     steps = f"""
   - id: each
     type: foreach
-    at_once: 3
+    concurrency: 3
     steps: [{{id: a, type: {kind}}}]
 """
     for seed in range(20):

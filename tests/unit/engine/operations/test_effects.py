@@ -100,7 +100,7 @@ def test_a_result_that_arrives_during_a_commit_needs_another_commit() -> None:
 steps:
   - id: each
     type: foreach
-    at_once: 2
+    concurrency: 2
     steps:
       - {id: tell, type: target.tell, when: n = 1}
       - {id: read, type: target.read, when: n = 2, output: {into: found}}
@@ -124,7 +124,7 @@ steps:
 
 def test_intents_of_concurrent_items_share_a_commit() -> None:
     process = a_process("""
-steps: [{id: each, type: foreach, at_once: 4, steps: [{id: tell, type: target.tell}]}]
+steps: [{id: each, type: foreach, concurrency: 4, steps: [{id: tell, type: target.tell}]}]
 """)
     execution = Watched(process, documents(*range(4)), seed=1)
     execution.run()

@@ -67,7 +67,7 @@ def test_an_answer_does_not_count_after_another_restore() -> None:
 
 TELL_EACH = """
 steps:
-  - {id: each, type: foreach, at_once: 3, steps: [{id: tell, type: target.tell}]}
+  - {id: each, type: foreach, concurrency: 3, steps: [{id: tell, type: target.tell}]}
   - {id: after, type: target.put}
 """
 

@@ -252,7 +252,7 @@ def test_a_document_in_doubt_goes_on_through_the_blocks_around_it() -> None:
 steps:
   - id: each
     type: foreach
-    at_once: 2
+    concurrency: 2
     steps:
       - id: which
         type: decision
@@ -349,7 +349,7 @@ steps:
     body:
       - id: each
         type: foreach
-        at_once: 2
+        concurrency: 2
         steps:
           - {id: tell, type: target.tell, when: n = 1}
           - {id: bad, type: raise, code: X, when: n = 2, on_error: fail}

@@ -42,7 +42,7 @@ def test_an_expired_await_is_not_delayed_by_a_longer_wait() -> None:
 steps:
   - id: each
     type: foreach
-    at_once: 2
+    concurrency: 2
     steps:
       - {id: answer, type: await, signal: go, timeout: 1s, on_timeout: continue, when: n = 1}
       - {id: rest, type: wait, for: 1h, when: n = 2}

@@ -118,7 +118,7 @@ def test_only_the_conflicting_documents_become_dead_letters():
 def test_a_conflict_is_found_across_checkpoints_iterations_and_crashes(at_once):
     steps = write("${n % 3}.json")
     if at_once:
-        steps = f"{{id: each, type: foreach, at_once: {at_once}, steps: [{steps}]}}"
+        steps = f"{{id: each, type: foreach, concurrency: {at_once}, steps: [{steps}]}}"
     process, limits = process_of(steps), Limits(effects_per_checkpoint_max=1)
     for point in range(24):
         execution = Execution(
@@ -133,7 +133,7 @@ def test_a_conflict_is_found_across_checkpoints_iterations_and_crashes(at_once):
 
 @pytest.mark.parametrize(("path", "code"), [("out.json", "same_path"), ("${n}.json", None)])
 def test_iterations_on_other_nodes_are_compared_by_the_parent(path, code):
-    steps = f"{{id: each, type: foreach, at_once: 2, spread: true, steps: [{write(path)}]}}"
+    steps = f"{{id: each, type: foreach, concurrency: 2, spread: true, steps: [{write(path)}]}}"
     execution = DistributedExecution(PayloadReplica(), process_of(steps), documents(*ROWS[:3]))
     failure = execution.run().failure
     assert execution.parts

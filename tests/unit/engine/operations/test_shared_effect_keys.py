@@ -25,7 +25,7 @@ steps:
 steps:
   - id: each
     type: foreach
-    at_once: 2
+    concurrency: 2
     steps: [{{id: book, type: target.tell, body: n, {KEY}}}]
 """,
 }

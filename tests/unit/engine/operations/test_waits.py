@@ -166,7 +166,7 @@ def test_signals_are_told_apart_by_their_correlation() -> None:
     steps = """
   - id: each
     type: foreach
-    at_once: 2
+    concurrency: 2
     steps: [{id: answer, type: await, signal: paid, correlation: no, output: {into: paid}}]
 """
     execution = an_execution(steps, {"no": "a"}, {"no": "b"})
@@ -208,7 +208,7 @@ def test_other_documents_go_on_while_one_waits() -> None:
     steps = """
   - id: each
     type: foreach
-    at_once: 2
+    concurrency: 2
     steps:
       - {id: rest, type: wait, for: 1h, when: n = 1}
       - {id: put, type: target.put}
@@ -224,7 +224,7 @@ def test_a_failure_beside_a_wait_ends_it() -> None:
     steps = """
   - id: each
     type: foreach
-    at_once: 2
+    concurrency: 2
     on_error: fail
     steps:
       - {id: rest, type: wait, for: 1h, when: n = 1}
@@ -265,7 +265,7 @@ LONG = """
   - {id: s2, type: wait, for: 1h}
   - id: s3
     type: foreach
-    at_once: 2
+    concurrency: 2
     steps:
       - {id: s4, type: await, signal: go, correlation: $string(n), output: {into: answer}}
       - {id: s5, type: target.tell, body: answer%s}

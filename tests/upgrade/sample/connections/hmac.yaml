@@ -5,6 +5,6 @@ auth:
   signature: x-signature
   prefix: sha256=
   algorithm: sha256
-  written: hex
+  encoding: hex
   timestamp: x-time
   signed: "{x-time}.{body}"

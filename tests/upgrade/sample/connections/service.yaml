@@ -13,4 +13,4 @@ rate:
   limit: 50
   per: 1s
   burst: 10
-at_once: 20
+concurrency: 20

@@ -30,7 +30,7 @@ const RARE = new Set([
 ]);
 const SIGN_IN = new Set(["user", "access_key", "credential_key"]);
 const MULTILINE = new Set(["certificate", "private_key", "public_key", "known_hosts"]);
-const FILE_FIELDS = "connection connector description breaker rate concurrency at_once".split(" ");
+const FILE_FIELDS = "connection connector description breaker rate concurrency".split(" ");
 
 const SERVERS = { hint: "Each as `HOST:PORT`, separated by commas." };
 
@@ -75,7 +75,7 @@ export function isDatabase(component: Component): boolean {
 }
 
 export function layoutOf(component: Component, values: Fields, method?: Method): Layout {
-  const declared = fieldsOf(component.fields, values);
+  const declared = fieldsOf(component.fields);
   const complete = (setting: Setting): ShownSetting => {
     const [key] = setting.path;
     const field = declared.find((each) => each.key === key);

@@ -29,7 +29,6 @@ const TOP_LEVEL = [
   "breaker",
   "rate",
   "concurrency",
-  "at_once",
 ];
 
 export function readSettings(text: string | undefined): Fields {
