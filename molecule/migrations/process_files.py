@@ -5,10 +5,14 @@ setting is deleted, unless that could change keys or written values. Such a sett
 file, so that a deployment refuses it until the owner deletes the line.
 """
 
+import json
 import re
+from contextlib import suppress
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
+
+import yaml
 
 from molecule.config import Limits
 from molecule.definition.syntax import removed_settings, yaml_editing
@@ -79,21 +83,46 @@ def migrate(
     `cascades` keeps the `sql.replace` of releases before 0.7.0. `urls` are those of each connection
     in all environments, if they are known.
     """
-    editor, root = _Editor(MigratedFile(folder[path])), _load(folder[path])
+    root = _load(folder[path])
     if root is None or root.kind != "map":
-        return editor.file
-    if path.startswith("processes/"):
-        _migrate_process(
-            editor,
-            root,
-            _with_called(root, folder),
-            has_defaults_of_0_5=has_defaults_of_0_5,
-            cascades=cascades,
-            urls=urls or {},
+        return MigratedFile(folder[path])
+
+    def edit(text: str) -> _Editor:
+        editor = _Editor(MigratedFile(text), root.plain())
+        if path.startswith("processes/"):
+            related = _with_called(root, folder)
+            _migrate_process(
+                editor,
+                root,
+                related,
+                has_defaults_of_0_5=has_defaults_of_0_5,
+                cascades=cascades,
+                urls=urls or {},
+            )
+        else:
+            _migrate_connections(editor, root, is_environment=path.startswith("environments/"))
+        return editor
+
+    with suppress(yaml.YAMLError, ValueError):
+        editor = edit(folder[path])
+        if (edited := _load(editor.file.text)) is not None and edited.plain() == editor.expected:
+            return editor.file
+    # An unusual layout, such as a key without a colon, is given up so that the version still opens.
+    return edit(_as_json(root)).file
+
+
+def _as_json(node: YamlNode) -> str:
+    """Return a node's text with each number spelled as before."""
+    if node.kind == "map":
+        items = (
+            f"{json.dumps(key, ensure_ascii=False)}: {_as_json(one)}"
+            for key, one in node.items.items()
         )
-    else:
-        _migrate_connections(editor, root, is_environment=path.startswith("environments/"))
-    return editor.file
+        return f"{{{', '.join(items)}}}"
+    if node.kind == "list":
+        return f"[{', '.join(map(_as_json, node.elements))}]"
+    is_text = isinstance(node.value, str) and not node.is_large_integer
+    return json.dumps(node.value, ensure_ascii=False) if is_text else node.text or "null"
 
 
 def _load(text: str) -> YamlNode | None:
@@ -114,19 +143,34 @@ def _with_called(root: YamlNode, folder: Mapping[str, str]) -> list[YamlNode]:
 @dataclass(frozen=True, slots=True)
 class _Editor:
     file: MigratedFile
+    expected: dict[str, Any]
+    """The value that the edited text must have."""
 
     def set(self, part: Part, keys: Sequence[str], value: Value) -> None:
         self.file.text = yaml_editing.set_value(self.file.text, (*part.path, *keys), value)
+        self._map((*part.path, *keys[:-1]))[keys[-1]] = value
         self._note(part, f"wrote `{'.'.join(keys)}: {_as_text(value)}`")
 
     def delete(self, part: Part, name: str) -> None:
         self.file.text = yaml_editing.delete_key(self.file.text, (*part.path, name))
+        del (owner := self._map(part.path))[name]
+        if not owner:
+            del self._map(part.path[:-1])[part.path[-1]]
         self._note(part, f"deleted `{name}`")
 
     def rename(self, part: Part, name: str, new: str) -> None:
         if name in part.node.items:
             self.file.text = yaml_editing.rename_key(self.file.text, (*part.path, name), new)
+            self._map(part.path)[new] = self._map(part.path).pop(name)
             self._note(part, f"renamed `{name}` to `{new}`")
+
+    def _map(self, path: Sequence[str | int]) -> Any:
+        owner: Any = self.expected
+        for key in path:
+            if isinstance(owner, dict) and owner.get(key) is None:
+                owner[key] = {}
+            owner = owner[key]
+        return owner
 
     def _note(self, part: Part, change: str) -> None:
         self.file.changes.append(f"{part.name}: {change}".removeprefix(": "))

@@ -11,8 +11,6 @@ from tests.tidy.source import Source, assert_none, sources
 
 TABLES = (
     # What earlier releases and language versions had
-    "process/language_versions.py",
-    "resources/changed_behavior.py",
     "authoring/new_warnings.py",
     # Words of the syntax, and hints about mistyped ones
     "syntax/keywords.py",

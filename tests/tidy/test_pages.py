@@ -6,7 +6,6 @@ import pytest
 
 from molecule.component import registry
 from molecule.config import Limits, NodeConfig
-from molecule.definition.process import language_versions
 from molecule.model.runtime.execution_states import TERMINAL, TRANSITIONS
 from tests.tidy.source import ROOT, assert_none, tracked
 from tools import check_docs, component_reference, generated_sections, metric_reference
@@ -97,8 +96,6 @@ def test_every_component_is_on_a_page_with_all_its_fields() -> None:
         assert {name for name in listed if ".NAME." not in name} == set(component.spec.fields)
         for name, field in component.spec.fields.items():
             assert without_addresses(field.doc) in without_addresses(listed[name]), name
-            if row := language_versions.of_component(component).get(name):
-                assert f"default `{language_versions.as_text(row.version_2)}`)" in listed[name]
 
 
 def without_addresses(markdown: str) -> str:

@@ -1,0 +1,237 @@
+"""Old process files are rewritten in today's language, and keep their layout and their meaning."""
+
+import json
+
+import pytest
+import yaml
+
+from molecule.cli.authoring import language_upgrade
+from molecule.cli.client.failures import Failure
+from molecule.component.registry import discover
+from molecule.definition.process.options import OPTION_NAMES
+from molecule.definition.syntax import removed_settings
+from molecule.migrations import process_files, process_settings
+
+FILE = "processes/p.yaml"
+DEDUP = "type: dedup, key: id"
+
+# The upgrade adds the text between « and », and removes the text between ‹ and ›.
+CASES = {
+    "block": """\
+steps:
+  # Größe 😀
+  - id: a
+    type: dedup
+    key: id  # the order«
+    protect: declared»
+    label: |
+      key: u
+
+  # The last step has no line break.
+  -   id: b
+      type: dedup
+      key: id«
+      protect: declared»""",
+    "flow": f"steps: [{{id: a, label: é😀, {DEDUP}«, protect: declared»,  # why\n  }}]\n",
+    "stated": f"steps: [{{id: a, {DEDUP}, protect: all}}]\n",
+    "empty": "steps:\n- id: a\n  protect:« declared» # open\n  type: dedup\n  key: id",
+    "data": f"steps: [{{id: a, type: message, body: [{{id: a, {DEDUP}}}]}}]\n",
+    "nested steps": f"""\
+steps:
+  - id: a
+    type: try
+    body:
+      - {{id: b, type: log, undo: [{{id: c, {DEDUP}«, protect: declared»}}],
+         verify: {{done_if: x, steps: [{{id: d, {DEDUP}«, protect: declared»}}]}}}}
+      - {{id: f, type: branch, paths: {{x: [{{id: g, {DEDUP}«, protect: declared»}}]}}}}
+      - {{id: h, type: route, paths: {{x: {{steps: [{{id: i, {DEDUP}«, protect: declared»}}]}}}}}}
+    catch:
+      - steps: [{{id: e, {DEDUP}«, protect: declared»}}]
+""",
+    "renamed": "steps: [{id: a, type: foreach, ‹at_once›«concurrency»: 2, steps: []}]\n",
+    "deleted line": "options:\n‹  pool_scope: process  # why\n›  priority: 1\nsteps: []\n",
+    "deleted map": "‹options:\n  pool_scope: process\n›steps: []\n",
+    "deleted flow map": "‹options: {pool_scope: process, outdated_writes: skip}\n›steps: []\n",
+    "deleted first": "steps:\n  - ‹if_error_detected: warn\n    ›id: a\n    type: crm.get\n",
+    "deleted in flow": "steps: [{id: a, ‹if_limited: warn, ›type: sql.query}]\n",
+    "deleted last": "steps: [{id: a, type: sql.query‹, if_limited: warn›}]\n",
+}
+
+
+def migrated(text, **arguments):
+    return process_files.migrate(FILE, {FILE: text}, **arguments)
+
+
+def process(steps, version=1, head=""):
+    return f"molecule: {version}\nprocess: p\n{head}steps: [{steps}]\n"
+
+
+def without(text, start, end):
+    return "".join(text.replace(end, start).split(start)[::2])
+
+
+def before_and_after(case):
+    old, new = without(case, "«", "»"), without(case, "‹", "›")
+    return (
+        "molecule: 1  # version\nprocess: p\n" + old.replace("‹", "").replace("›", ""),
+        "molecule: 2  # version\nprocess: p\n" + new.replace("«", "").replace("»", ""),
+    )
+
+
+@pytest.mark.parametrize(
+    ("start", "newline"), [("", "\n"), ("\ufeff", "\r\n"), ("# a\n---\n", "\n")]
+)
+@pytest.mark.parametrize("name", CASES)
+def test_only_the_affected_lines_change(name, start, newline):
+    old, new = ((start + one).replace("\n", newline) for one in before_and_after(CASES[name]))
+    assert process_files.may_be_old(FILE, old)
+    assert migrated(old).text == new
+    assert migrated(new).changes == []
+
+
+def test_json_stays_json():
+    step = {"id": "a", "type": "dedup", "key": "id", "under_way": "wait"}
+    old = {"molecule": 1, "process": "p", "steps": [step]}
+    assert json.loads(migrated(json.dumps(old, indent=2)).text) == old | {
+        "molecule": 2,
+        "steps": [
+            {"id": "a", "type": "dedup", "key": "id", "in_progress": "wait", "protect": "declared"}
+        ],
+    }
+
+
+def test_a_layout_that_cannot_be_edited_is_given_up_but_not_a_value():
+    text = migrated(process(f"{{id: a, {DEDUP}, when: 1.10, label: '007', protect}}")).text
+    assert '"when": 1.10, "label": "007", "protect": "declared"' in text
+
+
+@pytest.mark.parametrize(("is_of_0_5", "expected"), [(False, "allow"), (True, None)])
+def test_a_version_of_0_5_0_keeps_its_stricter_defaults(is_of_0_5, expected):
+    result = migrated(process("{id: a, type: sql.insert, table: t}"), has_defaults_of_0_5=is_of_0_5)
+    assert yaml.safe_load(result.text)["steps"][0].get("rounding") == expected
+    assert bool(result.holds) != is_of_0_5
+
+
+READ = "{id: read, type: sql.query, statement: SELECT 1}"
+TRANSFORM = "{id: a, type: sql.transform, statement: SELECT 1}"
+CLEAR = "{id: a, type: sql.execute, statement: DELETE FROM t}"
+REPLICATE = "trigger: {type: sql.replicate, method: cdc}\n"
+EXTRACT, WRITE = "{id: x, type: sql.extract}", "{id: w, type: delta.write}"
+
+
+@pytest.mark.parametrize(
+    ("text", "held"),
+    [
+        (process("{id: a, type: sql.delete, table: t}"), ["`time_offsets: warn` in step a"]),
+        (process("{id: a, type: sql.delete, table: t, time_offsets: utc}"), []),
+        (
+            process("{id: a, type: sql.delete, table: t, time_offsets: drop}", 2),
+            ["`time_offsets: drop` in step a"],
+        ),
+        (process(READ), []),
+        (process(TRANSFORM), []),
+        (process(f"{READ}, {TRANSFORM}"), ["`types: values` in step a"]),
+        (process(f"{READ}, {{id: a, type: map, to: {{n: n}}}}"), []),
+        (
+            process(f"{READ}, {{id: a, type: map, to: {{n: $variables.n}}}}"),
+            ["`keep_types: by_value` in options"],
+        ),
+        (process(CLEAR), []),
+        (
+            process(f"{CLEAR}, {{id: b, type: sql.execute, statement: INSERT INTO t SELECT 1}}"),
+            ["`detect_refresh: true` in step a"],
+        ),
+        (process("{id: a, type: singer.write}"), ["`whole_numbers: warn` in step a"]),
+        (process("{id: a, type: edi.send}"), ["`version_from: partner` in step a"]),
+        (process("{id: a, type: data.hash, from: body}"), []),
+        (
+            process(f"{READ}, {{id: m, type: map}}, {{id: a, type: data.hash, from: body}}"),
+            ["`mapped_binary: warn` in step a"],
+        ),
+        (process(f"{EXTRACT}, {WRITE}", head=REPLICATE), []),
+        (
+            process(f"{EXTRACT}, {{id: f, type: filter}}, {WRITE}", head=REPLICATE),
+            ["`shape: auto` in trigger"],
+        ),
+    ],
+)
+def test_a_setting_that_may_change_written_values_stays_in_the_file(text, held):
+    result = migrated(text)
+    assert [one.description for one in result.holds] == held
+    assert all(one.split("`")[1] in result.text for one in held)
+    assert migrated(result.text).holds == result.holds
+
+
+def test_a_called_process_counts_for_the_types_of_its_caller():
+    called = f"molecule: 1\nprocess: q\ntrigger: {{type: called}}\nsteps: [{READ}]\n"
+    folder = {FILE: process(f"{{id: c, type: call, process: q}}, {TRANSFORM}")}
+    assert not process_files.migrate(FILE, folder).holds
+    assert process_files.migrate(FILE, folder | {"processes/q.yaml": called}).holds
+
+
+@pytest.mark.parametrize(
+    ("path", "old", "new"),
+    [
+        ("connections/c.yaml", "at_once: 2\n", "concurrency: 2\n"),
+        ("connections/c.yaml", "options: {written: hex}\n", "options: {encoding: hex}\n"),
+        (
+            "environments/e.yaml",
+            "sites: {s: {connections: {c: {refuses_by_503: true}}}}\n",
+            "sites: {s: {connections: {c: {treat_503_as_definite: true}}}}\n",
+        ),
+    ],
+)
+def test_the_fields_of_a_connection_get_their_present_names(path, old, new):
+    assert process_files.may_be_old(path, old)
+    assert process_files.migrate(path, {path: old}).text == new
+
+
+def test_the_table_agrees_with_the_components():
+    fields = {one.type: one.spec.fields for one in discover(extensions=False).components()}
+    fields["options"] = OPTION_NAMES
+    for setting in process_settings.SETTINGS:
+        is_removed = setting.name in removed_settings.FIELDS
+        for type_ in setting.types:
+            assert (setting.name.partition(".")[0] in fields[type_]) != is_removed, setting.name
+    for (old, new), types in process_settings.RENAMED.items():
+        assert all(new in fields[one] and old not in fields[one] for one in types), old
+    assert removed_settings.FIELDS.keys() <= {one.name for one in process_settings.SETTINGS}
+
+
+def test_every_step_with_paths_is_searched():
+    steps = discover(extensions=False).steps.values()
+    blocks = [one for one in steps if one.spec.paths or one.spec.named_paths or one.spec.has_source]
+    assert process_settings.BLOCKS <= {one.type for one in blocks}
+
+
+def repository(folder, url):
+    step = "{id: a, type: sql.upsert, connection: erp, table: t, match: [id]}"
+    for path, text in {
+        FILE: process(step),
+        "connections/erp.yaml": "connection: erp\nconnector: sql\n",
+        "environments/dev.yaml": f"environment: dev\nconnections: {{erp: {{url: '{url}'}}}}\n",
+    }.items():
+        (folder / path).parent.mkdir()
+        (folder / path).write_text(text)
+    return folder / FILE
+
+
+def test_the_command_rewrites_a_repository_and_lists_its_changes(tmp_path, capsys):
+    file = repository(tmp_path, "sqlite:///erp.db")
+    language_upgrade.upgrade(tmp_path, dry_run=True)
+    assert "p.yaml\n  wrote `molecule: 2`\n  step a: wrote `rounding: allow`" in (
+        capsys.readouterr().out
+    )
+    assert file.read_text().startswith("molecule: 1")
+    language_upgrade.upgrade(tmp_path, form="json")
+    assert json.loads(capsys.readouterr().out)["remaining"] == []
+    assert "match: [id], rounding: allow}" in file.read_text()
+
+
+def test_the_command_names_the_lines_that_need_a_decision(tmp_path):
+    file = repository(tmp_path, "postgresql://app@127.0.0.1/erp")
+    for _ in range(2):
+        with pytest.raises(Failure, match="1 line must be changed by hand") as failure:
+            language_upgrade.upgrade(tmp_path)
+        assert "time_offsets was removed" in failure.value.why
+        assert "time_offsets: warn" in file.read_text()

@@ -1,0 +1,99 @@
+"""A stored version opens with its ID, even if a new deployment of its files would be refused."""
+
+import hashlib
+
+import orjson
+import pytest
+
+from molecule.component.registry import discover
+from molecule.config import Limits
+from molecule.definition import package, version_description
+from molecule.migrations import process_packages
+
+REGISTRY = discover(extensions=False)
+FILE = "processes/p.yaml"
+CONNECTION = {"connections/erp.yaml": "connection: erp\nconnector: sql\n"}
+UPSERT = "{id: keep, type: sql.upsert, connection: erp, table: t, match: [id]}"
+REPLACE = "{id: keep, type: sql.replace, connection: erp, table: t, time_offsets: utc}"
+
+
+def stored(steps, version=1, head=""):
+    files = {FILE: f"molecule: {version}\nprocess: p\n{head}steps: [{steps}]\n"} | CONNECTION
+    content = {"format": 1, "process": "p", "file": FILE, "files": files}
+    return orjson.dumps(content, option=orjson.OPT_SORT_KEYS)
+
+
+def opened(content, url="sqlite:///erp.db"):
+    files = {
+        FILE: f"molecule: 2\nprocess: p\nsteps: [{UPSERT}]\n",
+        "environments/dev.yaml": f"environment: dev\nconnections: {{erp: {{url: '{url}'}}}}\n",
+    }
+    encoded = {path: text.encode() for path, text in (files | CONNECTION).items()}
+    settings = package.build(encoded, "dev", REGISTRY).environment_settings
+    return package.open_package(content, settings, REGISTRY)
+
+
+def digest(content):
+    return hashlib.sha256(content).hexdigest()
+
+
+def test_a_current_package_is_left_alone():
+    content = stored(UPSERT, 2, "description: 'types: written'\n")
+    assert process_packages.migrate(content) is content
+
+
+@pytest.mark.parametrize(("rules", "rounding"), [(8, "allow"), (9, "fail"), (12, "allow")])
+def test_a_version_keeps_its_id_and_the_defaults_of_its_release(rules, rounding):
+    content = stored(UPSERT)
+    marked = process_packages.with_marks_of_age(content, 5, {rules: 1, 13: 9})
+    migrated = process_packages.migrate(marked)
+    for form in (marked, migrated):
+        process = opened(form)
+        assert process.version == digest(content)
+        assert process.definition.steps[0].config.text("rounding") == rounding
+    assert package.as_stored(migrated) == marked
+
+
+def test_a_version_is_held_only_where_its_removed_setting_mattered():
+    assert not opened(stored(UPSERT)).hold
+    hold = opened(stored(UPSERT), "postgresql://app@127.0.0.1/erp").hold
+    assert "`time_offsets: warn` in step keep of processes/p.yaml" in hold
+
+
+@pytest.mark.parametrize(
+    ("head", "refusal"),
+    [
+        ("options: {durability: volatile}\n", "volatile"),
+        ("accept_warnings: [changed_behavior]\n", "unknown warning code changed_behavior"),
+    ],
+)
+def test_a_version_opens_although_a_deployment_would_refuse_it(head, refusal):
+    content = stored("{id: keep, type: wait, duration: 1s}", 2, head)
+    assert refusal in version_description.refusals(content, REGISTRY, Limits())[0]
+    assert [step.id for step in opened(content).definition.steps] == ["keep"]
+
+
+@pytest.mark.parametrize(("version", "rules"), [(1, "cascade"), (2, "check")])
+def test_only_files_that_cannot_be_deployed_again_keep_cascading(version, rules):
+    content = process_packages.with_marks_of_age(stored(REPLACE, version), 5, {10: 1})
+    assert opened(content).definition.steps[0].component.table_rules == rules
+    notes = package.migration_notes(process_packages.migrate(content))
+    assert "`table_rules: cascade`" in " ".join(notes)
+
+
+@pytest.mark.parametrize(
+    "reissue",
+    [
+        lambda one: one,
+        lambda one: one.replace(b'{"file":', b'{"defaults":"language","file":'),
+        lambda one: one[:-1] + b',"reissued":true}',
+    ],
+)
+def test_a_site_builds_the_package_that_its_hub_has_stored(reissue):
+    content = reissue(stored(UPSERT))
+    files = {path: text.encode() for path, text in orjson.loads(content)["files"].items()}
+    files["environments/dev.yaml"] = b"environment: dev\nconnections: {erp: {url: 'sqlite:///e'}}"
+    migrated = process_packages.migrate_folder(files, is_pinned=False)
+    (built,) = package.build(migrated, "dev", REGISTRY, is_stored=True).versions
+    assert process_packages.restore(built.package, files, {FILE}, digest(content)) == content
+    assert process_packages.restore(built.package, files, {FILE}, "other") is None
