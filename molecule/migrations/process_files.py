@@ -7,8 +7,8 @@ file, so that a deployment refuses it until the owner deletes the line.
 
 import json
 import re
-from contextlib import suppress
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, NamedTuple
 

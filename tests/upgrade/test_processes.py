@@ -2,6 +2,7 @@
 
 import copy
 import json
+import re
 
 import pytest
 
@@ -10,6 +11,8 @@ from molecule.component.registry import discover
 from molecule.config import Limits
 from molecule.definition import package
 from molecule.definition.resources import new_fields
+from molecule.definition.syntax import removed_settings
+from molecule.migrations import process_files
 from tests.upgrade import fixtures, releases, surface
 from tests.upgrade.scripts import extract_surface, record_state
 
@@ -44,16 +47,37 @@ def test_a_version_packed_by_a_release_opens_unchanged(release: str) -> None:
 
 # The recording of 0.1.0 has no source files.
 @pytest.mark.parametrize("release", [name for name in releases.listed() if name != "0.1.0"])
-def test_the_files_of_a_release_pack_to_the_same_versions(release: str) -> None:
+def test_the_files_of_a_release_pack_to_the_same_versions_unless_they_need_an_upgrade(release):
     """Applying an unchanged repository after an upgrade must not create new versions."""
     repositories = recorded_repositories(release)
     assert repositories
     for repository in repositories:
-        assert record_state.pack(repository["files"]) == repository
+        files = upgraded(repository["files"])
+        packed = record_state.pack(files)
+        if files == repository["files"]:
+            assert packed == repository
+        else:
+            effects = [
+                {one["process"]: one["effects"] for one in each["versions"].values()}
+                for each in (packed, repository)
+            ]
+            assert effects[0] == effects[1]
+
+
+def upgraded(files):
+    """Return the files after `molecule process upgrade`, without the lines that it names."""
+    texts = {
+        path: process_files.migrate(path, files).text
+        for path, text in files.items()
+        if process_files.may_be_old(path, text)
+    }
+    removed = "|".join(removed_settings.FIELDS.keys() - {"types"}) + "|types(?=: values)"
+    line = re.compile(rf"(, |\n +)(({removed}): \w+|shape: auto)")
+    return files | {path: line.sub("", text) for path, text in texts.items()}
 
 
 def test_the_sample_repository_is_valid() -> None:
-    assert record_state.pack(record_state.read_repository(surface.SAMPLE))["versions"]
+    assert record_state.pack(upgraded(record_state.read_repository(surface.SAMPLE)))["versions"]
 
 
 @pytest.mark.parametrize("release", releases.listed())

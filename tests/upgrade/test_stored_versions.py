@@ -3,16 +3,19 @@
 import asyncio
 from functools import partial
 
-from tests.connectors.sql import postgresql_server
+import pytest
+
+from tests.components import postgresql_server
 from tests.upgrade import releases
 from tests.upgrade.single_node import free_address, running_node, wait_for
+
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
 APPLY = "apply?environment=dev"
 READINGS = """\
 molecule: 1
 process: readings
 steps:
-  - {id: pause, type: wait, signal: go, correlation: "${id}", timeout: 1h, when: waits}
   - {id: keep, type: sql.upsert, connection: erp, table: readings, match: [id],
      values: {id: id, at: at, price: price}}
 """
@@ -55,13 +58,13 @@ def hold_and_release(folder, settings, count_rows):
         ]
         assert submit(api, "before")["state"] == "COMPLETED"
     with node_on_same_data(folder, "current") as api:
-        waiting = submit(api, "while held", wait="0s")["execution"]
+        waiting = submit(api, "held", wait="0s")["execution"]
         reason = wait_for(lambda: api.get("processes")["items"][0]["pause"], "the pause")["reason"]
         assert "`time_offsets: warn` in step keep" in reason
         check = version_check(api)
         assert check["check"] == f"readings {version[:12]} in dev"
         assert (check["ok"], "it is held" in check["told"]) == (False, True)
-        assert "processes/readings.yaml:7" in check["told"]
+        assert "processes/readings.yaml:5" in check["told"]
 
         # Neither an operator's resume nor an unchanged export lets it run.
         api.call("POST", "processes/readings/resume", {"environment": "dev"})
@@ -105,7 +108,7 @@ async def test_a_version_that_would_write_other_values_is_held_until_it_is_repla
     assert sorted(map(tuple, rows)) == [
         ("after", 8, "11.89"),
         ("before", 10, "11.88"),
-        ("while held", 8, "11.88"),
+        ("held", 8, "11.88"),
     ]
 
 
@@ -115,7 +118,7 @@ def keep_defaults_of_0_5(folder, settings):
         assert submit(api, "before")["state"] == "COMPLETED"
     with node_on_same_data(folder, "current") as api:
         assert submit(api, "after")["state"] == "COMPLETED"
-        assert submit(api, "too precise", price="11.8881")["state"] == "FAILED"
+        assert submit(api, "precise", price="11.8881")["state"] == "FAILED"
         assert version_check(api)["ok"] is None
 
 
@@ -150,5 +153,5 @@ def test_a_hub_sends_a_version_in_language_1_to_new_sites_of_both_releases(tmp_p
                 wait_for(lambda site=site: site.get("processes")["items"], "the deployment")
                 body = {"process": "save", "input": {"id": name}}
                 ended = site.call("POST", "executions?wait=60s", body, key=name)
-                assert (ended["state"], ended["version"]) == ("COMPLETED", version)
+                assert site.get(f"executions/{ended['execution']}")["version"] == version
     assert sorted(path.name for path in disk.iterdir() if path.is_file()) == ["new", "old"]

@@ -15,7 +15,7 @@ from molecule.migrations import process_files, process_settings
 FILE = "processes/p.yaml"
 DEDUP = "type: dedup, key: id"
 
-# The upgrade adds the text between « and », and removes the text between ‹ and ›.
+# The upgrade adds the text between « and », and removes the text between ⟦ and ⟧.
 CASES = {
     "block": """\
 steps:
@@ -48,13 +48,13 @@ steps:
     catch:
       - steps: [{{id: e, {DEDUP}«, protect: declared»}}]
 """,
-    "renamed": "steps: [{id: a, type: foreach, ‹at_once›«concurrency»: 2, steps: []}]\n",
-    "deleted line": "options:\n‹  pool_scope: process  # why\n›  priority: 1\nsteps: []\n",
-    "deleted map": "‹options:\n  pool_scope: process\n›steps: []\n",
-    "deleted flow map": "‹options: {pool_scope: process, outdated_writes: skip}\n›steps: []\n",
-    "deleted first": "steps:\n  - ‹if_error_detected: warn\n    ›id: a\n    type: crm.get\n",
-    "deleted in flow": "steps: [{id: a, ‹if_limited: warn, ›type: sql.query}]\n",
-    "deleted last": "steps: [{id: a, type: sql.query‹, if_limited: warn›}]\n",
+    "renamed": "steps: [{id: a, type: foreach, ⟦at_once⟧«concurrency»: 2, steps: []}]\n",
+    "deleted line": "options:\n⟦  pool_scope: process  # why\n⟧  priority: 1\nsteps: []\n",
+    "deleted map": "⟦options:\n  pool_scope: process\n⟧steps: []\n",
+    "deleted flow map": "⟦options: {pool_scope: process, outdated_writes: skip}\n⟧steps: []\n",
+    "deleted first": "steps:\n  - ⟦if_error_detected: warn\n    ⟧id: a\n    type: crm.get\n",
+    "deleted in flow": "steps: [{id: a, ⟦if_limited: warn, ⟧type: sql.query}]\n",
+    "deleted last": "steps: [{id: a, type: sql.query⟦, if_limited: warn⟧}]\n",
 }
 
 
@@ -71,9 +71,9 @@ def without(text, start, end):
 
 
 def before_and_after(case):
-    old, new = without(case, "«", "»"), without(case, "‹", "›")
+    old, new = without(case, "«", "»"), without(case, "⟦", "⟧")
     return (
-        "molecule: 1  # version\nprocess: p\n" + old.replace("‹", "").replace("›", ""),
+        "molecule: 1  # version\nprocess: p\n" + old.replace("⟦", "").replace("⟧", ""),
         "molecule: 2  # version\nprocess: p\n" + new.replace("«", "").replace("»", ""),
     )
 
@@ -201,7 +201,7 @@ def test_the_table_agrees_with_the_components():
 def test_every_step_with_paths_is_searched():
     steps = discover(extensions=False).steps.values()
     blocks = [one for one in steps if one.spec.paths or one.spec.named_paths or one.spec.has_source]
-    assert process_settings.BLOCKS <= {one.type for one in blocks}
+    assert {one.type for one in blocks} >= process_settings.BLOCKS
 
 
 def repository(folder, url):

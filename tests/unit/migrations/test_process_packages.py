@@ -68,7 +68,7 @@ def test_a_version_is_held_only_where_its_removed_setting_mattered():
     ],
 )
 def test_a_version_opens_although_a_deployment_would_refuse_it(head, refusal):
-    content = stored("{id: keep, type: wait, duration: 1s}", 2, head)
+    content = stored("{id: keep, type: wait, for: 1s}", 2, head)
     assert refusal in version_description.refusals(content, REGISTRY, Limits())[0]
     assert [step.id for step in opened(content).definition.steps] == ["keep"]
 

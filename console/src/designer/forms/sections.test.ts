@@ -3,14 +3,13 @@ import { withValue } from "./choiceLabels";
 import type { Catalog, Component } from "./components";
 import { nameBeside } from "./labels";
 import { refine } from "./refinements";
-import { componentSections, processSections, settingsIn } from "./sections";
+import { componentSections, settingsIn } from "./sections";
 import type { Section } from "./sections";
 
-const OLD = { "x-compatibility": true };
 const CATALOG = {
   common: { properties: { output: {} } },
   process: { properties: { owner: {} } },
-  options: { properties: { overlap: {}, pool_scope: OLD } },
+  options: { properties: { overlap: {} } },
 } as unknown as Catalog;
 const REQUEST = {
   type: "request",
@@ -26,7 +25,6 @@ const REQUEST = {
       encode_path: {},
       body: { "x-kind": "template" },
       layout: { "x-kind": "layout" },
-      if_error_detected: OLD,
     },
   },
 } as unknown as Component;
@@ -45,7 +43,6 @@ test("a form shows the declared main fields and a read's output, and folds the r
   expect(formOf({ method: "POST" })).toEqual({
     shown: ["method", "body", "query", "output"],
     "More settings": ["encode_path", "layout"],
-    "Compatibility with earlier releases": ["if_error_detected"],
   });
   expect(formOf({}).shown).toEqual(["method", "query", "output"]);
 });
@@ -71,11 +68,6 @@ test("a component that declares nothing shows its first five optional fields", (
   const properties = Object.fromEntries([..."abcdefg"].map((name) => [name, {}]));
   const plain = { ...REQUEST, main_fields: null, reads_outside: false, fields: { properties } };
   expect(formOf({}, plain)).toEqual({ shown: [..."abcde"], "More settings": ["f", "g", "output"] });
-});
-
-test("a compatibility option is folded away unless it is set", () => {
-  expect(names(processSections(CATALOG, {}, [])).Options).toEqual(["overlap"]);
-  expect(names(processSections(CATALOG, {}, ["pool_scope"])).Options).toHaveLength(2);
 });
 
 test("a form shows the names and values that warnings use", () => {

@@ -2,12 +2,10 @@
 
 import pytest
 
-from molecule.component.triggering import PER_MESSAGE
 from molecule.config import Limits
 from molecule.connectors.sql.execute import SqlExecute
 from molecule.definition import package
 from molecule.definition.authoring import language_upgrade
-from molecule.definition.process import language_versions
 from tests.components.builders import REGISTRY
 
 TABLE = "connection: db, table: t, match: [id]"
@@ -132,9 +130,3 @@ def test_another_writer_must_declare_that_a_repeat_is_safe(is_declared, monkeypa
     definition = definition_of(files_of(step))
     assert definition.trigger.batches_messages == is_declared
     assert ("safely repeat" in definition.batching.explanation) != is_declared
-
-
-def test_the_default_covers_exactly_the_message_triggers():
-    for trigger in REGISTRY.triggers.values():
-        has_messages = trigger.spec.fields.get("per") is PER_MESSAGE
-        assert ("per" in language_versions.of_component(trigger)) == has_messages

@@ -1,5 +1,6 @@
 """Which requests the peer service accepts from other nodes, including removed ones."""
 
+import itertools
 from typing import Any
 from unittest.mock import AsyncMock, Mock
 
@@ -7,7 +8,7 @@ import pytest
 
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.config import Limits
-from molecule.definition import package_marks
+from molecule.migrations import process_packages
 from molecule.model.errors import Draining, Forbidden, Overloaded
 from molecule.node.replication.command_permissions import check_sender, is_operator_command
 from molecule.node.replication.proposer import GroupResult
@@ -334,9 +335,9 @@ async def test_a_volatile_execution_that_did_not_begin_is_refused_as_it_was() ->
         await running(run).Volatile(p.VolatileRequest(), Stream())
 
 
-async def test_a_package_stays_pinned_between_nodes_of_either_release(monkeypatch) -> None:
+async def test_a_package_keeps_its_marks_between_nodes(monkeypatch) -> None:
     built, request = (
-        b'{"file":"processes/p.yaml","files":"sql.replace"}',
+        b'{"file":"p","files":{"processes/p.yaml":"molecule: 1 # sql.replace"}}',
         p.PackageRequest(slot="package"),
     )
     unused: Any = None
@@ -347,8 +348,9 @@ async def test_a_package_stays_pinned_between_nodes_of_either_release(monkeypatc
         return await clients.package("n1", request)
 
     monkeypatch.setattr(PeerService, "_caller", lambda _: "n2")
-    plain = built, package_marks.pin(built)
-    for stored in (*plain, *map(package_marks.allow_cascades, plain)):
-        reply = await running(unused, AsyncMock(return_value=stored)).Package(request, None)
-        assert (reply.content, await received(reply)) == (built, stored)
-    assert package_marks.is_pinned(await received(p.PackageReply(content=built)))
+    for is_pinned, cascades in itertools.product((False, True), repeat=2):
+        stored = process_packages.with_marks(built, is_pinned=is_pinned, cascades=cascades)
+        read = process_packages.migrate(stored)
+        reply = await running(unused, AsyncMock(return_value=read)).Package(request, None)
+        assert read != stored
+        assert (reply.content, await received(reply)) == (built, read)

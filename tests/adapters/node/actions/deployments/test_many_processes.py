@@ -7,7 +7,7 @@ from molecule.cluster.views.assigned_work import Work
 from molecule.config import Limits
 from molecule.model.errors import InvalidProcess, LimitExceeded, Unavailable
 from molecule.node.access.work_credentials import WorkCredentials
-from molecule.node.actions.deployments import cluster_capacity, incremental_builds
+from molecule.node.actions.deployments import incremental_builds
 from molecule.node.network.dependency_inventory import InventoryReader
 from molecule.node.queries.deployed.listener_table import ListenerTable
 from molecule.wire.v1 import commands_pb2 as c
@@ -188,24 +188,6 @@ async def test_a_promotion_cannot_pass_the_limit(node):
     target = {"from_environment": "dev", "environment": "prod"}
     with pytest.raises(LimitExceeded, match="deployed_processes_max"):
         await Site(node).versions.promote(ADMIN, "greet", target, within_s=WITHIN_S)
-
-
-@pytest.mark.parametrize(
-    ("default", "limit"),
-    [
-        ("_PROCESSES_DEFAULT", "deployed_processes_max"),
-        ("_TRIGGERS_DEFAULT", "enabled_triggers_max"),
-    ],
-)
-async def test_a_default_limit_refuses_only_language_version_2(node, monkeypatch, default, limit):
-    monkeypatch.setattr(cluster_capacity, default, 2)
-    site, path = Site(node), "processes/p1.yaml"
-    with pytest.raises(LimitExceeded, match=limit):
-        await site.apply_files(edited(FOUR, path, "molecule: 2", "molecule: 2"))
-    files = edited(FOUR, path, "molecule: 2", "molecule: 2  # Not molecule: 2")
-    result = await site.deploy.apply(ADMIN, "dev", encoded(files), within_s=WITHIN_S)
-    assert sum(limit in warning for warning in result["warnings"]) == 1
-    assert len(node.state.deployed_in("dev")) == 4
 
 
 async def test_a_build_that_runs_out_of_time_continues_in_the_next_apply(node, monkeypatch):
