@@ -132,7 +132,7 @@ class Capabilities:
     waits_out_outages: bool = False
     """The default retries last until the target is available again."""
     was_idempotent: bool = False
-    """The `once` operation was idempotent in an earlier release, whose processes stay valid."""
+    """A process that asks for repeats of this `once` operation gets a warning, not an error."""
     notifies_people: bool = False
     """The write informs a person, so a catch that uses it has not saved the failed row."""
 

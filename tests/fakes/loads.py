@@ -65,10 +65,9 @@ class Load(Owners):
         batches=True,
         limits=None,
         files=None,
-        language=2,
     ):
         texts = {
-            "processes/load.yaml": f"molecule: {language}\n{_HEAD}{steps}",
+            "processes/load.yaml": f"molecule: 2\n{_HEAD}{steps}",
             "environments/test.yaml": "environment: test\nconnections:\n"
             + "".join(f"  {name}: {settings}\n" for name, (_, settings) in connections.items()),
             **{

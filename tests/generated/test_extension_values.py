@@ -185,7 +185,7 @@ def test_properties_keep_their_types_in_a_list_of_any_length(monkeypatch):
     assert [types_of(values.typed_document(one).properties) for one in given] == types
 
 
-def test_a_binary_property_is_named_and_stays_binary_as_in_release_0_5_0():
+def test_a_binary_property_is_named_and_stays_binary():
     values = plain_values.PlainValues()
     given = values.document(sdk.Document("0", {}).with_properties({"a": "/9g="}, {"a": "bytea"}))
     assert given.properties == {"a": "/9g=", "$types": '{"a":"bytea"}'}

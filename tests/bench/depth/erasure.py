@@ -18,7 +18,7 @@ SCRUB: Final = Goal("erasure", "removing its bytes from all disks", "s")
 async def measure(site: BenchCluster, figures: Figures, scale: Scale) -> None:
     count = 20_000 if scale.is_quick else 1_000_000
     async with shared_store(site, await site.leader()) as store:
-        # Rows from before the cluster's start would count as those of an earlier release.
+        # Rows from before the cluster's start would count as not indexed.
         ends_ms = time.time_ns() // 1_000_000 + count * large_history.INTERVAL_MS
         await large_history.fill(store, now_ms=ends_ms, count=count)
     leader, key = await site.leader(), f"PO-{count // 2:07}"

@@ -103,7 +103,7 @@ class LoadRunner:
         self._script_cpu_s: dict[str, float] = {}
         self._sales: list[reference.Row] = []
 
-    async def deploy(self, language: int = 2) -> None:
+    async def deploy(self) -> None:
         targets, name = self._targets, servers.ENVIRONMENT
         connections = {
             "files": {"root": str(targets.files)},
@@ -120,7 +120,7 @@ class LoadRunner:
             "connections": connections,
             "triggers": {"watched-folder": "on"},
         }
-        files = jobs.repository(language) | {f"environments/{name}.yaml": json.dumps(settings)}
+        files = jobs.repository() | {f"environments/{name}.yaml": json.dumps(settings)}
         await self._site.post(self._node, "/apply", {"files": files}, environment=name)
 
     def use_new_input(self, rows: int) -> None:

@@ -81,7 +81,7 @@ def rows_of(job: str, size: int) -> int:
     return {"post-each": size // 10, "excel": min(size, _SHEET_ROWS_MAX)}.get(job, size)
 
 
-def repository(language: int = 2) -> dict[str, str]:
+def repository() -> dict[str, str]:
     """Return all files but the environment, by path."""
     countries = "".join(f"{code},{name}\n" for code, name in COUNTRIES.items())
     files = {"tables/countries.csv": f"code,name\n{countries}"}
@@ -89,6 +89,6 @@ def repository(language: int = 2) -> dict[str, str]:
         files[f"connections/{name}.yaml"] = f"connection: {name}\nconnector: {connector}\n"
     for name, steps in _STEPS.items():
         trigger = _TRIGGERS.get(name, {"type": "manual"})
-        process = {"molecule": language, "process": name, "trigger": trigger, "steps": steps}
+        process = {"molecule": 2, "process": name, "trigger": trigger, "steps": steps}
         files[f"processes/{name}.yaml"] = json.dumps(process | _SETTINGS.get(name, {}))
     return files

@@ -15,7 +15,7 @@ from tests.bench.loads.targets import Targets, running
 from tests.bench.peer.versioned_cluster import VersionedCluster
 
 NAME: Final = "overhead"
-RELEASE: Final = "0.7.0"
+RELEASE: Final = "0.8.0"
 _RATIO_MAX: Final = 1.03
 _EXECUTIONS: Final = {"mapped": "one map step", "three-calls": "three HTTP calls"}
 _LOADS: Final = {"plain": "plain load", "tracked": "tracked load", "delete-missing": "diff"}

@@ -12,7 +12,7 @@ from tests.bench.peer.system import load
 from tests.bench.peer.versioned_cluster import VersionedCluster
 
 NAME: Final = "calls-rate"
-RELEASE: Final = "0.7.0"
+RELEASE: Final = "0.8.0"
 _CALLERS: Final = 128
 RATIO: Final = Goal(
     NAME, "three durable HTTP calls, 128 callers", f"x {RELEASE}", 1.2, at_least=True

@@ -235,7 +235,7 @@ async def test_a_file_has_a_fixed_scale_only_on_request(
     tmp_path, settings, text, *, count, schema, fixed_scale
 ):
     if not fixed_scale and (not schema or "json" in settings):
-        text = text.replace("2500.00", "2500")  # These are the bytes of release 0.7.0.
+        text = text.replace("2500.00", "2500")
     (tmp_path / "in.csv").write_text("amount,rate\n" + "2500,0.50\n" * 2 * count)
     steps = f"""steps:
       - {{id: a, type: file.read, connection: files, path: in.csv, format: csv,

@@ -14,6 +14,7 @@ from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId
+from molecule.model.types.field_types import CALCULATED
 from molecule.steps.transform import sql_database, sql_subprocess
 from tests.components.builders import a_context, a_step
 from tests.components.lists import outputs, values
@@ -277,10 +278,10 @@ def test_a_statement_that_needs_too_much_memory_is_stopped_beside(statement: str
     refused(statement, "out of memory|exceeded its memory|the result is larger", ErrorClass.LIMIT)
 
 
-def typed(statement, declared, cells, types="source", context=None):
+def typed(statement, declared, cells, context=None):
     """Return the value and type of each result `v`, for an input column `v`."""
     given = [Document(str(at), {"v": one}, types={"v": declared}) for at, one in enumerate(cells)]
-    step = a_step(config(statement, f"types: {types}")).component
+    step = a_step(config(statement)).component
     results = [one.document for one in step.process_list(given, context or a_context())]
     return [(one.value["v"], one.types.get("v", "")) for one in results]
 
@@ -323,22 +324,16 @@ def test_bytes_among_other_values_are_refused():
 
 
 @pytest.mark.parametrize(
-    ("statement", "types", "expected"),
+    ("statement", "declared", "expected"),
     [
-        ("SELECT sum(v) v FROM documents", "source", "0.30"),
-        ("SELECT sum(v) v FROM documents;", "values", 0.3),
-        ("SELECT SUM(d.v) OVER () v FROM documents d", "values", 0.3),
-        ("WITH t AS (SELECT sum(v) v FROM documents HAVING sum(v) = 0.3) FROM t", "values", 0.3),
-        ("SELECT sum(v) v FROM documents GROUP BY rowid ORDER BY sum(v) DESC", "values", 0.2),
-        ("SELECT sum(v) v FROM (SELECT v / 8 v FROM documents LIMIT 1)", "values", 0.0125),
-        ("SELECT v::VARCHAR v FROM documents", "values", "0.1"),
+        ("SELECT sum(v) v FROM documents", "numeric(12,2)", "0.30"),
+        ("SELECT sum(v) v FROM documents;", CALCULATED, 0.3),
+        ("SELECT SUM(d.v) OVER () v FROM documents d", CALCULATED, 0.3),
+        ("WITH t AS (SELECT sum(v) v FROM documents HAVING sum(v) = 0.3) FROM t", CALCULATED, 0.3),
+        ("SELECT sum(v) v FROM documents GROUP BY rowid ORDER BY sum(v) DESC", CALCULATED, 0.2),
+        ("SELECT sum(v) v FROM (SELECT v / 8 v FROM documents LIMIT 1)", CALCULATED, 0.0125),
+        ("SELECT v::VARCHAR v FROM documents", CALCULATED, "0.1"),
     ],
 )
-def test_the_decimals_of_a_schema_add_up_exactly(statement, types, expected):
-    assert typed(statement, "numeric(12,2)", [0.1, 0.2], types)[0][0] == expected
-
-
-def test_version_1_reads_a_date_as_text_and_finds_its_copies():
-    day = "2026-01-02"
-    assert typed("SELECT left(v, 4) v FROM documents", "date", [day], "values") == [("2026", "")]
-    assert typed("SELECT trim(v) v FROM documents", "date", [day], "values") == [(day, "date")]
+def test_decimals_add_up_exactly(statement, declared, expected):
+    assert typed(statement, declared, [0.1, 0.2])[0][0] == expected

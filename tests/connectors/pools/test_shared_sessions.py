@@ -196,7 +196,6 @@ async def test_in_version_1_the_state_of_a_query_reaches_a_later_write(
         {{id: write, type: sql.insert, connection: db, table: notes}}]""",
         {"db": ("sql", postgresql.settings(pool=1))},
         files={"processes/inner.yaml": inner},
-        language=1,
     )
     await beside_another_process(load, monkeypatch)
     async with opened(postgresql.settings()) as client:

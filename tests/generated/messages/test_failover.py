@@ -162,19 +162,6 @@ async def test_every_message_of_a_batch_may_be_refused(options, tmp_path):
     assert (view["state"], view["dead_letters"]) == ("COMPLETED", 30)
 
 
-async def test_an_explicit_batch_of_version_1_ends_at_a_repeated_key_and_needs_no_ledger(tmp_path):
-    database = Sqlite(tmp_path)
-    await database.run(*streams.Stream("", True, False, []).tables("t", streams.SQLITE))
-    steps, options = streams.steps_of("decision", "t"), {"concurrency": {"by": "row.id"}}
-    files = files_of(steps, database.settings, {"per": "batch"}, 1, options=options)
-    async with consuming(tmp_path / "node", files) as node:
-        await deliver(node, messages_of([put(1), put(2), delete(1), put(3)]))
-        await node.settle()
-        assert len(executions(node)) == 2
-    own_tables = "SELECT name FROM sqlite_master WHERE name LIKE 'molecule%'"
-    assert await database.run("SELECT id FROM t", own_tables) == [[(2,), (3,)], []]
-
-
 @pytest.mark.parametrize(
     ("collation", "tiers"), [("BINARY", [(-2,), (-1,), (1,)]), ("NOCASE", [(1,)])]
 )

@@ -62,7 +62,7 @@ def partial_upsert(database, level, **settings):
         {"id": "map", "type": "map", "to": {"row": row}, "on_error": "dead_letter"},
         {"id": "save", **write, **settings},
     ]
-    return files_of(steps, database.settings, {"type": "manual"}, 1)
+    return files_of(steps, database.settings, {"type": "manual"})
 
 
 @pytest.mark.parametrize("exactly_once", [False, True])

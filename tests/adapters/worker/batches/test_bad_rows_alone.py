@@ -63,14 +63,15 @@ async def test_an_invalid_line_of_a_file_is_set_aside(limits, tmp_path, on_error
 @pytest.mark.parametrize(
     "step", ["{%s, on_error: dead_letter}", "{id: each, type: foreach, steps: [{%s}]}"]
 )
-async def test_version_1_reads_all_records_of_a_file_or_none(limits, tmp_path, step):
+async def test_on_error_scope_file_reads_all_records_of_a_file_or_none(limits, tmp_path, step):
     (tmp_path / "bad").write_text("k\na\nb,2\n")
     (tmp_path / "good").write_text("k\nc\n")
     read = "id: read, type: file.read, connection: files, path: '${path}', format: csv"
+    read += ", on_error_scope: file"
     files = {"files": ("file", f"{{root: {tmp_path}}}")}
     steps = f"options: {{max_failed: 1}}\nsteps: [{step % read}]"
     paths = {"path": "bad"}, {"path": "good"}
-    outcome = await Load(steps, files, *paths, limits=limits, language=1).outcome()
+    outcome = await Load(steps, files, *paths, limits=limits).outcome()
     assert outcome.values == [{"k": "c"}]
     assert [one.value for one, *_ in outcome.dead_letters] == [{"path": "bad"}]
 

@@ -52,7 +52,6 @@ def _job(draw, feed, poll):
         changes=draw.choice(("updates", "deletes", "partial", "new")),
         has_dedup=not poll and draw.random() < 0.2,
         has_mapping=draw.random() < 0.25,
-        language=draw.choice((1, 2, 2)),
         on_error=draw.choice(("fail", "fail", "dead_letter", "fail_document")),
         block=draw.choice(list(catalog.BLOCKS)) if draw.random() < 0.5 else "",
         neutral=tuple((name, draw.choice((0, 0, 1))) for name in neutral),

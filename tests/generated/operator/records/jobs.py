@@ -17,7 +17,6 @@ class Job:
     has_dedup: bool = False
     has_transactions: bool = field(default=False, kw_only=True)
     has_mapping: bool = False
-    language: int = 2
     on_error: str = "fail"
     block: str = ""
     neutral: tuple = ()
@@ -87,7 +86,7 @@ class Job:
         if self.feed == "queue":
             put = {"id": "put", "type": "queue.put", "queue": "changes", "key": "$string(id)"}
             processes.append({"process": "producer", "steps": [put]})
-        return [{"molecule": self.language} | one for one in processes]
+        return [{"molecule": 2} | one for one in processes]
 
     def _body(self):
         steps = [*catalog.APPROVAL] * (self.hazard == "approvals")

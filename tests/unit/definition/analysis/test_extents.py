@@ -1,5 +1,6 @@
 """A replacement never silently gets a part of its list, whatever steps come before it."""
 
+import itertools
 import json
 import textwrap
 from dataclasses import replace
@@ -43,9 +44,9 @@ def example(component):
     return {"on" if name is True else name: value for name, value in fields.items()}
 
 
-def parsed(trigger, *steps, language=2, registry=REGISTRY):
+def parsed(trigger, *steps, registry=REGISTRY):
     listed = ", ".join(filter(None, steps))
-    text = f"molecule: {language}\nprocess: p\ntrigger: {trigger}\nsteps: [{listed}]"
+    text = f"molecule: 2\nprocess: p\ntrigger: {trigger}\nsteps: [{listed}]"
     return parse_process(text.encode(), "p.yaml", registry, Limits())
 
 
@@ -73,8 +74,8 @@ def test_every_trigger_with_every_replacing_write(name):
     for per in field.choices if field else [None]:
         text = json.dumps(trigger | ({"per": per} if per else {}))
         is_divided = name in CHANGE_TRIGGERS or has_changes or per in ("batch", "document")
-        for number, (steps, write) in enumerate((s, w) for s in NEUTRAL for w in WRITES):
-            found = verdict(text, first, steps, write, language=1 + number % 2)
+        for steps, write in itertools.product(NEUTRAL, WRITES):
+            found = verdict(text, first, steps, write)
             assert found == ("refused" if is_divided else "accepted"), (per, steps, write)
 
 

@@ -10,6 +10,7 @@ from molecule.definition.process.parser import parse_process
 from molecule.engine.protocol.events import RequestFailed
 from molecule.engine.protocol.failures import Failure
 from molecule.model.effect import ErrorClass
+from molecule.sdk.testing.builders import parse_definition
 from tests.connectors.consuming import REGISTRY
 from tests.fakes.executions import NOW_MS, Execution, a_process, documents
 
@@ -98,29 +99,31 @@ def test_a_listener_waits_only_if_its_caller_does_not(reply, hours):
     assert listener.options.outage_wait_ms == hours * HOUR_MS
 
 
-@pytest.mark.parametrize(("options", "is_suggested"), [("{}", True), ("{outage_wait: 1h}", False)])
-def test_lint_suggests_the_setting_for_version_1(options, is_suggested):
-    process = f"molecule: 2\nprocess: p\noptions: {options}\nsteps: [{{{POST}}}]"
-    files = {
-        "processes/p.yaml": process.encode(),
-        "connections/bank.yaml": b"connection: bank\nconnector: http",
-    }
-    result = lint(files, REGISTRY, Limits())
-    assert not result.faults
-    assert any("`outage_wait` to `24h`" in each.hint for each in result.suggestions) is is_suggested
+@pytest.mark.parametrize(
+    ("head", "step", "hours"),
+    [
+        ("trigger: {type: http.listen, path: /p}", "respond", 24),
+        ("trigger: {type: mcp, description: Look up.}", "log, message: x", 0),
+        ("options: {durability: volatile}", "map, to: {a: a}", 0),
+        ("trigger: {type: http.listen, path: /p}\noptions: {outage_wait: 1h}", "respond", 1),
+    ],
+)
+def test_the_default_wait_depends_on_whether_a_caller_waits(head, step, hours):
+    parsed = parse_definition(f"{head}\nsteps: [{{id: it, type: {step}}}]", None, {})
+    assert parsed.options.outage_wait_ms == hours * HOUR_MS
 
 
 @pytest.mark.parametrize(
-    ("version", "settings", "is_warned"),
+    ("options", "settings", "is_warned"),
     [
-        (2, "retry: {max: 1}", True),
-        (1, "retry: {max: 1}", False),
-        (2, "retry: {max: 1, outage_wait: true}", False),
-        (2, "retry: {max: 1}, on_error: drop", False),
+        ("{}", "retry: {max: 1}", True),
+        ("{outage_wait: 0s}", "retry: {max: 1}", False),
+        ("{}", "retry: {max: 1, outage_wait: true}", False),
+        ("{}", "retry: {max: 1}, on_error: drop", False),
     ],
 )
-def test_lint_warns_that_retry_ends_the_wait(version, settings, is_warned):
-    process = f"molecule: {version}\nprocess: p\nsteps: [{{{POST}, {settings}}}]"
+def test_lint_warns_that_retry_ends_the_wait(options, settings, is_warned):
+    process = f"molecule: 2\nprocess: p\noptions: {options}\nsteps: [{{{POST}, {settings}}}]"
     files = {
         "processes/p.yaml": process.encode(),
         "connections/bank.yaml": b"connection: bank\nconnector: http",

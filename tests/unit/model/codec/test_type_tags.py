@@ -1,4 +1,4 @@
-"""Tags survive the codec, change nothing else, and convert to and from the forms of 0.5.0."""
+"""Tags survive the codec, change nothing else, and are restored from the forms without tags."""
 
 from dataclasses import replace
 
@@ -24,7 +24,7 @@ MIXED = [tagged(9.5, "numeric"), 9.5, {"$bytes": tagged("2026-03-01", "date")}, 
 TYPES = {"amount": "numeric", "none": "jsonb not null", "photo": "bytea"}
 FIELDS = {"amount": 9.5, "none": None, "photo": "/9g="}
 DOCUMENT = Document("0", MIXED).with_properties(FIELDS, TYPES)
-RELEASED = FIELDS | {"$types": '{"photo":"bytea"}'}
+NAMED = FIELDS | {"$types": '{"photo":"bytea"}'}
 HOLDER = Document("0", Batch(DocumentRef("", 0), 2, 0))
 
 
@@ -35,7 +35,7 @@ def test_tags_are_kept_at_any_depth():
 
 def test_digests_and_the_api_do_not_see_tags():
     assert payload.encode_value(MIXED) == payload.encode_value(plain(MIXED))
-    untyped = payload.encode_documents([Document("0", plain(MIXED), properties=RELEASED)])
+    untyped = payload.encode_documents([Document("0", plain(MIXED), properties=NAMED)])
     assert payload.without_types(payload.encode_documents([DOCUMENT])) == untyped
 
 
@@ -49,49 +49,57 @@ def test_redaction_keeps_tags():
     assert is_identical(SecretMatcher().value(DOCUMENT.properties), DOCUMENT.properties)
 
 
-def test_a_dead_letter_converts_to_and_from_the_released_form():
+@pytest.mark.parametrize("has_tags", [False, True])
+def test_the_parent_of_a_dead_letter_opens_with_its_types(has_tags):
     parent = tagged({"day": "2026-03-01"}, '{"day":"date"}')
-    stored = payload.without_tags(
-        payload.encode_documents([DOCUMENT.with_properties({"$parent": parent})])
-    )
+    stored = payload.encode_documents([DOCUMENT.with_properties({"$parent": parent})])
     (entry,) = orjson.loads(stored)
-    assert entry["properties"] == RELEASED | {"$parent": parent}
-    assert entry["types"] == {"$parent": '{"day":"date"}'}
+    assert (entry["properties"], "types" in entry) == (NAMED | {"$parent": parent}, False)
+    if not has_tags:
+        stored = payload.without_tags(
+            orjson.dumps([entry | {"types": {"$parent": tag_of(parent)}}])
+        )
     (opened,) = payload.decode_documents(stored)
     assert is_identical(opened.properties.pop("$parent"), parent)
     assert (opened.properties, opened.types) == (FIELDS, {})
-    assert types_of(opened.properties) == {"photo": "bytea"}
+    assert types_of(opened.properties) == (TYPES if has_tags else {"photo": "bytea"})
 
 
-def test_a_cache_entry_converts_to_and_from_the_released_form():
-    entry = Document("", 1, properties={"own": DOCUMENT.properties})
-    stored = payload.without_tags(payload.encode_documents([entry]))
-    assert orjson.loads(stored)[0]["properties"] == {"own": RELEASED}
+def test_a_cache_entry_without_tags_opens_with_its_binary_properties():
+    stored = payload.encode_documents([Document("", 1, properties={"own": NAMED})])
     assert types_of(payload.decode_documents(stored)[0].properties["own"]) == {"photo": "bytea"}
 
 
-def test_a_batch_converts_to_and_from_the_released_form():
+def test_a_batch_names_its_binary_properties():
     def stored(first):
         rows = Rows.of_documents([first, Document("1", None)])
         return row_batches.decode(row_batches.encode(rows), HOLDER)
 
-    assert orjson.loads(stored(DOCUMENT).own.json)[0][1] == RELEASED
+    assert orjson.loads(stored(DOCUMENT).own.json)[0][1] == NAMED
     assert is_identical(stored(DOCUMENT).documents()[0], DOCUMENT)
-    opened = stored(replace(DOCUMENT, properties=RELEASED)).documents()[0].properties
+    opened = stored(replace(DOCUMENT, properties=NAMED)).documents()[0].properties
     assert (opened, types_of(opened)) == (FIELDS, {"photo": "bytea"})
 
 
-@pytest.mark.parametrize("rules", [9, 10])
-async def test_a_queue_item_has_the_released_form_until_the_upgrade_is_finalized(rules):
-    replica = Replica(rules=rules)
+def test_a_wrapped_queue_item_opens_with_its_types():
+    wrapped = orjson.dumps({"$field_types": TYPES, "value": FIELDS}).decode()
+    assert shared_values.decode_item(wrapped) == (FIELDS, TYPES)
+
+
+@pytest.mark.parametrize(
+    ("value", "expected"),
+    [
+        (DOCUMENT.properties, (FIELDS, TYPES)),
+        ({"$field_types": {}, "value": 1}, ({"$field_types": {}, "value": 1}, {})),
+    ],
+)
+async def test_a_queue_item_keeps_its_value_and_types(value, expected):
+    replica = Replica()
     token = replica.start("e1")
-    client = ClusterOperations(KeyedExecution(replica, "e1", None, ()), "e1", token, 0, rules=rules)
-    text = shared_values.encode(DOCUMENT.properties)
-    await client.put_item("q", text, key="", delay_ms=0, effect_key="put")
+    client = ClusterOperations(KeyedExecution(replica, "e1", None, ()), "e1", token, 0)
+    await client.put_item("q", shared_values.encode(value), key="", delay_ms=0, effect_key="put")
     (item,) = next(iter(replica.state.item_queues.values())).items.values()
-    wrapped = {"$field_types": TYPES, "value": FIELDS}
-    assert orjson.loads(item.value) == (wrapped if rules == 9 else FIELDS)
-    assert shared_values.decode_item(item.value, item.tags) == (FIELDS, TYPES)
+    assert shared_values.decode_item(item.value, item.tags) == expected
 
 
 def test_the_condition_and_the_size_limit_of_a_key_table_ignore_types():

@@ -58,8 +58,8 @@ class Shop:
 
 
 @contextlib.asynccontextmanager
-async def shop_with(folder, *steps, key="INTEGER", batch_rows=1000, language=2, **options):
-    process = {"molecule": language, "process": "job", "trigger": {"type": "manual"}}
+async def shop_with(folder, *steps, key="INTEGER", batch_rows=1000, **options):
+    process = {"molecule": 2, "process": "job", "trigger": {"type": "manual"}}
     process |= {"options": options}
     connections = {"db": ("sql", {"url": f"sqlite:///{folder}/shop.db"})}
     with contextlib.closing(sqlite3.connect(folder / "shop.db", isolation_level=None)) as database:
@@ -167,12 +167,10 @@ SHAPES = {
 
 
 @pytest.mark.parametrize("shape", SHAPES)
-@pytest.mark.parametrize(("command", "language"), [("redrive", 2), ("retry", 1)])
-async def test_a_repeated_key_in_a_long_list_ends_with_its_last_row(
-    tmp_path, shape, command, language
-):
+@pytest.mark.parametrize("command", ["redrive", "retry"])
+async def test_a_repeated_key_in_a_long_list_ends_with_its_last_row(tmp_path, shape, command):
     pairs = [(n % 1100, n) for n in range(2500)]
-    async with shop_with(tmp_path, SPLIT, *SHAPES[shape], language=language) as shop:
+    async with shop_with(tmp_path, SPLIT, *SHAPES[shape]) as shop:
         given = pairs[::-1] if shape == "sorted" else pairs
         name = await shop.run(listed(*given), refusing=[3, 1104, 1105, 2205, 2499])
         await (shop.node.retry(name) if command == "retry" else shop.node.bulk("redrive"))
