@@ -72,8 +72,6 @@ class Stamper(Protocol):
         ...
 
 
-
-
 @dataclass(frozen=True, slots=True)
 class BadRecord:
     """A record that could not be submitted, with its position, the reason and any content read."""

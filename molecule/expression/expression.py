@@ -527,8 +527,6 @@ def format_value(value: Any) -> str:
     return text if len(text) <= _PREVIEW_LENGTH else f"{text[:_PREVIEW_LENGTH]}..."
 
 
-
-
 def _with_lists(items: Mapping[str, Expression], results: dict[str, Any]) -> dict[str, Any]:
     result: dict[str, Any] = {}
     for name in items:

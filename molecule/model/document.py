@@ -205,7 +205,6 @@ class Document:
         )
 
 
-
 def nested_type(documents: Sequence[Document]) -> str:
     """Return the declared type of a field that holds the values of these documents."""
     return shared_type([nest(one.types) for one in documents], [one.value for one in documents])

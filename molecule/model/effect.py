@@ -79,7 +79,6 @@ This string is stored and parsed, so it must not change.
 """
 
 
-
 class WriteKind(StrEnum):
     """What an operation does to the data that its target already has."""
 

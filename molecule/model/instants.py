@@ -32,5 +32,3 @@ def format_utc(at_ms: int) -> str:
     """Format a timestamp in UTC to the second, such as `2026-11-26T02:30:00Z`."""
     at = datetime.fromtimestamp(min(max(at_ms, 0), MS_MAX) / 1_000, UTC)
     return at.strftime("%Y-%m-%dT%H:%M:%SZ")
-
-

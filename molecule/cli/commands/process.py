@@ -288,8 +288,6 @@ def release_key(
     _send_action(routes.RELEASE_KEY, process, body, shared)
 
 
-
-
 def _send_action(
     route: "Route[ProcessShape]", process: str, body: dict[str, Any], shared: CommonOptions
 ) -> None:

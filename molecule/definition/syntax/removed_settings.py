@@ -19,15 +19,15 @@ FIELDS: Final = {
     "keep_types": "check the targets of variables and key tables, whose values now keep types",
     "leftover_files": "list the files that the target may leave in `scratch_files`",
     "mapped_binary": "copy the field with `$string(...)` if the step must read its base64 text",
-    "outdated_writes": "apply the files again",
+    "outdated_writes": "expect a retry to leave out a row that a later one replaces",
     "pool_scope": "raise the connection's `pool` if calls wait for it",
-    "repeated_keys": "let unfinished batches end before you apply the files",
+    "repeated_keys": "let the connection's user create the table `molecule_effects`",
     "row_lists": "set `intents_per_commit: 1` if each document needs its own transaction",
     "time_offsets": (
         "pass a time without its offset if a PostgreSQL `timestamp` must keep the local time "
         "instead of UTC"
     ),
-    "types": "cast a column to `VARCHAR` if the statement must read it as text",
+    "types": "set `columns: {NAME: text}` for a column that the statement must read as text",
     "version_from": "set `version` on the step if `GS08` must differ from the message's guide",
     "whole_numbers": "give the step a `schema` if the target must have integer columns",
 }

@@ -3,7 +3,6 @@
 from prometheus_client import CollectorRegistry, Counter, Gauge
 
 
-
 class NotificationMetrics:
     """The notification metrics of a node process. Only the leader sends notifications."""
 
