@@ -1,4 +1,4 @@
-"""Rolling upgrades from every release under load, and rollbacks until the upgrade is final."""
+"""A rolling upgrade from the last release under load, with rollbacks until the upgrade is final."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -9,7 +9,6 @@ from typing import Any
 
 import pytest
 
-from molecule.cluster.state.cluster_state import RULES_VERSION
 from tests.cluster.cluster import NODES
 from tests.cluster.polling import retry_until_final, retry_until_success, wait_for
 from tests.cluster.processes import ENVIRONMENT
@@ -59,21 +58,14 @@ class Load:
         assert self._cluster.recorder.counts(self._name) == dict.fromkeys(self.accepted, 1)
 
 
-@pytest.mark.parametrize("release", releases.listed())
-async def test_a_rolling_upgrade_under_load_and_back_loses_no_call(
-    release: str, tmp_path: Path
-) -> None:
-    # With the same rules version there is nothing to finalize, and a rollback stays possible.
-    has_older_rules = release in releases.with_rules_below(RULES_VERSION)
+async def test_a_rolling_upgrade_under_load_and_back_loses_no_call(tmp_path: Path) -> None:
+    release = releases.latest()
     async with MixedVersionCluster(tmp_path, release) as cluster:
         load = Load(cluster, "upgrade")
         async with load.during():
             for node in NODES[:2]:
                 await cluster.change(node)
-            if has_older_rules:
-                await not_final_yet(cluster, old=NODES[2])
-            else:
-                assert (await cluster.read("upgrade", at=NODES[0]))["final"]
+            await not_final_yet(cluster, old=NODES[2])
             await cluster.change(NODES[2])
             await cluster.change(NODES[0], release)
             await leads(cluster, NODES[0])
@@ -81,14 +73,11 @@ async def test_a_rolling_upgrade_under_load_and_back_loses_no_call(
             await cluster.change(NODES[0])
             await finalized(cluster)
             await admin_token_works_and_is_audited(cluster)
+            await load.goes_on()
         assert len(load.accepted) >= len(NODES)
         await load.all_happened_once()
         await cluster.conserved()
-        if has_older_rules:
-            await old_software_stops(cluster, NODES[0], release)
-        else:
-            await cluster.change(NODES[0], release)
-            await cluster.all_completed(list(load.accepted.values()), at=NODES[0])
+        await old_software_stops(cluster, NODES[0], release)
         await cluster.change(NODES[0])
         await ready_for_the_next(cluster)
 

@@ -3,8 +3,6 @@
 import sys
 from pathlib import Path
 
-import yaml
-
 from molecule.cli.local import local_cluster, node_processes
 from molecule.cli.local.cluster_folder import ClusterFolder, LocalNode
 from molecule.cli.local.local_cluster import LocalCluster
@@ -32,9 +30,6 @@ class VersionedLocalCluster(LocalCluster):
         source = ROOT
         if release := self.runs[node.id]:
             source = releases.shared_source(release)
-            settings = yaml.safe_load(node.config.read_text())
-            settings.pop("network", None)  # Earlier releases reject settings that they do not know.
-            node.config.write_text(yaml.safe_dump(settings))
         command = [sys.executable, "-m", "molecule", "serve", "--config", str(node.config)]
         mark = node_processes.start(command, log=node.log, environ=releases.environ(source))
         local_cluster.write_pid_file(node, mark)
@@ -42,7 +37,7 @@ class VersionedLocalCluster(LocalCluster):
 
 
 class MixedVersionCluster(Cluster):
-    """Three nodes that initially run an earlier release."""
+    """Three nodes that initially run a release."""
 
     def __init__(self, folder: Path, release: str) -> None:
         super().__init__(folder)

@@ -102,6 +102,9 @@ def running_target() -> Iterator[Target]:
                 self.send_header("connection", "close")
                 self.end_headers()
 
+        def log_message(self, *_: object) -> None:
+            pass
+
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         target.url = f"http://127.0.0.1:{server.server_port}"
         thread = threading.Thread(target=server.serve_forever, args=(0.05,))
@@ -141,10 +144,17 @@ def read_back(api: Api, executions: dict[str, str]) -> dict[str, Any]:
     return {path: api.get(path) for path in paths}
 
 
-def continue_work(api: Api, target: Target, executions: dict[str, str]) -> dict[str, Any]:
+def continue_work(
+    api: Api, target: Target, executions: dict[str, str], *, is_restored: bool = False
+) -> dict[str, Any]:
     """Finish every open execution. Return the results and the requests that the target got."""
     # The stored address is that of an earlier target, so replace it before anything runs.
     _apply(api, target, "&settings_only=true")
+    if is_restored:
+        # The backup has all that was sent, so the remaining effects are safe to send.
+        release = {"environment": _ENVIRONMENT, "assume": "repeat", "triggers": True}
+        for process in _STEPS:
+            api.call("POST", f"cluster/release/{process}", release)
     resubmitted = _submit(api, "completed")["execution"]
     (letter,) = api.get("deadletters")["items"]
     (approval,) = api.get("approvals")["items"]
@@ -176,7 +186,7 @@ def _submit(api: Api, name: str) -> Any:
 def _apply(api: Api, target: Target, query: str = "") -> None:
     files: dict[str, object] = {
         f"processes/{name}.yaml": {
-            "molecule": 1,
+            "molecule": api.language,
             "process": name,
             "trigger": {"type": "manual"},
             "steps": steps,

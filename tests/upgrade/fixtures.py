@@ -4,6 +4,7 @@ import base64
 import json
 import lzma
 from functools import cache
+from pathlib import Path
 from typing import Any, Final
 
 from tests.upgrade import releases
@@ -22,19 +23,35 @@ STANDBY: Final = "standby.txt"
 """Compressed tar archive: the data of a primary and its standby, and `expected.json`."""
 WAREHOUSE: Final = "warehouse.txt"
 """Compressed tar archive: a node that writes Delta tables, its systems and `expected.json`."""
+CRASH: Final = "crash.txt"
+"""Compressed tar archive: a killed node's `data/`, its backups and `expected.json`."""
+VOTERS: Final = "voters.txt"
+"""Compressed tar archive: the data of three voters that were killed, and `expected.json`."""
+KEYS: Final = "keys.txt"
+"""Compressed tar archive: a node with record keys and sync links, and its systems."""
 
-_LACKING: Final = {
-    "0.1.0": {SURFACE, DATA_DIRECTORY, HUB_AND_SITE, LOADS, STANDBY, WAREHOUSE},
-    "0.2.0": {HUB_AND_SITE, LOADS, STANDBY, WAREHOUSE},
-    "0.3.0": {LOADS, STANDBY, WAREHOUSE},
-    "0.4.0": {STANDBY, WAREHOUSE},
+_FIRST_RELEASE: Final = {
+    SURFACE: "0.2.0",
+    HUB_AND_SITE: "0.3.0",
+    LOADS: "0.4.0",
+    STANDBY: "0.5.0",
+    WAREHOUSE: "0.5.0",
+    KEYS: "0.7.0",
 }
-"""The kinds of fixture that are newer than a release."""
+"""The kinds of fixture that need features which release 0.1.0 lacks."""
+_ONLY_RELEASES: Final = {VOTERS: ["0.2.0"]}
 
 
 def releases_with(name: str) -> list[str]:
     """Return the releases that must have this fixture, so that a missing file fails a test."""
-    return [version for version in releases.listed() if name not in _LACKING.get(version, ())]
+    return _ONLY_RELEASES.get(name) or releases.since(_FIRST_RELEASE.get(name, "0.1.0"))
+
+
+def unpack(version: str, name: str, folder: Path) -> dict[str, Any]:
+    """Extract a recorded archive into `folder`, and return the content of its `expected.json`."""
+    releases.extract(read_compressed(version, name), folder)
+    expected: dict[str, Any] = json.loads((folder / "expected.json").read_bytes())
+    return expected
 
 
 def read_text(version: str, name: str) -> str:

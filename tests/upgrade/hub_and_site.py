@@ -12,8 +12,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
+from tests.upgrade.crash import wait_for_log_archive
 from tests.upgrade.data_directory import LARGE_TEXT
-from tests.upgrade.single_node import Api, free_address, running_node, wait_for
+from tests.upgrade.single_node import Api, free_address, restore_command, running_node, wait_for
 
 STORED: Final = ("hub/data", "hub/backups", "site/data")
 PASSWORD: Final = "dummy-password-for-tests"
@@ -22,7 +23,7 @@ PARCELS: Final = ("delivered", "buffered-1", "buffered-2", "buffered-3")
 _DRAFT: Final = {
     "environment": "test",
     "process": "unfinished",
-    "files": {"processes/unfinished.yaml": "molecule: 1\nprocess: unfinished\n# äöü\n"},
+    "files": {"processes/unfinished.yaml": "molecule: 2\nprocess: unfinished\n# äöü\n"},
 }
 _STEPS: Final = {
     "echo": [{"id": "note", "type": "log", "message": "received ${name}"}],
@@ -70,11 +71,7 @@ def _populate_hub(hub: Api, folder: Path) -> dict[str, Any]:
     executions = [_run(hub, "echo", {"name": "backed-up", "text": LARGE_TEXT})]
     hub.call("POST", "cluster/backup", {})
     executions.append(_run(hub, "echo", {"name": "archived"}))
-    # A log file may have been cut just before the execution finished, but not the next one.
-    for _ in range(2):
-        before = set((folder / "hub/backups").glob("*.log"))
-        hub.call("PUT", "tables/test/marks/last", {"value": len(before)})
-        wait_for(lambda old=before: set((folder / "hub/backups").glob("*.log")) - old, "the log")
+    wait_for_log_archive(hub, folder / "hub/backups")
     return {
         "tokens": tokens,
         "draft": draft,
@@ -88,13 +85,9 @@ def restore_backup(source: Path, folder: Path, facts: dict[str, Any]) -> dict[st
     """Restore the hub's newest backup and its log into a new node, and return what that shows."""
     restored = folder / "restored"
     shutil.copytree(folder / "hub/backups", restored / "backups")
-    backup = max(
-        path.name
-        for path in (restored / "backups").iterdir()
-        if path.suffix not in (".log", ".ledger")
-    )
-    command = f"cluster restore backups/{backup} --config config.yaml --latest"
+    command = restore_command(restored)
     with running_node(source, restored, now_ms=facts["restart_at_ms"], prepare=command) as api:
+        api.finalize()
         return _read_back(api, facts)
 
 
@@ -110,6 +103,8 @@ def continue_work(source: Path, folder: Path, facts: dict[str, Any]) -> dict[str
             "anchored": hub.get(f"audit/verify?anchor={facts['anchor']}").get("problem") is None,
             "buffered": _buffered(site),
         }
+        hub.finalize()
+        site.finalize()
         site.call("PUT", "uplink", {"addresses": [address], "proxy": "none"})
         wait_for(lambda: not _buffered(site), "the outbox to drain")
         wait_for(lambda: len(_parcels(hub)) >= len(PARCELS), "the buffered events")

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
-from tests.upgrade.single_node import Api, running_node, wait_for
+from tests.upgrade.single_node import Api, restore_command, running_node, wait_for
 
 STORED: Final = ("data", "backups", "systems")
 ROWS: Final = 6_000
@@ -158,6 +158,7 @@ def continue_work(source: Path, folder: Path, facts: dict[str, Any]) -> dict[str
         database.execute("INSERT INTO few VALUES (4, 'd')")
         database.execute("INSERT INTO many VALUES (?, 'late')", [ROWS])
     with running_node(source, folder, now_ms=now_ms) as api:
+        api.finalize()
         # The stored paths are those of the recording, so replace them before anything runs.
         _apply(api, systems, "&settings_only=true")
         for name in LOADS:
@@ -174,9 +175,7 @@ def people_after_restore(source: Path, folder: Path, facts: dict[str, Any]) -> l
     """Restore the backup from before the erasure, and return whose executions remain."""
     restored = folder / "restored"
     shutil.copytree(folder / "backups", restored / "backups")
-    files = (restored / "backups").iterdir()
-    backup = max(path.name for path in files if path.suffix not in (".log", ".ledger"))
-    command = f"cluster restore backups/{backup} --config config.yaml"
+    command = restore_command(restored, options="")
     with running_node(source, restored, now_ms=facts["restart_at_ms"], prepare=command) as api:
 
         def remaining() -> list[str]:
@@ -271,7 +270,7 @@ def _apply(api: Api, systems: Path, query: str = "") -> None:
     }
     files: dict[str, object] = {
         f"processes/{name}.yaml": {
-            "molecule": 1,
+            "molecule": api.language,
             "process": name,
             "trigger": {"type": "manual"},
             "steps": steps,

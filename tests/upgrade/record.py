@@ -16,13 +16,16 @@ from pathlib import Path
 from types import ModuleType
 
 from tests.upgrade import (
+    crash,
     data_directory,
     fixtures,
     hub_and_site,
+    keys,
     loads,
     releases,
     standby,
     surface,
+    voters,
     warehouse,
 )
 from tests.upgrade.single_node import running_node
@@ -41,13 +44,16 @@ def record(version: str) -> None:
         fixtures.LOADS: partial(_record_scenario, loads, fixtures.LOADS),
         fixtures.STANDBY: partial(_record_scenario, standby, fixtures.STANDBY),
         fixtures.WAREHOUSE: partial(_record_scenario, warehouse, fixtures.WAREHOUSE),
+        fixtures.CRASH: partial(_record_scenario, crash, fixtures.CRASH),
+        fixtures.VOTERS: partial(_record_scenario, voters, fixtures.VOTERS),
+        fixtures.KEYS: partial(_record_scenario, keys, fixtures.KEYS),
         fixtures.RECORDING: _record_state,
     }
     for name, recorder in recorders.items():
         exists = (releases.DIRECTORY / version / name).exists()
         if version in fixtures.releases_with(name) and not exists:
             with tempfile.TemporaryDirectory() as folder:
-                recorder(version, releases.unpacked(version, Path(folder)), Path(folder))
+                recorder(version, releases.shared_source(version), Path(folder))
 
 
 def _record_log_fields(version: str, source: Path, _scratch: Path) -> None:
@@ -59,7 +65,8 @@ def _record_surface(version: str, source: Path, scratch: Path) -> None:
     fixtures.write_text(version, fixtures.SURFACE, surface.to_json(offered))
 
 
-def _record_state(version: str, source: Path, _scratch: Path) -> None:
+def _record_state(version: str, _source: Path, scratch: Path) -> None:
+    source = releases.unpacked(version, scratch)  # The release's tests write into their tree.
     examples = sorted(path.parent for path in (source / "docs").rglob("environments"))
     output = releases.run(source, "record_state.py", *map(str, [*examples, surface.SAMPLE]))
     fixtures.write_compressed(version, fixtures.RECORDING, output.encode())

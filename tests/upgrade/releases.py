@@ -30,6 +30,25 @@ def listed() -> dict[str, dict[str, Any]]:
     return releases
 
 
+def latest() -> str:
+    """Return the last release, which is the only one that runs beside the current version."""
+    return list(listed())[-1]
+
+
+def since(first: str) -> list[str]:
+    """Return a release and all later ones."""
+    versions = list(listed())
+    return versions[versions.index(first) :]
+
+
+def release_of(source: Path) -> str | None:
+    """Return the release that `unpacked` or `shared_source` put here, or None for today's code."""
+    names = {
+        name: version for version, one in listed().items() for name in (version, one["commit"])
+    }
+    return None if source == ROOT else names[source.name]
+
+
 def with_rules_below(rules: int) -> list[str]:
     """Return the releases whose clusters need a finalized upgrade to reach this rules version."""
     return [version for version, release in listed().items() if release["rules"] < rules]

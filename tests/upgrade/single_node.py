@@ -1,4 +1,4 @@
-"""Run a one-node cluster from any release's source, using only the CLI and the REST API."""
+"""Run a node from any release's source, and use it through the CLI and the REST API."""
 
 import base64
 import contextlib
@@ -13,13 +13,13 @@ import ssl
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final
 
 import httpx2
 
-from molecule.cli.local import cluster_folder
+from molecule.cli.local import ca_files, cluster_folder
 from tests.upgrade import releases
 
 _TIMEOUT_S: Final = 120
@@ -40,8 +40,39 @@ def wait_for[T](poll: Callable[[], T | None], what: str) -> T:
 class Api:
     """A client for one node. Paths are relative to `/api/v1/` unless they start with a slash."""
 
-    def __init__(self, client: httpx2.Client) -> None:
-        self._client = client
+    def __init__(
+        self, client: httpx2.Client, process: subprocess.Popen[bytes], source: Path, log: Path
+    ) -> None:
+        self._client, self._process, self._log = client, process, log
+        self.release = releases.release_of(source)
+        """The release that the node runs, or None for the current source."""
+        self.language = 2 if self.release in (None, *releases.since("0.8.0")) else 1
+        """The language version in which the scenarios write processes for this node."""
+
+    def wait_until_ready(self) -> None:
+        """Wait until the node serves requests, and fail early if it exits."""
+
+        def is_ready() -> bool:
+            assert self._process.poll() is None, f"the node exited:\n{self._log.read_text()}"
+            try:
+                return self._client.get("/readyz").is_success
+            except httpx2.TransportError:
+                return False
+
+        wait_for(is_ready, f"the node to be ready; see {self._log}")
+
+    def kill(self) -> None:
+        """Crash the node with all its processes."""
+        if self._process.poll() is None:
+            os.killpg(self._process.pid, signal.SIGKILL)
+            self._process.wait()
+
+    def finalize(self) -> None:
+        """Activate the current rules. A release that opens its own data has nothing to finalize."""
+        if self.release is None:
+            assert not self.get("upgrade")["final"], "only an operator may finalize"
+            wait_for(lambda: self.send("POST", "upgrade/finalize", {}).is_success, "finalizing")
+            wait_for(lambda: self.get("upgrade")["final"], "the upgrade to be final")
 
     def send(
         self, method: str, path: str, body: object = None, *, key: str = "", token: str = ""
@@ -75,7 +106,7 @@ class Api:
         """Deploy processes by name. Each connection is a connector and its settings."""
         files: dict[str, object] = {
             f"processes/{name}.yaml": {
-                "molecule": 2,
+                "molecule": self.language,
                 "process": name,
                 "trigger": triggers.get(name, {"type": "manual"}),
                 "steps": body,
@@ -118,13 +149,14 @@ def running_node(
     prepare: str = "",
     kill: bool = False,
     ca_of: Path | None = None,
+    wait: bool = True,
 ) -> Iterator[Api]:
     """Run a node on `folder/data` with new certificates, token and ports; stop it gracefully.
 
     `now_ms` sets the node's wall clock at startup. `settings` and `variables` are added to its
     configuration and environment. `prepare` is a `molecule` command to run before it starts.
     With `kill`, the node crashes at the end instead. `ca_of` is the folder of another node of the
-    same cluster.
+    same cluster. A voter that needs others for a majority is started without `wait`.
     """
     folder.mkdir(parents=True, exist_ok=True)
     environ = {
@@ -140,16 +172,10 @@ def running_node(
     environ["MOLECULE_HEADROOM__RESERVE_BYTES_MIN"] = "65536"
     if now_ms is not None:
         environ["MOLECULE_CLOCK_OFF_BY_MS"] = str(now_ms - time.time_ns() // 1_000_000)
-    node = settings.get("id", "n1")
-    issue = f"ca issue --offline --node {node} --address 127.0.0.1 --ca-key ca.key --into n1"
-    certificates = [f"{line} --cluster {_CLUSTER}" for line in ("ca init --into .", issue)]
-    if ca_of is not None:
-        del certificates[0]
-        for name in ("ca.pem", "ca.key"):
-            shutil.copy(ca_of / name, folder)
-    for arguments in filter(None, (*certificates, prepare)):
+    _issue_certificates(folder, str(settings.get("id", "n1")), ca_of)
+    if prepare:
         result = subprocess.run(
-            [*command, *arguments.split()],
+            [*command, *prepare.split()],
             cwd=folder,
             env=environ,
             capture_output=True,
@@ -177,21 +203,22 @@ def running_node(
             stderr=output,
             start_new_session=True,
         )
-
-        def is_ready() -> bool:
-            assert process.poll() is None, f"the node exited:\n{log.read_text()}"
-            try:
-                return client.get("/readyz").is_success
-            except httpx2.TransportError:
-                return False
-
+        api = Api(client, process, source, log)
         try:
-            wait_for(is_ready, f"the node to be ready; see {log}")
-            yield Api(client)
+            if wait:
+                api.wait_until_ready()
+            yield api
         finally:
-            if kill and process.poll() is None:
-                os.killpg(process.pid, signal.SIGKILL)
+            if kill:
+                api.kill()
             _stop(process)
+
+
+def restore_command(folder: Path, options: str = "--latest") -> str:
+    """Return the command that restores the newest backup in `folder/backups`."""
+    files = (folder / "backups").iterdir()
+    backup = max(path.name for path in files if path.suffix not in (".log", ".ledger", ".settings"))
+    return f"cluster restore backups/{backup} --config config.yaml {options}"
 
 
 def free_address() -> str:
@@ -209,6 +236,40 @@ def exclusive_port(port: int) -> socket.socket:
             return None
 
     return wait_for(listen, f"port {port} to be free")
+
+
+@contextlib.contextmanager
+def recorded_ports(lock: int, ports: Iterable[int]) -> Iterator[None]:
+    """Reserve the ports that a recorded log names as its members' addresses."""
+    with exclusive_port(lock):
+        for port in ports:
+            # No node may dial a port on which another program listens.
+            exclusive_port(port).close()
+        yield
+
+
+@contextlib.contextmanager
+def moved_to(recorded: Path, systems: Path, lock: int) -> Iterator[None]:
+    """Keep the folder `systems` at the path that recorded connections name."""
+    with exclusive_port(lock):
+        if recorded.exists():  # An earlier run was killed.
+            shutil.rmtree(recorded)
+        shutil.move(systems, recorded)
+        try:
+            yield
+        finally:
+            shutil.move(recorded, systems)
+
+
+def _issue_certificates(folder: Path, node: str, ca_of: Path | None) -> None:
+    ca, key = folder / "ca.pem", folder / "ca.key"
+    if ca_of is not None:
+        for path in (ca, key):
+            shutil.copy(ca_of / path.name, path)
+    elif not ca.exists():
+        ca_files.create_ca(_CLUSTER, folder)
+    subject = ca_files.CertificateSubject(_CLUSTER, node, ("127.0.0.1",))
+    ca_files.issue_new(ca_files.load_ca(ca, key), subject, folder / "n1")
 
 
 def _write_config(folder: Path, token: str, settings: Mapping[str, object]) -> str:

@@ -6,12 +6,11 @@ so it lacks the primary's last execution.
 
 import contextlib
 import time
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
 from tests.upgrade import data_directory
-from tests.upgrade.single_node import Api, exclusive_port, running_node, wait_for
+from tests.upgrade.single_node import Api, recorded_ports, running_node, wait_for
 
 STORED: Final = ("n1/data", "s1/data")
 MISSED: Final = {"name": "missed", "text": data_directory.LARGE_TEXT.upper()}
@@ -24,7 +23,7 @@ _PORTS: Final = {"n1": 19_471, "s1": 19_472}
 def populate(source: Path, folder: Path) -> dict[str, Any]:
     """Leave the `STORED` directories in `folder`. Return what a later run needs to know."""
     with (
-        _recorded_ports(),
+        recorded_ports(_LOCK_PORT, _PORTS.values()),
         data_directory.running_target() as target,
         _running(source, folder, "n1") as primary,
     ):
@@ -40,13 +39,15 @@ def populate(source: Path, folder: Path) -> dict[str, Any]:
 def continue_work(source: Path, folder: Path, facts: dict[str, Any]) -> dict[str, Any]:
     """Let the standby catch up, kill the primary, and finish all work on the promoted standby."""
     with (
-        _recorded_ports(),
+        recorded_ports(_LOCK_PORT, _PORTS.values()),
         data_directory.running_target() as target,
         contextlib.ExitStack() as survivors,
     ):
         offset_ms = facts["restart_at_ms"] - time.time_ns() // 1_000_000
         with _running(source, folder, "n1", offset_ms) as primary:
             standby = survivors.enter_context(_running(source, folder, "s1", offset_ms))
+            _caught_up(primary)
+            primary.finalize()
             status = _caught_up(primary)
 
         def promote() -> Any:
@@ -80,14 +81,6 @@ def _caught_up(primary: Api) -> Any:
         return current if lags and lags[0] < elapsed_ms else None
 
     return wait_for(status, "the standby to catch up")
-
-
-@contextlib.contextmanager
-def _recorded_ports() -> Iterator[None]:
-    with exclusive_port(_LOCK_PORT):
-        with exclusive_port(_PORTS["n1"]), exclusive_port(_PORTS["s1"]):
-            pass  # No node may dial a port on which another program listens.
-        yield
 
 
 def _running(

@@ -1,13 +1,12 @@
-"""The current version opens a release's data directory and finishes the work in it."""
+"""Today's code opens a release's data after a clean stop, a kill or a restore, and continues."""
 
-import json
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from tests.upgrade import data_directory, fixtures, releases
+from tests.upgrade import crash, data_directory, fixtures, releases, voters
 from tests.upgrade.single_node import running_node
 
 NOT_STORED: frozenset[str] = frozenset({"deadline_at_ms", "answer_not_before_ms"})
@@ -34,8 +33,7 @@ def differences(expected: Any, actual: Any, path: str) -> Iterator[str]:
 @pytest.mark.cluster
 @pytest.mark.parametrize("release", fixtures.releases_with(fixtures.DATA_DIRECTORY))
 def test_a_data_directory_opens_whole_and_its_work_continues(release: str, tmp_path: Path) -> None:
-    releases.extract(fixtures.read_compressed(release, fixtures.DATA_DIRECTORY), tmp_path)
-    expected = json.loads((tmp_path / "expected.json").read_bytes())
+    expected = fixtures.unpack(release, fixtures.DATA_DIRECTORY, tmp_path)
     executions = expected["executions"]
 
     # The node's clock is set to just after the recording, so nothing expires as the fixture ages.
@@ -44,16 +42,62 @@ def test_a_data_directory_opens_whole_and_its_work_continues(release: str, tmp_p
         running_node(releases.ROOT, tmp_path, now_ms=expected["restart_at_ms"]) as api,
     ):
         responses = data_directory.read_back(api, executions)
+        api.finalize()
+        finalized = data_directory.read_back(api, executions)
         continued = data_directory.continue_work(api, target, executions)
 
-    assert list(differences(expected["responses"], responses, "GET ")) == []
-    assert continued == expected["continued"]
+    for each in (responses, finalized):
+        assert_whole(each, expected["responses"], executions)
+    assert_finished_once(continued, expected["continued"], executions)
 
-    # The comparisons above would also pass if the recording lacked what it is meant to contain.
+
+@pytest.mark.cluster
+@pytest.mark.parametrize("release", fixtures.releases_with(fixtures.CRASH))
+def test_a_killed_node_opens_whole_and_its_work_continues(release: str, tmp_path: Path) -> None:
+    expected = fixtures.unpack(release, fixtures.CRASH, tmp_path)
+
+    continued = crash.continue_work(releases.ROOT, tmp_path, expected)
+
+    assert_whole(continued["responses"], expected["responses"], expected["executions"])
+    assert_finished_once(continued["work"], expected["continued"]["work"], expected["executions"])
+
+
+@pytest.mark.cluster
+@pytest.mark.parametrize("release", crash.WITH_BACKUPS)
+def test_a_backup_opens_whole_and_its_work_continues(release: str, tmp_path: Path) -> None:
+    expected = fixtures.unpack(release, fixtures.CRASH, tmp_path)
+
+    continued = crash.continue_from_backup(releases.ROOT, tmp_path, expected)
+
+    assert_whole(continued["responses"], expected["responses"], expected["executions"])
+    assert_finished_once(continued["work"], expected["continued"]["work"], expected["executions"])
+
+
+@pytest.mark.cluster
+@pytest.mark.parametrize("release", fixtures.releases_with(fixtures.VOTERS))
+def test_killed_voters_with_different_logs_agree_and_continue(release: str, tmp_path: Path) -> None:
+    expected = fixtures.unpack(release, fixtures.VOTERS, tmp_path)
+
+    continued = voters.continue_work(releases.ROOT, tmp_path, expected)
+
+    assert_finished_once(continued["work"], expected["continued"]["work"], expected["executions"])
+    assert continued["missed"] == voters.MISSED
+    assert expected["acknowledged"]
+    assert continued["written"] == dict.fromkeys(("n1", "n2", "n3"), expected["acknowledged"])
+
+
+def assert_whole(responses: Any, recorded: Any, executions: dict[str, str]) -> None:
+    assert list(differences(recorded, responses, "GET ")) == []
+    # The comparison would also pass if the recording lacked what it is meant to contain.
     states = {responses[f"executions/{execution}"]["state"] for execution in executions.values()}
     assert states == {"COMPLETED", "FAILED", "WAITING", "IN_DOUBT", "PENDING"}
     (large,) = responses[f"executions/{executions['large']}/result"]["documents"]
     assert large["value"]["text"] == data_directory.LARGE_TEXT
+
+
+def assert_finished_once(continued: Any, recorded: Any, executions: dict[str, str]) -> None:
+    """Compare the results, and the requests with their effect keys, with those of the release."""
+    assert continued == recorded
     assert continued["resubmitted"] == executions["completed"]
     assert [request["path"] for request in continued["requests"]] == [
         "/after/dead-letter",

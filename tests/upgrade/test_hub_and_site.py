@@ -1,6 +1,5 @@
 """The current version opens a release's hub, site and backup, and delivers buffered events."""
 
-import json
 from pathlib import Path
 from typing import Any
 
@@ -15,8 +14,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
 @pytest.fixture(params=fixtures.releases_with(fixtures.HUB_AND_SITE))
 def expected(request: pytest.FixtureRequest, tmp_path: Path) -> dict[str, Any]:
-    releases.extract(fixtures.read_compressed(request.param, fixtures.HUB_AND_SITE), tmp_path)
-    return json.loads((tmp_path / "expected.json").read_bytes())
+    return fixtures.unpack(request.param, fixtures.HUB_AND_SITE, tmp_path)
 
 
 def assert_whole(observed: dict[str, Any], expected: dict[str, Any]) -> None:

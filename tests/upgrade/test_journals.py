@@ -1,11 +1,10 @@
-"""Journals and snapshots are compatible with every release, in both directions.
+"""Journals and snapshots of every release replay to the same state.
 
-Until an upgrade is finalized, a release must be able to continue from what the current version
-wrote. Those tests run the release's own source from the git history.
+Until an upgrade is finalized, the last release must be able to continue from what the current
+version wrote. Those tests run that release's own source from the git history.
 """
 
 import json
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -19,12 +18,7 @@ from tests.upgrade import fixtures, releases
 from tests.upgrade.scripts import record_state
 from tests.upgrade.scripts.replay import replay
 
-every_release = pytest.mark.parametrize("release", releases.listed())
-
-
-@pytest.fixture(scope="module")
-def sources(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return tmp_path_factory.mktemp("releases")
+RELEASE = releases.latest()
 
 
 def assert_replays(journal: dict[str, Any]) -> None:
@@ -55,7 +49,7 @@ def command_types(log: list[str]) -> set[str]:
     }
 
 
-@every_release
+@pytest.mark.parametrize("release", releases.listed())
 def test_the_journals_of_a_release_replay_to_the_same_state(release: str) -> None:
     journals = fixtures.recording(release)["journals"]
     assert journals
@@ -64,11 +58,10 @@ def test_the_journals_of_a_release_replay_to_the_same_state(release: str) -> Non
 
 
 def test_the_journals_of_the_newest_release_contain_every_command_type() -> None:
-    newest = list(releases.listed())[-1]
-    lines = fixtures.read_text(newest, fixtures.LOG_FIELDS).splitlines()
+    lines = fixtures.read_text(RELEASE, fixtures.LOG_FIELDS).splitlines()
     released = {line.split()[0] for line in lines}
     kinds = wire.Command.DESCRIPTOR.oneofs_by_name["kind"].fields
-    log = [entry for journal in fixtures.recording(newest)["journals"] for entry in journal["log"]]
+    log = [entry for journal in fixtures.recording(RELEASE)["journals"] for entry in journal["log"]]
     assert command_types(log) == {kind.name for kind in kinds if f"Command.{kind.name}" in released}
 
 
@@ -80,51 +73,39 @@ def test_the_recorder_works_on_the_current_source() -> None:
         assert_replays(record_state.journal(log))
 
 
-def mixed_cluster_log(release: str, seed: int, length: int) -> list[str]:
+def mixed_cluster_log(seed: int, length: int) -> list[str]:
     """Return a log such as old and new nodes write together, under the release's rules version."""
-    rules = releases.listed()[release]["rules"]
+    rules = releases.listed()[RELEASE]["rules"]
     log = [entry.hex() for entry in logs.seeded(seed, length, rules=rules)]
-    newer = kinds_newer_than(rules)
-    assert not command_types(log) & newer
+    assert not command_types(log) & kinds_newer_than(rules)
     return log
 
 
-def replay_in(release: str, sources: Path, request: dict[str, Any]) -> dict[str, Any]:
-    output = releases.run(
-        releases.unpacked(release, sources), "replay.py", stdin=json.dumps(request)
-    )
+def replay_in_last_release(request: dict[str, Any]) -> dict[str, Any]:
+    output = releases.run(releases.shared_source(RELEASE), "replay.py", stdin=json.dumps(request))
     result: dict[str, Any] = json.loads(output)
     return result
 
 
-@every_release
 @pytest.mark.parametrize("seed", [11, 12])
-def test_old_and_new_nodes_agree_until_an_upgrade_is_finalized(
-    release: str, sources: Path, seed: int
-) -> None:
-    request = {"log": mixed_cluster_log(release, seed, 150)}
-    assert replay(request) == replay_in(release, sources, request)
+def test_old_and_new_nodes_agree_until_an_upgrade_is_finalized(seed: int) -> None:
+    request = {"log": mixed_cluster_log(seed, 150)}
+    assert replay(request) == replay_in_last_release(request)
 
 
-@every_release
-def test_a_release_continues_from_a_snapshot_of_the_current_version(
-    release: str, sources: Path
-) -> None:
-    log = mixed_cluster_log(release, 13, 150)
+def test_a_release_continues_from_a_snapshot_of_the_current_version() -> None:
+    log = mixed_cluster_log(13, 150)
     snapshot = replay({"log": log[:75]})
-    assert replay_in(release, sources, {**snapshot, "log": log[75:]}) == replay({"log": log})
+    assert replay_in_last_release({**snapshot, "log": log[75:]}) == replay({"log": log})
 
 
-@pytest.mark.parametrize("release", releases.with_rules_below(RULES_VERSION))
-def test_a_release_with_older_rules_stops_at_a_finalized_upgrade(
-    release: str, sources: Path
-) -> None:
-    log = mixed_cluster_log(release, 14, 20)
+def test_a_release_with_older_rules_stops_at_a_finalized_upgrade() -> None:
+    log = mixed_cluster_log(14, 20)
     finalize = wire.Command(version=1, activate_rules=wire.FinalizeUpgrade(rules=RULES_VERSION))
     at_ms = wire.Entry.FromString(bytes.fromhex(log[-1])).at_ms
     entry = wire.Entry(at_ms=at_ms, commands=[finalize]).SerializeToString().hex()
     request = replay({"log": log}) | {"log": [entry]}
     with pytest.raises(AssertionError, match=r"install the (same )?version .*other nodes"):
-        replay_in(release, sources, request)
+        replay_in_last_release(request)
     with pytest.raises(AssertionError, match=r"does not know|follows rules|unsupported rules"):
-        replay_in(release, sources, replay(request) | {"log": []})
+        replay_in_last_release(replay(request) | {"log": []})

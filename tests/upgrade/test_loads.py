@@ -1,6 +1,5 @@
 """The current version finishes a release's interrupted loads, and continues from its progress."""
 
-import json
 from pathlib import Path
 from typing import Any
 
@@ -13,8 +12,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
 @pytest.fixture(params=fixtures.releases_with(fixtures.LOADS))
 def expected(request: pytest.FixtureRequest, tmp_path: Path) -> dict[str, Any]:
-    releases.extract(fixtures.read_compressed(request.param, fixtures.LOADS), tmp_path)
-    return json.loads((tmp_path / "expected.json").read_bytes())
+    return fixtures.unpack(request.param, fixtures.LOADS, tmp_path)
 
 
 def test_loads_and_saved_progress_continue(expected: dict[str, Any], tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""A sync that 0.7.0 has linked keeps its links through an upgrade, a downgrade and a restore."""
+"""A sync keeps its links through an upgrade from the last release, a rollback and a restore."""
 
 import json
 import shutil
@@ -8,7 +8,7 @@ from contextlib import closing
 import pytest
 
 from tests.upgrade import releases
-from tests.upgrade.single_node import running_node, wait_for
+from tests.upgrade.single_node import restore_command, running_node
 
 pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
@@ -26,7 +26,7 @@ BACKUP = {"backup": {"to": "backups"}}
 
 
 def test_links_and_history_survive(tmp_path):
-    old, node = releases.shared_source("0.7.0"), tmp_path / "node"
+    old, node = releases.shared_source(releases.latest()), tmp_path / "node"
 
     def sql(side, statement):
         with closing(sqlite3.connect(tmp_path / f"{side}.db")) as database, database:
@@ -47,41 +47,29 @@ def test_links_and_history_survive(tmp_path):
         run(api, "start")
     # Only a link can pair a record whose match value has changed.
     sql("erp", "update people set email = 'a2' where id = 11")
-    with running_node(releases.ROOT, node, settings=BACKUP, ca_of=keep_ca(node)) as api:
+    with running_node(releases.ROOT, node, settings=BACKUP) as api:
         run(api, "start")
         assert both_sides() == "a2=Ann b=Bob c=Cy"
     sql("shop", "update people set email = 'b2' where email = 'b'")
-    with running_node(old, node, settings=BACKUP, ca_of=keep_ca(node)) as api:
+    with running_node(old, node, settings=BACKUP) as api:
         run(api, "start")
         assert both_sides() == "a2=Ann b2=Bob c=Cy"
 
     sql("erp", "update people set name = 'wrong' where id = 13")
-    with running_node(releases.ROOT, node, settings=BACKUP, ca_of=keep_ca(node)) as api:
-        wait_for(lambda: api.send("POST", "upgrade/finalize", {}).is_success, "the upgrade")
+    with running_node(releases.ROOT, node, settings=BACKUP) as api:
+        api.finalize()
         mistake = run(api, "start")
         assert both_sides() == "a2=Ann b2=Bob c=wrong"
         api.call("POST", "cluster/backup", {})
 
     restored = tmp_path / "restored"
     shutil.copytree(node / "backups", restored / "backups")
-    backup = max(path.name for path in (restored / "backups").glob("*.backup"))
-    command = f"cluster restore backups/{backup} --config config.yaml --latest"
-    with running_node(releases.ROOT, restored, prepare=command) as api:
+    with running_node(releases.ROOT, restored, prepare=restore_command(restored)) as api:
         release = {"environment": "test", "assume": "done", "triggers": True}
         api.call("POST", "cluster/release/people", release)
         run(api, "undo", execution=mistake)
         run(api, "start")
         assert both_sides() == "a2=Ann b2=Bob c=Cy"
-
-
-def keep_ca(node):
-    """Move the node's certificates aside, because each start issues new ones."""
-    kept = node.parent / "ca"
-    kept.mkdir(exist_ok=True)
-    for name in ("ca.pem", "ca.key"):
-        (node / name).replace(kept / name)
-    shutil.rmtree(node / "n1")
-    return kept
 
 
 def deploy(api, folder):

@@ -1,6 +1,5 @@
 """A release's standby follows the current version, and finishes its work after a promotion."""
 
-import json
 from pathlib import Path
 
 import pytest
@@ -12,8 +11,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
 @pytest.mark.parametrize("release", fixtures.releases_with(fixtures.STANDBY))
 def test_a_standby_catches_up_and_takes_over(release: str, tmp_path: Path) -> None:
-    releases.extract(fixtures.read_compressed(release, fixtures.STANDBY), tmp_path)
-    expected = json.loads((tmp_path / "expected.json").read_bytes())
+    expected = fixtures.unpack(release, fixtures.STANDBY, tmp_path)
 
     continued = standby.continue_work(releases.ROOT, tmp_path, expected)
 

@@ -1,7 +1,5 @@
 """The rows in which rules version 11 stores a sync stay readable. Never edit these values."""
 
-import orjson
-
 from molecule.cluster.rules.data.sync_pages import RecordType
 from molecule.model.sync import link_layout as layout
 from molecule.model.sync.links import Attention, Intent, Link, LostValue, State, Status, WriteKind
@@ -54,18 +52,6 @@ def test_a_stored_summary_keeps_its_meaning():
     status = Status("i", "m", ["c", None], 1, 2, 3, {"update": 6}, "e", 4, 5)
     expected = layout.Summary(status, {State.WRITING: 2}, {State.WRITING: 0b10001}, 130, "salt")
     assert layout.Summary.decode(SUMMARY) == expected
-
-
-def test_release_0_7_can_read_rows_that_use_no_later_field():
-    link = Link(
-        [1, 2], [{}, {}], attention=Attention(), intent=Intent(0, WriteKind.MARK, {}, {}, {})
-    )
-    parts = orjson.loads(layout.encode_link(link))
-    assert (len(parts), len(parts[3]), len(parts[4])) == (9, 8, 8)
-    status = orjson.loads(layout.unpack(layout.Summary().encode()))
-    released = orjson.loads(SUMMARY)
-    assert len(status) == len(released)
-    assert set(status[0]) == {*released[0], "deleted", "overwritten"}
 
 
 def test_a_trail_of_release_0_8_opens():

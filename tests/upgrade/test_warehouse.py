@@ -1,7 +1,6 @@
 """The current version continues a release's replication, typed checkpoints and dead letters."""
 
 import hmac
-import json
 from pathlib import Path
 
 import pytest
@@ -14,8 +13,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
 @pytest.mark.parametrize("release", fixtures.releases_with(fixtures.WAREHOUSE))
 def test_typed_rows_and_changes_reach_their_tables(release: str, tmp_path: Path) -> None:
-    releases.extract(fixtures.read_compressed(release, fixtures.WAREHOUSE), tmp_path)
-    expected = json.loads((tmp_path / "expected.json").read_bytes())
+    expected = fixtures.unpack(release, fixtures.WAREHOUSE, tmp_path)
     systems = tmp_path / "systems"
     assert [path.parent.name for path in systems.glob("lake/*/_delta_log")] == ["customers"]
 

@@ -18,7 +18,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 from deltalake import DeltaTable, QueryBuilder
 
-from tests.upgrade.single_node import Api, exclusive_port, running_node, wait_for
+from tests.upgrade.single_node import Api, moved_to, running_node, wait_for
 
 STORED: Final = ("data", "systems")
 SIZES: Final = {"short": 3, "long": 1_200}
@@ -103,6 +103,7 @@ def continue_work(source: Path, folder: Path, facts: dict[str, Any]) -> dict[str
     """Change the source, redrive the dead letters, and wait for all writes. Nothing is deployed."""
     _execute(folder / "systems", _CHANGES)
     with _running(source, folder, facts["restart_at_ms"]) as api:
+        api.finalize()
         paths = sorted(f"deadletters/{each['id']}" for each in api.get("deadletters")["items"])
         dead_letters = [api.get(path) for path in paths]
         for path in paths:
@@ -144,17 +145,11 @@ def rows_of(systems: Path, table: str) -> list[dict[str, Any]]:
 @contextlib.contextmanager
 def _running(source: Path, folder: Path, now_ms: int | None = None) -> Iterator[Api]:
     """Run the node while `folder/systems` is at the path that its connections name."""
-    with exclusive_port(_LOCK_PORT):
-        if _SYSTEMS.exists():  # An earlier run was killed.
-            shutil.rmtree(_SYSTEMS)
-        shutil.move(folder / "systems", _SYSTEMS)
-        try:
-            with running_node(
-                source, folder, now_ms=now_ms, variables={"HASH_KEY": HASH_KEY}
-            ) as api:
-                yield api
-        finally:
-            shutil.move(_SYSTEMS, folder / "systems")
+    with (
+        moved_to(_SYSTEMS, folder / "systems", _LOCK_PORT),
+        running_node(source, folder, now_ms=now_ms, variables={"HASH_KEY": HASH_KEY}) as api,
+    ):
+        yield api
 
 
 def _execute(systems: Path, script: str) -> None:

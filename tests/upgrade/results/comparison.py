@@ -13,14 +13,10 @@ Outcomes = Mapping[str, Outcome]
 
 @dataclass(frozen=True)
 class Results:
-    """The outcomes of a release's jobs on that release and on the code that is checked."""
+    """The outcomes of a release's jobs on that release and on the current code."""
 
     released: Outcomes
     current: Outcomes
-    previous: Outcomes
-    """The outcomes of the release before it."""
-    on_version_2: Outcomes
-    """The outcomes of the corrected jobs on the checked code, with `molecule: 2`."""
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,6 @@ from tests.upgrade import releases
 from tests.upgrade.results.workloads import Job, Workload, sql_literal
 
 _PROCESSES: Final = 40
-_FIRST_WITH_GENERATOR: Final = "0.5.0"
 _LEFT_OUT: Final = ("wait", "parallel")
 """A `wait` takes a minute, and the writes before a failure in `parallel` depend on timing."""
 _TABLES: Final = """
@@ -21,14 +20,13 @@ CREATE TABLE source (
 """
 
 
-def workload(release: str, seed: int, language: int) -> Workload:
+def workload(release: str, seed: int) -> Workload:
     """Return processes from the release's own generator, which later changes cannot alter."""
-    generator = max(release, _FIRST_WITH_GENERATOR, key=list(releases.listed()).index)
-    result = Workload(f"flows-v{language}-{seed}", sql={"db": _TABLES})
+    result = Workload(f"flows-{seed}", sql={"db": _TABLES})
     result.add_connection("db", "sql")
     result.add_connection("api", "http")
     result.files["tables/names.csv"] = "k,name\n" + "".join(f"{k},{v}\n" for k, v in NAMES.items())
-    for number, case in json.loads(_generated(generator, seed)).items():
+    for number, case in json.loads(_generated(release, seed)).items():
         name = f"p{number}"
         rows = sql_literal(json.dumps([row | {"seed": number} for row in case["rows"]]))
         result.sql["db"] += (
@@ -46,8 +44,8 @@ def workload(release: str, seed: int, language: int) -> Workload:
             if step["type"] == "call":
                 step["process"] = f"{name}-{step['id']}"
                 called = _fields(step.pop("steps"))
-                result.add_process(step["process"], language, trigger={"type": "called"}, **called)
-        result.add_process(name, language, **_fields(steps))
+                result.add_process(step["process"], trigger={"type": "called"}, **called)
+        result.add_process(name, **_fields(steps))
         result.jobs.append(Job(f"{result.name}/{name}", name, tables=name))
     return result
 

@@ -29,11 +29,6 @@ def processes(source: Path) -> dict[str, Path]:
     return {f"{path.parents[1].name}/{path.stem}": path for path in paths}
 
 
-def newest_language(source: Path) -> int:
-    """Return the highest language version that the examples use."""
-    return max(_load(path)["molecule"] for path in processes(source).values())
-
-
 def workloads(source: Path) -> Iterator[Workload]:
     repositories: dict[Path, list[Path]] = {}
     for name, path in processes(source).items():

@@ -7,7 +7,6 @@ not_run:
   examples/take-mailed-prices: needs a mail server
   examples/pass-on-openings: needs an AMQP broker
   examples/pass-on-orders: needs a NATS server
-  examples/dispatch-tasks: fails in 0.4.0 and 0.5.0, where it dispatches a process that can only be called
   examples/page-on-call: cancels the slower of two requests, so its requests vary
   examples/send-payout: encrypts with a random nonce, so its request varies
   examples/take-payout: has an input that is signed with the key of offline tests

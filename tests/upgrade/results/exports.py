@@ -19,9 +19,9 @@ _MAPPING: Final = {
 }
 
 
-def workload(seed: int, language: int) -> Workload:
+def workload(seed: int) -> Workload:
     """Send a query's rows to each destination, unchanged and mapped, in a short and a long list."""
-    result, _ = with_source(f"exports-v{language}-{seed}", seed)
+    result, _ = with_source(f"exports-{seed}", seed)
     result.add_connection("api", "http")
     # Excel holds 15 digits, so longer integers have their own job.
     result.sql["db"] += "UPDATE source SET big = big / 10000;"
@@ -34,12 +34,12 @@ def workload(seed: int, language: int) -> Workload:
             *_write(destination, name),
             _NO_RESULT,
         ]
-        result.add_process(name, language, steps=steps)
+        result.add_process(name, steps=steps)
         title = f"{result.name}/{destination}/{name}: {count} {shape}"
         result.jobs.append(Job(title, name, tables=name))
     name = "long-integer"
     steps = [_query("SELECT 1234567890123456789 AS id"), *_write("excel", name), _NO_RESULT]
-    result.add_process(name, language, steps=steps)
+    result.add_process(name, steps=steps)
     result.jobs.append(Job(f"{result.name}/{name}", name, tables=name))
     return result
 

@@ -3,7 +3,7 @@
 import sqlite3
 import time
 import uuid
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import closing
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -70,12 +70,6 @@ class History:
     schema: str = ""
     play: Callable[[Stage], object]
     right: object
-    right_on: tuple[str, ...]
-    """The releases on which the job was right."""
-    needs: Mapping[str, Step] = field(default_factory=dict)
-    """The settings by step without which it is wrong today. The plan must name them."""
-    keeps_on_upgrade: bool = False
-    """Whether only a new cluster needs those settings."""
 
 
 def _sql(name: str, type_: str, **fields: object) -> Step:
@@ -187,47 +181,41 @@ HISTORIES: Final = {
         schema=_PRICES,
         play=_sale,
         right=[(100,)],
-        right_on=("0.6.0",),
     ),
     "overtaken-signal": History(
         steps=[{"id": "later", "type": "wait", "for": "10ms"}, _GO | {"when": "n = 1"}, _KEEP],
         schema=_PRICES,
         play=_overtaken(Stage.signal),
         right=[(2,)],
-        right_on=("0.7.0",),
     ),
     "overtaken-approval": History(
         steps=[_APPROVAL | {"when": "n = 1"}, _KEEP],
         schema=_PRICES,
         play=_overtaken(Stage.approve),
         right=[(2,)],
-        right_on=("0.7.0",),
     ),
     "open-approval": History(
         steps=[_NEW_CLAIMS, _TAKE, _APPROVAL | {"when": "n > 1000"}, _post("pay")],
         schema=_CLAIMS,
         play=_open_approval,
         right=[10, 5000],
-        right_on=("0.6.0",),
     ),
     "overlapping-runs": History(
         steps=[_NEW_CLAIMS, _post("pay"), _TAKE],
         schema=_CLAIMS,
         play=_overlapping_runs,
         right=[0, 1, 2],
-        right_on=("0.7.0",),
     ),
     "late-retry": History(
         steps=[_KEEP],
         schema=_PRICES + _CLOSED,
         play=_late_retry,
         right=("FAILED", [(2,)]),
-        right_on=("0.6.0", "0.7.0"),
     ),
     "failed-merge": History(
         steps=[
             _sql("clear", "execute", statement="INSERT INTO clear_stage VALUES (1)")
-            | {"effect": "idempotent"},
+            | {"effect": "idempotent", "write_kind": "clear"},
             _NEW_CLAIMS,
             {"id": "new", "type": "dedup", "key": "id", "window": "1h"},
             _sql("stage", "insert", table="stage", exactly_once=True),
@@ -240,8 +228,6 @@ HISTORIES: Final = {
             CREATE TRIGGER clears AFTER INSERT ON clear_stage BEGIN DELETE FROM stage; END;""",
         play=_failed_merge,
         right=("FAILED", "COMPLETED", [(0,), (1,)]),
-        right_on=("0.6.0",),
-        needs={"clear": {"write_kind": "clear"}},
     ),
     "stock-by-get": History(
         steps=[
@@ -250,7 +236,6 @@ HISTORIES: Final = {
         ],
         play=_stock,
         right={f"/stock?id={id_}": "1" for id_ in range(4)},
-        right_on=("0.6.0",),
     ),
     "refused-order": History(
         steps=[
@@ -270,24 +255,19 @@ HISTORIES: Final = {
         schema=_PRICES,
         play=_refused_order,
         right=(["COMPLETED"] * 2, [(1,)], ["/refusal"]),
-        right_on=("0.6.0",),
     ),
     "reloaded-parents": History(
-        steps=[_sql("reload", "replace", table="customers")],
+        steps=[_sql("reload", "replace", table="customers", table_rules="cascade")],
         schema="""CREATE TABLE customers (id INTEGER PRIMARY KEY, name TEXT);
             CREATE TABLE notes (customer INTEGER REFERENCES customers ON DELETE CASCADE);
             INSERT INTO customers VALUES (1, 'old'); INSERT INTO notes VALUES (1);""",
         play=_reload,
         right=("COMPLETED", [("new",)]),
-        right_on=("0.6.0",),
-        needs={"reload": {"table_rules": "cascade"}},
-        keeps_on_upgrade=True,
     ),
     "multi-status": History(
         steps=[_post("items", body={"n": 1})],
         play=_sent,
         right=("COMPLETED", [{"n": 1}]),
-        right_on=("0.6.0", "0.7.0"),
     ),
     "script-after-dedup": History(
         steps=[
@@ -297,6 +277,5 @@ HISTORIES: Final = {
         ],
         play=_sent,
         right=("COMPLETED", [{"names": []}]),
-        right_on=("0.6.0",),
     ),
 }

@@ -29,12 +29,9 @@ _environments = (f"results{number}" for number in itertools.count(1000))
 
 
 async def run_all(
-    source: Path, folder: Path, servers: Servers, groups: dict[str, list[Workload]]
-) -> dict[str, dict[str, Outcome]]:
-    """Start one node from `source`, and return the outcomes of each group by the job's name.
-
-    A workload that several groups share runs once.
-    """
+    source: Path, folder: Path, servers: Servers, workloads: list[Workload]
+) -> dict[str, Outcome]:
+    """Start one node from `source`, and return the outcomes by the job's name."""
     node = running_node(
         source,
         folder,
@@ -44,23 +41,18 @@ async def run_all(
     )
     with contextlib.ExitStack() as stack:
         api = await asyncio.to_thread(stack.enter_context, node)
-        outcomes: dict[str, dict[str, Outcome]] = {name: {} for name in groups}
-        finished: list[Workload] = []
-        for workload in itertools.chain(*groups.values()):
-            if workload not in finished:
-                finished.append(workload)
-                found = await _run(api, servers, workload)
-                for name in (name for name in groups if workload in groups[name]):
-                    outcomes[name] |= found
+        outcomes: dict[str, Outcome] = {}
+        for workload in workloads:
+            outcomes |= await _run(api, servers, workload)
         return outcomes
 
 
 async def run_across_upgrade(
-    source: Path, folder: Path, servers: Servers, workload: Workload, applied_later: Workload
+    source: Path, folder: Path, servers: Servers, workload: Workload
 ) -> list[dict[str, Outcome]]:
     """Run a workload on a release, and upgrade that node to the current code.
 
-    Returns the outcomes on the release, of the versions that it deployed, and of `applied_later`.
+    Returns the outcomes on the release, of the versions that it deployed, and of a new deployment.
     """
     start = partial(running_node, variables=servers.secrets)
     environment = next(_environments)
@@ -76,10 +68,9 @@ async def run_across_upgrade(
         with contextlib.ExitStack() as stack:
             node = start(releases.ROOT, folder / "new", kill=True)
             api = await asyncio.to_thread(stack.enter_context, node)
-            wait_for(lambda: api.get("upgrade")["can_finalize"], "the node to report its release")
-            api.call("POST", "upgrade/finalize", {"reason": "tested"})
+            api.finalize()
             deployed = await _run_jobs(api, targets, workload, environment)
-            return [released, deployed, await _run(api, servers, applied_later)]
+            return [released, deployed, await _run(api, servers, workload)]
 
 
 async def _run(api: Api, servers: Servers, workload: Workload) -> dict[str, Outcome]:

@@ -18,7 +18,7 @@ STALE = "the correction for sum/* explains no difference"
     ],
 )
 def test_a_correction_needs_its_job_and_value(job: str, total: int, expected: list[str]) -> None:
-    results = Results({job: {"n": 1}}, {job: {"n": total}}, {}, {})
+    results = Results({job: {"n": 1}}, {job: {"n": total}})
     assert problems(results, [CORRECTION]) == expected
 
 

@@ -1,4 +1,4 @@
-"""A repair of a list with repeated keys ends right, wherever it did on 0.5.0."""
+"""A repair of a list with repeated keys ends right, and as it does on the last release."""
 
 import json
 import os
@@ -113,7 +113,7 @@ class Node:
 
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory):
-    sources = releases.shared_source("0.5.0"), releases.ROOT
+    sources = releases.shared_source(releases.latest()), releases.ROOT
     with ExitStack() as stack:
         yield [Node(stack, one, tmp_path_factory.mktemp("retry")) for one in sources]
 

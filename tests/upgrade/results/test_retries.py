@@ -1,4 +1,4 @@
-"""A retry of a load with repeated keys completes as in 0.5.0, and leaves each key's last values."""
+"""A retry of a load with repeated keys completes, and leaves each key's last values."""
 
 import itertools
 import sqlite3
@@ -27,7 +27,7 @@ def steps(value, **write):
     ]
 
 
-def values_after_retry(source, folder):
+def values_after_retry(folder):
     folder.mkdir()
     rows = []
     for n in range(3):
@@ -36,7 +36,7 @@ def values_after_retry(source, folder):
     connections = {"db": ("sql", {"url": f"sqlite:///{folder}/t.db"})}
     with (
         closing(sqlite3.connect(folder / "t.db")) as database,
-        running_node(source, folder / "node", kill=True) as api,
+        running_node(releases.ROOT, folder / "node", kill=True) as api,
     ):
         database.execute("CREATE TABLE t (id integer PRIMARY KEY, n integer NOT NULL)")
         api.apply("test", {"load": steps(BROKEN, on_error="dead_letter")}, connections=connections)
@@ -50,23 +50,16 @@ def values_after_retry(source, folder):
         return [n for (n,) in database.execute("SELECT n FROM t WHERE id >= 0 ORDER BY id")]
 
 
-def test_0_5_0_leaves_the_last_failed_row(tmp_path):
-    expected = [max((n for n in range(3) if faults[n]), default=2) for faults in FAULTS]
-    assert values_after_retry(releases.shared_source("0.5.0"), tmp_path / "old") == expected
+def test_a_retry_leaves_the_last_row(tmp_path):
+    assert values_after_retry(tmp_path / "new") == [2] * len(FAULTS)
 
 
-def test_this_release_leaves_the_last_row(tmp_path):
-    assert values_after_retry(releases.ROOT, tmp_path / "new") == [2] * len(FAULTS)
-
-
-@pytest.mark.parametrize("release", ["0.5.0", ""])
-def test_a_short_list_of_partial_rows_is_retried_without_a_question(release, tmp_path):
-    source = releases.shared_source(release) if release else releases.ROOT
+def test_a_short_list_of_partial_rows_is_retried_without_a_question(tmp_path):
     write = steps("n", on_error="dead_letter")[-1]
     processes = {"plain": [write | {"exactly_once": False}], "once": [write]}
     with (
         closing(sqlite3.connect(tmp_path / "t.db", isolation_level=None)) as database,
-        running_node(source, tmp_path / "node", kill=True) as api,
+        running_node(releases.ROOT, tmp_path / "node", kill=True) as api,
     ):
         database.execute("CREATE TABLE t (id text PRIMARY KEY, a integer UNIQUE, b integer)")
         api.apply(

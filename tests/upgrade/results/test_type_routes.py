@@ -1,4 +1,4 @@
-"""A process of 0.5.0 gives its targets the same types, bytes and hashes after an upgrade."""
+"""A deployed process gives its targets the same types, bytes and hashes after an upgrade."""
 
 from pathlib import Path
 
@@ -11,14 +11,14 @@ from tests.upgrade.results.comparison import Results, problems
 pytestmark = [pytest.mark.slow, pytest.mark.server]
 
 
-async def test_every_route_delivers_what_0_5_0_did(tmp_path: Path) -> None:
-    source = releases.shared_source("0.5.0")
-    workloads = type_routes.workload(), type_routes.workload(is_explicit=True)
+async def test_every_route_delivers_what_the_last_release_did(tmp_path: Path) -> None:
+    source = releases.shared_source(releases.latest())
+    workload = type_routes.workload()
     async with targets.running_servers() as servers:
-        released, *upgraded = await runner.run_across_upgrade(source, tmp_path, servers, *workloads)
+        released, *upgraded = await runner.run_across_upgrade(source, tmp_path, servers, workload)
 
     for job, outcome in released.items():
         assert outcome["state"] == ("FAILED" if job == "result" else "COMPLETED"), outcome
         assert any(aspect.startswith(("table ", "file ")) for aspect in outcome), job
     for outcomes in upgraded:
-        assert problems(Results(released, outcomes, {}, {}), ()) == []
+        assert problems(Results(released, outcomes), ()) == []

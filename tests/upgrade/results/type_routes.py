@@ -132,14 +132,14 @@ _DOCUMENTS: Final = {
 """The routes whose whole document is one binary value."""
 
 
-def workload(*, is_explicit: bool = False) -> Workload:
-    """Return version 1 processes. `is_explicit` writes out two defaults that only 0.5.0 had."""
+def workload() -> Workload:
+    """Return one process for each route."""
     result = Workload("types", sql={"db": _SQL})
     for name, connector in {"db": "sql", "api": "http", "files": "file"}.items():
         result.add_connection(name, connector)
 
     def deploy(name: str, steps: list[Step], **fields: object) -> None:
-        result.add_process(name, 1, steps=_finished(steps, name, is_explicit), **fields)
+        result.add_process(name, steps=_finished(steps, name), **fields)
 
     def add(name: str, steps: list[Step], count: int = 2, starts: str = "") -> None:
         deploy(name, [_query(f"SELECT * FROM source WHERE id <= {count} ORDER BY id"), *steps])
@@ -195,7 +195,7 @@ def _targets(*paths: list[Step]) -> Step:
     return _step("branch", paths={f"p{at}": steps for at, steps in enumerate(paths)})
 
 
-def _finished(steps: list[Step], process: str, is_explicit: bool) -> Any:
+def _finished(steps: list[Step], process: str) -> Any:
     """Give each step an id, and replace `NAME` by that of the process."""
     numbers = itertools.count()
 
@@ -207,10 +207,6 @@ def _finished(steps: list[Step], process: str, is_explicit: bool) -> Any:
         own: Step = {"id": f"s{next(numbers)}"} if "type" in node else {}
         if "connection" in node:
             own["timeout"] = "2m"
-        if is_explicit and "from" in node:
-            own["mapped_binary"] = "bytes"
-        if is_explicit and node.get("format") in ("parquet", "excel"):
-            own["layout"] = {"types": "source"}
         return own | {name: finish(value) for name, value in node.items()}
 
     return finish(steps)

@@ -87,18 +87,17 @@ def with_source(name: str, seed: int) -> tuple[Workload, list[dict[str, Any]]]:
     return result, rows
 
 
-def workload(seed: int, language: int) -> Workload:
+def workload(seed: int) -> Workload:
     """Write each expression alone, and each group from one document and from a long list.
 
     Nine consecutive seeds write each expression with every operation, from every source.
     """
     draw = random.Random(seed)
-    result, rows = with_source(f"writes-v{language}-{seed}", seed)
+    result, rows = with_source(f"writes-{seed}", seed)
 
     def add(group: str, columns: list[tuple[str, str]], turn: int, count: int) -> None:
         operation, source = _OPERATIONS[turn % 3], _SOURCES[(turn + turn // 3) % 3]
-        # Release 0.4.0 would commit each row of a long input, or of a `once` statement, alone.
-        source = "csv" if (source, count) == ("input", LONG_LIST) else source
+        # A `once` statement would commit each row of a long list alone.
         exactly_once = draw.random() < 0.5 or (operation, count) == ("execute", LONG_LIST)
         table = f"t{len(result.jobs)}"
         types = ", ".join(f"c{at} {kind}" for at, (kind, _) in enumerate(columns))
@@ -107,7 +106,7 @@ def workload(seed: int, language: int) -> Workload:
             result.sql["db"] += f"INSERT INTO {table} (id) VALUES ({draw.choice([1, 2])});"
         values = {"id": "id"} | {f"c{at}": text for at, (_, text) in enumerate(columns)}
         steps = [*_read(source, count), *_write(draw, operation, table, values, exactly_once)]
-        result.add_process(table, language, steps=steps)
+        result.add_process(table, steps=steps)
         what = "all" if len(columns) > 1 else "{1} as {0}".format(*columns[0])
         name = f"{result.name}/{group}/{table}: {operation} {count} from {source}, {what}"
         documents = [{"rows": rows[:count]} if source == "input" else {}]

@@ -48,8 +48,8 @@ class Workload:
         content = {"connection": name, "connector": connector}
         self.files[f"connections/{name}.yaml"] = json.dumps(content)
 
-    def add_process(self, name: str, language: int, **fields: object) -> None:
-        content = {"molecule": language, "process": name, "trigger": {"type": "manual"}, **fields}
+    def add_process(self, name: str, **fields: object) -> None:
+        content = {"molecule": 2, "process": name, "trigger": {"type": "manual"}, **fields}
         self.files[f"processes/{name}.yaml"] = json.dumps(content, ensure_ascii=False)
 
 
