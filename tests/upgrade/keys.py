@@ -49,7 +49,13 @@ def _steps(language: int) -> dict[str, list[dict[str, Any]]]:
         ],
         "dedup": [
             _READ,
-            {"id": "new", "type": "dedup", "key": "$string($)", "window": "7d"},
+            {
+                "id": "new",
+                "type": "dedup",
+                "key": "$string($)",
+                "scope": f"v{language}",
+                "window": "7d",
+            },
             post("dedup"),
         ],
         "diff": [_READ, {"id": "changes", "type": "diff", "by": "id"}, post("diff", "value.id")],
@@ -112,11 +118,13 @@ def continue_work(source: Path, folder: Path, facts: dict[str, Any]) -> dict[str
         _apply(api, target, is_rewritten=True, query="&settings_only=true")
         api.call("POST", f"executions/{facts['refresh']}/signals/go", {})
         stored = _run_with_invoice(api, target, 4)
+        held = api.held_processes()
         report_before = _rows("shop", "SELECT id FROM report")
         _apply(api, target, is_rewritten=True)
         rewritten = _run_with_invoice(api, target, 5)
         api.wait_for_state(facts["refresh"], "COMPLETED")
         return {
+            "held": [held, api.held_processes()],
             "stored": stored,
             "rewritten": rewritten,
             "reports": [report_before, _rows("shop", "SELECT id FROM report")],

@@ -74,6 +74,11 @@ class Api:
             wait_for(lambda: self.send("POST", "upgrade/finalize", {}).is_success, "finalizing")
             wait_for(lambda: self.get("upgrade")["final"], "the upgrade to be final")
 
+    def held_processes(self) -> list[str]:
+        """Return the processes that the preflight names as held until a new version is applied."""
+        checks = self.get("upgrade/preflight")["checks"]
+        return sorted(one["check"].split()[0] for one in checks if "it is held" in one["told"])
+
     def send(
         self, method: str, path: str, body: object = None, *, key: str = "", token: str = ""
     ) -> httpx2.Response:

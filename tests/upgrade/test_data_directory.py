@@ -5,12 +5,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import yaml
 
 from tests.upgrade import crash, data_directory, fixtures, releases, voters
 from tests.upgrade.single_node import running_node
 
 NOT_STORED: frozenset[str] = frozenset({"deadline_at_ms", "answer_not_before_ms"})
 """Response fields that a restart moves forward, by the time for which the cluster was down."""
+FILES = "environments/test/files"
 ADVICE = ".next_step.text"
 """The running version words its advice, which is not stored."""
 
@@ -86,8 +88,18 @@ def test_killed_voters_with_different_logs_agree_and_continue(release: str, tmp_
     assert continued["written"] == dict.fromkeys(("n1", "n2", "n3"), expected["acknowledged"])
 
 
+def with_parsed_files(responses: Any) -> Any:
+    files = {path: yaml.safe_load(text) for path, text in responses[FILES]["files"].items()}
+    return responses | {FILES: responses[FILES] | {"files": files}}
+
+
 def assert_whole(responses: Any, recorded: Any, executions: dict[str, str]) -> None:
-    assert list(differences(recorded, responses, "GET ")) == []
+    before, after = with_parsed_files(recorded), with_parsed_files(responses)
+    for process in (
+        content for content in before[FILES]["files"].values() if "molecule" in content
+    ):
+        process["molecule"] = 2  # A migration keeps every other field, and may add old defaults.
+    assert list(differences(before, after, "GET ")) == []
     # The comparison would also pass if the recording lacked what it is meant to contain.
     states = {responses[f"executions/{execution}"]["state"] for execution in executions.values()}
     assert states == {"COMPLETED", "FAILED", "WAITING", "IN_DOUBT", "PENDING"}
