@@ -65,7 +65,10 @@ def continue_from_backup(source: Path, folder: Path, facts: dict[str, Any]) -> d
 def _finish(api: Api, facts: dict[str, Any], *, is_restored: bool) -> dict[str, Any]:
     executions = facts["executions"]
     responses = data_directory.read_back(api, executions)
-    api.finalize()
+    if is_restored:
+        assert api.get("upgrade")["final"], "a restored cluster has no node of another release"
+    else:
+        api.finalize()
     with data_directory.running_target() as target:
         continued = data_directory.continue_work(api, target, executions, is_restored=is_restored)
     return {"responses": responses, "work": continued}

@@ -87,7 +87,6 @@ def restore_backup(source: Path, folder: Path, facts: dict[str, Any]) -> dict[st
     shutil.copytree(folder / "hub/backups", restored / "backups")
     command = restore_command(restored)
     with running_node(source, restored, now_ms=facts["restart_at_ms"], prepare=command) as api:
-        api.finalize()
         return _read_back(api, facts)
 
 

@@ -99,7 +99,8 @@ def assert_whole(responses: Any, recorded: Any, executions: dict[str, str]) -> N
         content for content in before[FILES]["files"].values() if "molecule" in content
     ):
         process["molecule"] = 2  # A migration keeps every other field, and may add old defaults.
-    assert list(differences(before, after, "GET ")) == []
+    found = list(differences(before, after, "GET "))
+    assert not found, "\n".join(found)
     # The comparison would also pass if the recording lacked what it is meant to contain.
     states = {responses[f"executions/{execution}"]["state"] for execution in executions.values()}
     assert states == {"COMPLETED", "FAILED", "WAITING", "IN_DOUBT", "PENDING"}
