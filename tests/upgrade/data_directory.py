@@ -150,6 +150,7 @@ def continue_work(
     """Finish every open execution. Return the results and the requests that the target got."""
     # The stored address is that of an earlier target, so replace it before anything runs.
     _apply(api, target, "&settings_only=true")
+    api.call("POST", f"executions/{executions['in-doubt']}/resolve", {"all": "done"})
     if is_restored:
         # The backup has all that was sent, so the remaining effects are safe to send.
         release = {"environment": _ENVIRONMENT, "assume": "repeat", "triggers": True}
@@ -160,7 +161,6 @@ def continue_work(
     (approval,) = api.get("approvals")["items"]
     api.call("POST", f"executions/{executions['waiting']}/signals/go", {"ok": True})
     api.call("POST", f"approvals/{approval['id']}/decision", {"choice": "approve"})
-    api.call("POST", f"executions/{executions['in-doubt']}/resolve", {"all": "done"})
     api.call("POST", "processes/echo/resume", {"environment": _ENVIRONMENT})
     fixed = {"document": {"name": "dead-letter", "code": "right"}}
     redriven = api.call("POST", f"deadletters/{letter['id']}/redrive", fixed)["redriven_as"]
