@@ -285,6 +285,9 @@ class GatewayFixture:
         async def certificates() -> ExpiryByNode:
             return self.expiries
 
+        packages = StoredPackages(
+            state=lambda: node.state, store=node.store, payloads=node.payloads
+        )
         return UpgradeActions(
             config=node.config,
             state=lambda: node.state,
@@ -293,6 +296,9 @@ class GatewayFixture:
             replica_locator=single_voter_locator(node),
             admission=lambda: (self.level, "n1"),
             recheck=recheck,
+            sources=SourceQueries(
+                state=lambda: node.state, read=packages.read, ask_worker=node.ask_worker
+            ),
             certificates=certificates,
             now_ms=lambda: node.at_ms,
         )

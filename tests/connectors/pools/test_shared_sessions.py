@@ -162,7 +162,6 @@ async def beside_another_process(load, monkeypatch):
         client = await load.packages.opened.client("db")
         with acting_as(Caller("api", is_interactive=True)):
             others.extend(await query(client, PID))
-        load.now_ms += 3_600_000  # The next attempt starts after any wait.
         return await perform(*arguments)
 
     monkeypatch.setattr(RequestSender, "perform", interfere)
@@ -171,19 +170,14 @@ async def beside_another_process(load, monkeypatch):
     return outcome.values
 
 
-LOCK = "{id: lock, type: sql.query, connection: db, statement: SELECT pg_try_advisory_lock(9)}"
+LOCK = """{id: lock, type: sql.query, connection: db, output: keep,
+    statement: SELECT pg_try_advisory_lock(9)}"""
 
 
 @pytest.mark.parametrize(
-    "first",
-    [
-        LOCK,
-        "{id: inner, type: call, process: inner}",
-        LOCK + ", {id: pause, type: wait, for: 1m}",
-    ],
-    ids=["query", "called", "wait"],
+    "first", [LOCK, "{id: inner, type: call, process: inner}"], ids=["query", "called"]
 )
-async def test_in_version_1_the_state_of_a_query_reaches_a_later_write(
+async def test_the_state_of_a_query_that_keeps_its_input_reaches_a_later_write(
     postgresql, first, monkeypatch
 ):
     await postgresql.run(

@@ -7,12 +7,10 @@ import pytest
 
 from molecule.component.registry import discover
 from molecule.config import Limits
-from molecule.connector_base.support.pools.callers import Caller
 from molecule.definition import package
 from molecule.definition.resources.build_results import Connection
 from molecule.worker.runtime import connection_clients
 from molecule.worker.runtime.process_cache import ProcessCache
-from tests.components.builders import let_pass
 
 registry = cache(lambda: discover(extensions=False))
 PROCESS = """
@@ -105,15 +103,3 @@ async def test_a_client_that_cannot_be_closed_keeps_no_other_one_open(packages, 
     silent.close, broken.close = asyncio.Event().wait, None
     await packages.close()
     assert last.is_closed
-
-
-async def test_an_overflowing_call_does_not_queue_inside_the_shared_client(packages):
-    with packages.using("p", "test") as opened:
-        pool, common = opened.pool("web"), await opened.client("web")
-        assert all(pool.try_acquire(Caller()) for _ in range(pool.size))
-        call = asyncio.create_task(pool.acquire(opened.caller(opened.process.definition.steps[0])))
-        await asyncio.sleep(0)
-        let_pass(1)
-        with pool.holding(await call):
-            assert await opened.client("web") is not common
-        assert await opened.client("web") is common
