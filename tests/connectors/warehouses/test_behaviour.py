@@ -102,7 +102,7 @@ async def test_the_extreme_values_of_each_type_come_back(table):
         {"id": at, **{name: [*KEPT[declared], None][at] for name, declared in types.items()}}
         for at in range(3)
     ]
-    assert await table.refused(rows, types=types) == {}
+    assert await table.refused(rows, types=types, unbounded_decimals="fail") == {}
     assert [
         row | {"c1": row["c1"] if row["id"] == 2 else str(row["c1"])} for row in await table.rows()
     ] == rows
