@@ -264,12 +264,11 @@ def _summary(view: Any) -> str:
 
 
 def _process_rows(site: Any) -> list[Any]:
-    """Return a site's processes, and a row for failures that an older release does not assign."""
-    rows = [{"failures": None, **each} for each in site["processes"]]
+    """Return a site's processes, or one row for a site that has none."""
+    rows = site["processes"]
     if site.get("error_code") in REFUSALS_WITHOUT_STATUS:
         rows = [{**each, "actual": "unknown"} for each in rows]
-    unassigned = site["failures"] - sum(each["failures"] or 0 for each in rows)
-    return [*rows, {"failures": unassigned}] if unassigned > 0 or not rows else rows
+    return list(rows) or [{"failures": site["failures"]}]
 
 
 def _print_rollout(view: Any) -> None:

@@ -41,9 +41,9 @@ def confirm(
     try:
         plan = shared.request(request)
     except Failure as failure:
-        # The change itself reports a wrong name, and is held whether or not it was planned. A hub
-        # of release 0.7 has no plans, and adding a site needs another permission than labelling.
-        if failure.problem not in ("not_found", "method_not_allowed", "forbidden"):
+        # The change itself reports a wrong name, and is held whether or not it was planned. Adding
+        # a site needs another permission than labelling.
+        if failure.problem not in ("not_found", "forbidden"):
             raise
         options.confirm(question, assume_yes=not asks_without_plan)
         return False
@@ -56,11 +56,7 @@ def confirm(
 
 def report(result: Any, *, was_shown: bool) -> None:
     """Print the plan that the hub has carried out, and the commands that follow from it."""
-    if (plan := result.get("plan")) is None:
-        output.print_status(
-            "warning: this hub's release holds no moved trigger, so past input may be repeated"
-        )
-        return
+    plan = result["plan"]
     for line in () if was_shown else _lines(plan):
         output.print_status(line)
     for row in plan["changes"]:

@@ -20,7 +20,7 @@ from molecule.hybrid.moves import dropped_sites, former_sites
 from molecule.hybrid.moves.hub_planner import HubPlanner
 from molecule.hybrid.orders.records import DROPPED_ORDERS
 from molecule.hybrid.records import SITES, SiteRecord
-from molecule.model.errors import Conflict, InvalidInput, NotFound, UnsupportedCall
+from molecule.model.errors import Conflict, InvalidInput, NotFound
 from molecule.model.hybrid import deployment
 from molecule.model.hybrid.deployment import RolloutQuery, StartReply, StartRequest
 from molecule.model.hybrid.link_call_types import HUB
@@ -265,46 +265,12 @@ class DeploymentActions:
         self, call: ActionCall[StartSiteArguments], request: StartRequest
     ) -> StartReply:
         environment, site = call.name, call.arguments["site"]
-        try:
-            reply = await self._context.calls.call(
-                site, deployment.START_TRIGGERS, request, within_s=call.within_s
-            )
-        except UnsupportedCall:
-            reply = await self._start_old_site(call)
-        moved = inherited_processes.moved(self._records, site, environment)
-        others = moved.keys() - {*reply.started, *reply.refused}
-        others = {name for name in others if request.process in ("", name)}
-        if others and await self._withholds(environment, site):
-            if request.start == "beginning":
-                reply = StartReply(started=(*reply.started, *sorted(others)), refused=reply.refused)
-            else:
-                why = "{} can start only from the beginning, until the site is upgraded"
-                refused = reply.refused | {name: why.format(name) for name in sorted(others)}
-                reply = StartReply(started=reply.started, refused=refused)
+        reply = await self._context.calls.call(
+            site, deployment.START_TRIGGERS, request, within_s=call.within_s
+        )
         if changes := inherited_processes.on_start(self._records, site, environment, reply.started):
             await commit(self._context, *changes, by=call.actor)
         return reply
-
-    async def _withholds(self, environment: str, site: str) -> bool:
-        """Return whether the hub keeps moved triggers from a site that cannot hold them."""
-        rows = (await self._read_rollout(environment))["sites"]
-        code = inherited_processes.CANNOT_HOLD
-        return any(row["site"] == site and row["error_code"] == code for row in rows)
-
-    async def _start_old_site(self, call: ActionCall[StartSiteArguments]) -> StartReply:
-        """Stop withholding the deployment from a site whose release cannot hold triggers."""
-        environment, site = call.name, call.arguments["site"]
-        if call.arguments["start"] == "now" or call.arguments.get("process"):
-            raise Conflict(
-                f"the release of site {site} can only start all triggers from the beginning; "
-                "upgrade the site first"
-            )
-        deployed = [each.process for each in self._context.state().deployed_in(environment)]
-        processes = inherited_processes.of(self._records, site, environment, deployed)
-        change = inherited_processes.INHERITED.delete(f"{site}/{environment}")
-        await commit(self._context, change, by=call.actor)
-        moved = inherited_processes.moved(self._records, site, environment)
-        return StartReply(started=tuple(sorted({*processes, *moved})))
 
     def _require_hub(self) -> None:
         if self._context.config.hub is None:

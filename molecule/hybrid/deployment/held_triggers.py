@@ -6,10 +6,9 @@ from typing import Final
 
 from molecule.access.grants import Right
 from molecule.access.policy import Actor, ActorKind
-from molecule.cluster.rules import feature_gates, trigger_starts
+from molecule.cluster.rules import trigger_starts
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.hybrid.feature_interface import HybridContext
-from molecule.model.errors import UnsupportedCall
 from molecule.model.hybrid.deployment import StartReply, StartRequest, Wanted
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.administration.cluster import (
@@ -33,8 +32,6 @@ def wanted_holds(state: ClusterState, environment: str, wanted: Wanted) -> list[
 
 def holds(state: ClusterState, environment: str, inherited: Iterable[str]) -> list[c.AccessChange]:
     """Return the changes that hold the inherited processes which this cluster has never run."""
-    if state.rules_version < trigger_starts.RULES:
-        return []
     names = ((environment, ProcessName(process)) for process in inherited)
     new = [
         name
@@ -53,8 +50,6 @@ def _holds_of_moves(
     state: ClusterState, environment: str, moved: Mapping[str, int]
 ) -> list[c.AccessChange]:
     """Return the changes that hold each moved trigger, once for each move."""
-    if state.rules_version < feature_gates.RELEASE_0_8:
-        return []
     changes = []
     for process, moved_at_ms in moved.items():
         name = f"{environment}/{process}"
@@ -96,8 +91,6 @@ async def start(context: HybridContext, _hub: str, request: StartRequest) -> Sta
     This needs no opt-in, because the hub asked for the hold. It never lifts that of a restore.
     """
     state, environment = context.state(), request.environment
-    if state.rules_version < trigger_starts.RULES:
-        raise UnsupportedCall("the site's upgrade is not finalized")
     is_managed = site_attachment_records.is_managed(state, environment)
     if not is_managed or not context.residency.includes(environment):
         return StartReply()

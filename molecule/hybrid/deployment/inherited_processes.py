@@ -3,7 +3,6 @@
 from collections.abc import Collection
 from typing import Final
 
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.records.access import VALUE_BYTES_MAX
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.monitoring.report_store import SITE_REPORTS
@@ -17,7 +16,6 @@ from molecule.wire.v1 import commands_pb2 as c
 
 INHERITED: Final = RecordKind("site_inherited", tuple[str, ...])
 """The processes under `SITE/ENVIRONMENT`. The record `SITE` marks that they were recorded."""
-CANNOT_HOLD: Final = "site_cannot_hold"
 _ALL: Final = ("*",)
 
 
@@ -31,7 +29,7 @@ def on_leaving(context: HybridContext, site: str, record: SiteRecord) -> list[c.
         if last := records.get(SITE_REPORTS, site):
             environments.update(each["environment"] for each in last.report.get("environments", ()))
     elif records.version(REMOVED_SITES, site) and not records.version(INHERITED, site):
-        # Release 0.6 removed the site, and kept no list of its environments.
+        # The site was removed without a list of its environments, so each of them may count.
         environments = set(context.state().environments)
     changes = [INHERITED.put(site, ())]
     state = context.state()
@@ -76,47 +74,27 @@ def on_start(
     ]
 
 
-def withheld(status: EnvironmentStatus, moved_processes: Collection[str]) -> tuple[str, ...]:
-    """Return the moved triggers that must not reach a site, because it would start them.
-
-    Release 0.7 holds triggers only in an environment in which it has no process yet.
-    """
-    if status.abilities.rules >= feature_gates.RELEASE_0_8 or not status.processes:
-        return ()
-    running = {name for name, each in status.processes.items() if each.trigger_on}
-    return tuple(name for name in moved_processes if name not in running)
-
-
 def move_problem(
     site: str, environment: str, status: EnvironmentStatus, moved_processes: Collection[str]
 ) -> Problem | None:
     """Explain why moved triggers do not start at a site, or return None if none is waiting."""
-    kept_back = withheld(status, moved_processes)
-    if not (processes := kept_back or set(moved_processes) & set(status.held)):
+    if not (processes := set(moved_processes) & set(status.held)):
         return None
-    can_hold = not kept_back
-    command = f"molecule site start {site} --environment {environment} --from"
-    choice = (
-        f"the site holds them; run `{command} now` (or `beginning`)"
-        if can_hold
-        else "the hub withholds them, because the site's release cannot hold them; upgrade the "
-        f"site, or run `{command} beginning`"
-    )
     message = (
-        f"the triggers of {listed(processes)} would repeat the work of another cluster, so {choice}"
+        f"the triggers of {listed(processes)} would repeat the work of another cluster, so the "
+        f"site holds them; run {_start_command(site, environment)}"
     )
-    code = "trigger_moved" if can_hold else CANNOT_HOLD
-    return Problem(code=code, message=message, is_temporary=True)
+    return Problem(code="trigger_moved", message=message, is_temporary=True)
 
 
-def problem(site: str, environment: str, *, can_hold: bool) -> Problem:
+def problem(site: str, environment: str) -> Problem:
     """Explain why a replaced site starts no work, and what to do."""
-    command = f"molecule site start {site} --environment {environment} --from"
-    choice = (
-        f"its triggers are held; restore its backup, or run `{command} now` (or `beginning`)"
-        if can_hold
-        else "nothing is deployed, because its release cannot hold triggers; restore its backup, "
-        f"upgrade it, or run `{command} beginning`"
+    message = (
+        "the site replaces a cluster whose work it would repeat, so its triggers are held; "
+        f"restore its backup, or run {_start_command(site, environment)}"
     )
-    message = f"the site replaces a cluster whose work it would repeat, so {choice}"
     return Problem(code="site_replaced", message=message, is_temporary=True)
+
+
+def _start_command(site: str, environment: str) -> str:
+    return f"`molecule site start {site} --environment {environment} --from now` (or `beginning`)"

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 import orjson
 
-from molecule.cluster.state.cluster_state import RULES_VERSION, Version
+from molecule.cluster.state.cluster_state import OLDEST_LIVE_RULES, RULES_VERSION, Version
 from molecule.definition.resources import environment_export
 from molecule.hybrid.deployment import site_abilities, site_policy
 from molecule.hybrid.deployment.actions import attached_sites
@@ -169,6 +169,8 @@ class PlanChecks:
     async def _newer_settings(self, build: w.WorkerReply, site: str, rules: int) -> list[str]:
         if rules >= RULES_VERSION:
             return []
+        if rules < OLDEST_LIVE_RULES:
+            return [site_abilities.NOT_FINALIZED.message]
         settings = site_overrides.for_site(orjson.loads(build.environment_settings), site)
         text = await asyncio.to_thread(environment_export.format_environment, settings)
         files = {f"environments/{settings['environment']}.yaml": text.encode()}

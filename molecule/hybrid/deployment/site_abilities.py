@@ -1,6 +1,7 @@
 """Find the processes that a site cannot run, because it is too old or lacks their software."""
 
 from collections.abc import Mapping, Sequence
+from typing import Final
 
 import orjson
 
@@ -9,10 +10,16 @@ from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState, Ve
 from molecule.config import Limits
 from molecule.definition.resources import new_fields
 from molecule.model.errors import InvalidInput
-from molecule.model.hybrid.deployment import PROBLEM_LENGTH_MAX, Abilities
+from molecule.model.hybrid.deployment import PROBLEM_LENGTH_MAX, Abilities, Problem
 from molecule.model.settings.site_overrides import Settings
 from molecule.node.actions.deployments import required_software
 from molecule.wire.v1 import commands_pb2 as c
+
+NOT_FINALIZED: Final = Problem(
+    code="site_not_finalized",
+    message="the site's last upgrade is not finalized; run `molecule upgrade finalize` at the site",
+    is_temporary=True,
+)
 
 
 def requirements(

@@ -126,9 +126,7 @@ class SiteReceiver:
         for name, destinations in stored.items():
             credential = self._context.state().credentials.get(CredentialName(environment, name))
             names = {name, site_inventory.alias(credential)} if credential else {name}
-            # A credential that outlives the hub's request must not lose its restriction.
-            is_spared = credential is not None and not names & wanted.credentials.keys()
-            if names & set(wanted.kept_bindings) or (is_spared and wanted.revision is None):
+            if names & set(wanted.kept_bindings):
                 bindings[name] = destinations
         return bindings
 
@@ -211,11 +209,6 @@ class SiteReceiver:
             for name in missing
             if wanted.credentials.get(name, KEPT) == KEPT
         )
-        warnings += tuple(
-            f"the site keeps the credential {name} of an earlier enrolment, because its processes "
-            "use it; set it at the hub, or delete it at the site"
-            for name in sorted(await self._spared(environment, wanted))
-        )
         state = self._context.state()
         settings = state.environments.get(environment)
         active = state.deployed_in(environment)
@@ -287,7 +280,7 @@ class SiteReceiver:
     async def _delete_credentials(self, environment: str, wanted: Wanted) -> None:
         """Delete the credentials that came from the hub and that it no longer has."""
         context, actor = self._context, _actor(wanted.actor, environment)
-        kept = wanted.credentials.keys() | await self._spared(environment, wanted)
+        kept = wanted.credentials.keys()
         for name, credential in list(context.state().credentials.items()):
             names = (name.name, site_inventory.alias(credential))
             is_obsolete = name.environment == environment and kept.isdisjoint(names)
@@ -295,23 +288,6 @@ class SiteReceiver:
                 path = "/".join(name)
                 await context.api.act(actor, DELETE_CREDENTIAL, path, NoArguments())
                 await commit(context, DELIVERIES.delete(path), by=actor)
-
-    async def _spared(self, environment: str, wanted: Wanted) -> set[str]:
-        """Return the credentials in use that a hub of release 0.7 lacks, and never delivered.
-
-        A later hub compares itself with the site first, so what it omits has been revoked.
-        """
-        if wanted.revision is not None:
-            return set()
-        used = await self._inventory.used_credentials(environment) - wanted.credentials.keys()
-        state = self._context.state()
-        return {
-            name
-            for name in used
-            if (each := state.credentials.get(CredentialName(environment, name)))
-            and site_attachment_records.is_from_hub(each.actor)
-            and not site_inventory.is_from_this_hub(state, each.actor, each.set_at_ms)
-        }
 
     def _change_refusal(self, environment: str) -> Problem | None:
         context = self._context

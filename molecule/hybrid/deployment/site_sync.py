@@ -6,10 +6,11 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
-from molecule.cluster.rules import trigger_starts
+from molecule.cluster.state.cluster_state import OLDEST_LIVE_RULES
 from molecule.hybrid.deployment import (
     inherited_processes,
     releases,
+    site_abilities,
     site_policy,
 )
 from molecule.hybrid.deployment.desired_state import AttachedEnvironment, Observation
@@ -44,8 +45,8 @@ _MISMATCH: Final = Problem(
     message="the site accepted the deployment, but reports other settings or versions; upgrade it",
 )
 
-Screen = Callable[[SyncRequest, Sequence[AttachedEnvironment]], Awaitable[SyncRequest | None]]
-"""Returns the part of a request that the site may receive, or None if it may receive nothing."""
+Screen = Callable[[SyncRequest, Sequence[AttachedEnvironment]], Awaitable[SyncRequest]]
+"""Returns the part of a request that the site may receive."""
 
 
 @dataclass(slots=True)
@@ -99,8 +100,6 @@ class SiteSync:
             for name in current:
                 await self._repeat_pauses(name)
             screened = await self._screen(request, environments) if self._screen else request
-            if screened is None:
-                return False
             reply = await self._context.calls.call(self._site, deployment.SYNC, screened)
         except MoleculeError as error:
             if not isinstance(error, LinkDown):
@@ -127,9 +126,7 @@ class SiteSync:
                     self._site, environment.name, status, self._moved(environment)
                 )
             if seen.is_held and seen.problem is None:
-                seen.problem = inherited_processes.problem(
-                    self._site, environment.name, can_hold=bool(status.held)
-                )
+                seen.problem = inherited_processes.problem(self._site, environment.name)
             environment.observations[self._site] = seen
         return self._has_changed
 
@@ -218,28 +215,19 @@ class SiteSync:
         seen.is_held = bool(status.held)
         if release is None or status.refusal:
             return
-        can_hold = status.abilities.rules >= trigger_starts.RULES
-        if not can_hold and not status.processes and self._inherited(environment):
-            seen.is_held = True
-            return
         if release.target(self._site).matches(status):
             seen.state, seen.failures = "deployed", status.failures
             return
         rollout = environment.current_rollout()
         if not rollout or environment.release is not release or not environment.reaches(self._site):
             return
+        # Under older rules, a site would start a moved trigger instead of holding it.
+        if status.abilities.rules < OLDEST_LIVE_RULES:
+            seen.problem = site_abilities.NOT_FINALIZED
+            return
 
         # One process that the site cannot run must not keep the others' changes from it.
         obstacles = await release.obstacles(self._site, status, self._context.config.limits)
-        if withheld := inherited_processes.withheld(status, self._moved(environment)):
-            seen.is_held = True
-            # Keeping the site's version of a process would still switch its trigger on.
-            if status.processes.keys() & set(withheld):
-                return
-            release = await releases.keeping(self._context, release, withheld, status)
-            obstacles = {name: why for name, why in obstacles.items() if name not in withheld}
-            if release.target(self._site).matches(status):
-                return
         if obstacles:
             release = await releases.keeping(self._context, release, obstacles, status)
             if release.target(self._site).matches(status):

@@ -9,7 +9,6 @@ from typing import Final
 
 import orjson
 
-from molecule.cluster.rules import feature_gates
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.link.key_store import SECRETS, KeyStore
 from molecule.node.access.record_store import RecordStore
@@ -38,10 +37,6 @@ def exists(records: RecordStore, path: str) -> bool:
 
 async def put(context: HybridContext, path: str, waiting: WaitingCredential) -> c.AccessChange:
     """Return the change that stores a credential, encrypted with the hub's master key."""
-    # A leader of an earlier release would enrol the site without its credentials.
-    context.records.require_rules(
-        feature_gates.RELEASE_0_8, "a credential for a site that has not enrolled"
-    )
     keys = KeyStore(context.records, context.vault)
     return await keys.put(_PREFIX + path, orjson.dumps(waiting).decode())
 

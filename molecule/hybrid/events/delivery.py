@@ -1,14 +1,11 @@
 """Send one batch to its receiver, encrypted if the hub only passes it on.
 
-Invariant: under the regulated profile, or with a pinned key, no reply of the hub makes a site send
-a batch for another site unencrypted.
+Invariant: no reply of the hub makes a site send a batch for another site unencrypted.
 """
 
 import time
 from dataclasses import dataclass
 from typing import Final
-
-import structlog
 
 from molecule.cluster.rules.data.site_event_streams import Outbox
 from molecule.hybrid.events import batches, known_sites
@@ -16,7 +13,7 @@ from molecule.hybrid.events.hub_router import HubRouter
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.link import site_encryption
 from molecule.hybrid.records import SITES
-from molecule.model.errors import LinkDown, UnsupportedCall
+from molecule.model.errors import LinkDown
 from molecule.model.hybrid.events import (
     DELIVER_ENCRYPTED,
     DELIVER_EVENTS,
@@ -29,8 +26,6 @@ from molecule.model.hybrid.events import (
 )
 from molecule.model.hybrid.link_call_types import HUB
 
-_log = structlog.get_logger()
-
 _DELIVER_S: Final = 45.0
 _CACHE_S: Final = 60.0
 
@@ -38,9 +33,7 @@ _CACHE_S: Final = 60.0
 @dataclass(slots=True)
 class _Route:
     recipient: Recipient
-    can_encrypt: bool
     expires_at_s: float
-    has_warned: bool = False
 
 
 class Delivery:
@@ -54,7 +47,7 @@ class Delivery:
         """Return the receipt for the oldest events of an outbox. Raises `MoleculeError`."""
         site = batch.site
         if site == HUB:
-            return await self._send_unencrypted(batch)
+            return await self._send_to_hub(batch)
         route = self._routes.get(site)
         if route is None or route.expires_at_s <= time.monotonic():
             route = self._routes[site] = await self._look_up(site)
@@ -66,7 +59,7 @@ class Delivery:
             receipt = EventReceipt(refusal="site_replaced")
         else:
             addressed = batch.model_copy(update={"reused_at_ms": route.recipient.reused_at_ms})
-            receipt = await self._send(addressed, route)
+            receipt = await self._send(addressed, route.recipient)
         if receipt.refusal:
             self._routes.pop(site, None)
         if batches.sent_at_ms(batch.after) < known_sites.replaced_at_ms(
@@ -88,32 +81,20 @@ class Delivery:
         if self._is_hub_of(site):
             recipient = await self._router.describe(HUB, query)
         else:
-            try:
-                recipient = await self._context.calls.call(HUB, GET_RECIPIENT, query)
-            except UnsupportedCall:
-                recipient = Recipient()
+            recipient = await self._context.calls.call(HUB, GET_RECIPIENT, query)
         if recipient.key:
             await known_sites.remember(self._context, site, recipient)
-        return _Route(recipient, bool(recipient.key), time.monotonic() + _CACHE_S)
+        return _Route(recipient, time.monotonic() + _CACHE_S)
 
-    async def _send(self, batch: EventBatch, route: _Route) -> EventReceipt:
-        config, recipient = self._context.config, route.recipient
-        pinned = config.site.pinned_keys.get(batch.site)
+    async def _send(self, batch: EventBatch, recipient: Recipient) -> EventReceipt:
+        pinned = self._context.config.site.pinned_keys.get(batch.site)
         if pinned and recipient.key and pinned != recipient.key:
             return EventReceipt(refusal="key_mismatch")
         if self._is_hub_of(batch.site):
             return await self._router.route(HUB, batch)
-        if route.can_encrypt:
-            receipt = await self._send_encrypted(batch, recipient.key)
-            if receipt.refusal != "unsupported":
-                return receipt
-            route.can_encrypt = False
-        if pinned or config.security.is_regulated or recipient.requires_encryption:
+        if not recipient.key:
             return EventReceipt(refusal="encryption_required")
-        if not route.has_warned:
-            route.has_warned = True
-            _log.warning("site_events_unencrypted", site=batch.site)
-        return await self._send_unencrypted(batch)
+        return await self._send_encrypted(batch, recipient.key)
 
     async def _send_encrypted(self, batch: EventBatch, key: str) -> EventReceipt:
         uplink = self._context.uplink()
@@ -128,14 +109,9 @@ class Delivery:
         except ValueError:  # The key is not a usable point.
             return EventReceipt(refusal="cannot_decrypt")
         message = EncryptedBatch(site=batch.site, key=key, body=body)
-        try:
-            return await self._context.calls.call(
-                HUB, DELIVER_ENCRYPTED, message, within_s=_DELIVER_S
-            )
-        except UnsupportedCall:
-            return EventReceipt(refusal="unsupported")
+        return await self._context.calls.call(HUB, DELIVER_ENCRYPTED, message, within_s=_DELIVER_S)
 
-    async def _send_unencrypted(self, batch: EventBatch) -> EventReceipt:
+    async def _send_to_hub(self, batch: EventBatch) -> EventReceipt:
         if self._is_hub_of(batch.site):
             return await self._router.route(HUB, batch)
         return await self._context.calls.call(HUB, DELIVER_EVENTS, batch, within_s=_DELIVER_S)

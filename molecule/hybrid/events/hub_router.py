@@ -5,9 +5,8 @@ from typing import Final
 
 from molecule.hybrid.events import batches
 from molecule.hybrid.feature_interface import HybridContext
-from molecule.hybrid.monitoring.report_store import SITE_REPORTS
 from molecule.hybrid.records import REMOVED_SITES, SITES
-from molecule.model.errors import LinkDown, MoleculeError, UnsupportedCall
+from molecule.model.errors import LinkDown, MoleculeError
 from molecule.model.hybrid.events import (
     DELIVER_ENCRYPTED,
     DELIVER_EVENTS,
@@ -36,7 +35,7 @@ class HubRouter:
         return self._recipient(query.site)
 
     async def route(self, sender: str, batch: EventBatch) -> EventReceipt:
-        """Accept an unencrypted batch, or pass it on to its site."""
+        """Accept a batch for the hub, or pass the hub's own batch on to its site."""
         batch = batch.model_copy(update={"sender": sender})
         if batch.site == HUB:
             return await self._accept(batch)
@@ -62,21 +61,12 @@ class HubRouter:
             key=record.encryption_key,
             reused_at_ms=reused_at_ms,
             reused_ago_ms=max(wall_ms() - reused_at_ms, 0) if reused_at_ms else 0,
-            requires_encryption=self._context.config.security.is_regulated,
         )
 
     def _refusal(self, batch: EventBatch, recipient: Recipient) -> str:
-        if recipient.requires_encryption and batch.sender != HUB:
+        if batch.sender != HUB:
             return "encryption_required"
-        if batch.reused_at_ms is not None:
-            return "" if batch.reused_at_ms == recipient.reused_at_ms else "site_changed"
-        if not recipient.reused_at_ms:
-            return ""
-        # A sender of the previous release does not hold a removed site's events itself.
-        report = self._context.records.get(SITE_REPORTS, batch.sender)
-        ahead_ms = report.site_clock_ms - report.received_at_ms if report else 0
-        sent_at_ms = batches.sent_at_ms(batch.events[0].number) - ahead_ms
-        return "site_replaced" if sent_at_ms < recipient.reused_at_ms else ""
+        return "" if batch.reused_at_ms == recipient.reused_at_ms else "site_changed"
 
     async def _pass_on[BatchT: (EventBatch, EncryptedBatch)](
         self, method: LinkMethod[BatchT, EventReceipt], batch: BatchT
@@ -86,8 +76,6 @@ class HubRouter:
             return await self._context.calls.call(batch.site, method, batch, within_s=_PASS_ON_S)
         except LinkDown:
             return EventReceipt(refusal="site_offline")
-        except UnsupportedCall:
-            return EventReceipt(refusal="unsupported")
         except MoleculeError:
             # The site may share its error messages with the hub, but not with the sender.
             return EventReceipt(refusal="no_receipt")

@@ -36,10 +36,7 @@ _EXPLANATIONS: Final = {
     "sites_only": "{environment} runs only at sites; to run it at the hub too, attach it to `hub`",
     "inbox_full": "the inbox of {process} at {site} is full; check that its trigger is running",
     "too_large": "the next event exceeds queue_item_bytes_max at {site}; raise it there",
-    "unsupported": "{site} or the hub runs a release without events; upgrade it",
-    "encryption_required": (
-        "the events must be encrypted, but {site} or the hub runs a release that cannot; upgrade it"
-    ),
+    "encryption_required": "the hub has no key of {site}; enrol that site again",
     "key_mismatch": (
         "the hub's key for {site} is not the one in `site.pinned_keys`; compare both with "
         "`molecule site keys` at {site} itself"

@@ -36,8 +36,8 @@ class EventReceiver:
         """The `from` of each process's trigger, with the version that it was read from."""
 
     async def at_site(self, _hub: str, batch: EventBatch) -> EventReceipt:
-        """Accept an unencrypted batch from the hub, which has authenticated the sender."""
-        if batch.sender != HUB and self._context.config.security.is_regulated:
+        """Accept a batch of the hub's own events, which only the link encrypts."""
+        if batch.sender != HUB:
             return EventReceipt(refusal="encryption_required")
         return await self._accept_at_site(batch)
 

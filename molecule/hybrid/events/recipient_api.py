@@ -38,7 +38,7 @@ class RecipientApi:
         return {
             "site": uplink.site if uplink else None,
             "key": await site_encryption.own_public_key(context) if uplink else None,
-            "encryption_required": context.config.security.is_regulated,
+            "encryption_required": True,
             "others": [
                 {"site": name, "key": keys.get(name) or None, "pinned_key": pinned.get(name)}
                 for name in sorted(keys.keys() | pinned.keys())

@@ -20,7 +20,7 @@ from molecule.hybrid.events.delivery import Delivery
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.policy.stored_policy import STORED_POLICY
 from molecule.hybrid.records import UPLINK
-from molecule.model.errors import LinkDown, MoleculeError, UnsupportedCall
+from molecule.model.errors import LinkDown, MoleculeError
 from molecule.model.hybrid.events import OutboxErrors
 from molecule.model.hybrid.link_call_types import LinkMessage
 from molecule.model.settings import outbound_list
@@ -142,8 +142,6 @@ class EventSender:
             await self._context.forwarder.propose_with_retry([command], within_s=_COMMIT_S)
         except LinkDown:
             return "hub_offline"
-        except UnsupportedCall:
-            return "unsupported"
         except MoleculeError as error:
             _log.debug("site_events_not_delivered", outbox=outbox.name, code=error.code)
             return "no_receipt"

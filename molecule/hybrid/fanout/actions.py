@@ -82,8 +82,8 @@ async def _exempt_sites(
 ) -> Sequence[str]:
     """Return the sites that do not fail an action which a hub has applied to its own work.
 
-    In release 0.6.0, the hub changed only its own queue, table, log level or breaker, and that
-    remains so for a site that has not opted in. A pause, freeze or stop is never exempt, because
+    For a site that has not opted in, the hub changes only its own queue, table, log level or
+    breaker. A pause, freeze or stop is never exempt, because
     its success would suggest that the work has ended everywhere.
     """
     operation, relay = call.operation, call.operation.relay
@@ -97,4 +97,4 @@ async def _exempt_sites(
     try:
         return (await calls.call_leader(READ_OPT_INS, query)).lacking
     except MoleculeError:
-        return ()  # The leader may run an earlier release.
+        return ()  # Without the leader's answer, no site is exempt.

@@ -107,8 +107,8 @@ class SiteBulkActions:
 def _required_errors(plans: Replies, given: Json) -> dict[str, MoleculeError]:
     """Return the errors that fail the request. The response only reports the others.
 
-    A filter that names nothing at a site selected only the hub's items in release 0.6.0, so a site
-    must not keep the hub from handling those.
+    If a filter names nothing at a site, that site must not keep the hub from handling its own
+    items.
     """
     is_named = given.keys() & {"environment", "environments", "process", "execution"}
     if is_named or HUB not in plans.views:
@@ -119,7 +119,7 @@ def _required_errors(plans: Replies, given: Json) -> dict[str, MoleculeError]:
 
 
 def _within(given: Json, environments: list[str]) -> Json:
-    """Narrow a filter. A site of release 0.6.0 accepts only the key for a single environment."""
+    """Narrow a filter."""
     others = {name: value for name, value in given.items() if name != "environments"}
     key = "environment" if len(environments) == 1 else "environments"
     return others | {key: ",".join(environments)}

@@ -131,7 +131,7 @@ class CombinedReads:
         request = report_hints.HintRequest(
             states=(ExecutionState.FAILED,) if model is FailureGroups else tuple(wanted.split(","))
         )
-        with contextlib.suppress(MoleculeError):  # The leader may run an earlier release.
+        with contextlib.suppress(MoleculeError):  # Without hints, every site is asked.
             hints = await self._context.calls.call_leader(report_hints.READ_HINTS, request)
         for site in hints.silent:
             clusters.silent[site] = Unavailable(f"site {site} is connected, but no longer reports")

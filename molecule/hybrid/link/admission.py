@@ -23,7 +23,8 @@ def check_versions(*, hub: Versioned, site: Versioned) -> None:
         raise IncompatibleRelease(
             f"the hub runs {hub.version} (protocol {hub.protocol}) and the site runs "
             f"{site.version} (protocol {site.protocol}), but they may be only one release apart; "
-            f"upgrade the {'hub' if is_hub_older else 'site'}"
+            f"upgrade the {'hub' if is_hub_older else 'site'} on its own servers, and finalize the "
+            "upgrade. Its processes keep running until then, and it connects again by itself"
         )
 
 

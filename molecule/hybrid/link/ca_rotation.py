@@ -7,7 +7,6 @@ it has stored them.
 
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Final
 
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.link import tls
@@ -27,9 +26,6 @@ from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
 from molecule.rpc.pki import certificates
 
-_RULES: Final = 8
-"""An older leader would refuse the certificates of the new CA."""
-
 
 class CaRotation:
     """Shows the link CA, and starts and finishes its rotation."""
@@ -45,7 +41,6 @@ class CaRotation:
     @handles_action(sites.ROTATE_LINK_CA)
     async def _rotate(self, call: ActionCall[NoArguments]) -> View:
         authority, version = self._require()
-        self._records.require_rules(_RULES, "rotating the link CA")
         if not authority.successor:
             created = tls.create_authority(self._context.config.cluster)
             authority = replace(authority, successor=created.certificate_pem.decode())

@@ -85,7 +85,7 @@ class HubActions:
             if not arguments.get("keep_overrides"):
                 await removed_sites.require_no_overrides(self._context, name)
             changes.append(REMOVED_SITES.put(name, wall_ms()))
-        # An earlier release, or a request concurrent with the removal, may have left records.
+        # A request concurrent with the removal may have left records.
         return changes + removed_sites.deletions(self._records, name)
 
     @handles_action(sites.LABEL_SITE)

@@ -17,7 +17,6 @@ from molecule.hybrid.link.record_commits import commit
 from molecule.hybrid.link.records import ACCEPTED_HELLOS, INVITATIONS, AcceptedHello, Authority
 from molecule.hybrid.link.tls import SiteCertificate
 from molecule.hybrid.records import SITES
-from molecule.hybrid.recovery import enrolment_evidence
 from molecule.model.errors import LinkDown, LinkRefused, MoleculeError, OutcomeUnknown, Unavailable
 from molecule.model.hybrid.link_call_types import LinkMessage
 from molecule.model.hybrid.link_messages import CONFIRM, HELLO, Hello, Versioned, Welcome
@@ -128,7 +127,6 @@ class HubSession:
         accepted = AcceptedHello(hello.counter, hello.nonce, hello.generation, hello.authority)
         version = records.version(ACCEPTED_HELLOS, site)
         changes = [ACCEPTED_HELLOS.put(site, accepted, expected=version)]
-        changes += enrolment_evidence.changes(records, site, hello)
         admission.check_versions(hub=Versioned(), site=hello)
         if record and invitation and invitation.enrolment == self._enrolment:
             enrolled = replace(

@@ -22,7 +22,6 @@ from molecule.model.errors import (
     LinkRefused,
     MoleculeError,
     NoLeader,
-    UnsupportedCall,
 )
 from molecule.model.hybrid.link_call_types import HUB, LinkMessage, LinkMethod
 from molecule.model.hybrid.link_messages import CONFIRM, HELLO, Hello, Welcome
@@ -132,8 +131,7 @@ class UplinkKeeper:
         """Get the pauses and resumes that the site has missed, and then let other work start."""
         context = self._context
         try:
-            with contextlib.suppress(UnsupportedCall):  # An earlier release stores no orders.
-                await context.calls.call(HUB, REQUEST_ORDERS, receiver.orders_request(context))
+            await context.calls.call(HUB, REQUEST_ORDERS, receiver.orders_request(context))
             if changes := hub_wait.end_changes(context.state()):
                 await commit(context, *changes)
         except MoleculeError as error:

@@ -14,7 +14,7 @@ from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.listeners import results
 from molecule.hybrid.records import SITES
 from molecule.hybrid.relay import callers
-from molecule.model.errors import LinkDown, MoleculeError, NotFound, UnsupportedCall
+from molecule.model.errors import LinkDown, MoleculeError, NotFound
 from molecule.model.hybrid import listeners
 from molecule.model.hybrid.relay import RelayedCaller
 from molecule.model.operations.declaration.base import SUBMIT
@@ -39,8 +39,6 @@ class HubListeners:
         await self._require_site(site)
         try:
             routes = await self._context.calls.call(site, listeners.LIST_ROUTES, query)
-        except UnsupportedCall:
-            routes = listeners.SiteRoutes()
         except LinkDown:
             raise _offline_error() from None
         table = {

@@ -53,7 +53,7 @@ class SiteQueries:
             caller=current_caller(),
             permission=operation.permission,
         )
-        # A standalone cluster answers without a leader, which may also run an earlier release.
+        # A standalone cluster answers without a leader.
         if self._local.role() == "standalone" or self._context.epoch() is not None:
             return await self._local.view(read)
         view: View = orjson.loads((await self._context.calls.call_leader(READ_SITES, read)).body)

@@ -25,8 +25,7 @@ from molecule.hybrid.orders.records import (
 from molecule.hybrid.records import SITES
 from molecule.hybrid.routing import CallRouter
 from molecule.model.codec import lossless_json
-from molecule.model.errors import MoleculeError, NotFound, Unavailable, UnsupportedCall
-from molecule.model.hybrid import relay
+from molecule.model.errors import MoleculeError, NotFound, Unavailable
 from molecule.model.hybrid.link_call_types import LinkMessage
 from molecule.model.hybrid.orders import APPLY_ORDER, DelayedOperation, OrdersRequest
 from molecule.model.operations.processes import PAUSE_PROCESS
@@ -50,15 +49,7 @@ async def send(calls: CallRouter, site: str, order: Order, *, is_repeat: bool = 
         age_ms=max(wall_ms() - order.given_at_ms, 0),
         is_repeat=is_repeat,
     )
-    try:
-        await calls.call(site, APPLY_ORDER, message)
-    except UnsupportedCall:
-        # An earlier release would let a resume lift the site's own pause.
-        if not order.is_pause:
-            raise
-        # It would also let a repeated pause undo the site's own resume.
-        if not is_repeat:
-            await calls.call(site, relay.CALL_OPERATION, message)
+    await calls.call(site, APPLY_ORDER, message)
 
 
 class OrderDelivery:

@@ -6,7 +6,6 @@ from typing import Final
 import structlog
 
 from molecule.cluster.handlers.administration import pause_records
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.access import AccessRecord
 from molecule.hybrid.deployment import site_policy
@@ -98,7 +97,7 @@ def _needs_repeat(context: HybridContext, subject: Subject, given_at_ms: int) ->
 
 def recording_changes(state: ClusterState) -> list[c.AccessChange]:
     """Return the change that notes from when the site has recorded every resume."""
-    if state.rules_version < feature_gates.RELEASE_0_8 or state.access.get(_RECORDING.name, HUB):
+    if state.access.get(_RECORDING.name, HUB):
         return []
     return [_RECORDING.put(HUB, value=True)]
 

@@ -7,7 +7,6 @@ import structlog
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
-from molecule.cluster.rules import feature_gates
 from molecule.hybrid.fanout.opt_ins import READ_OPT_INS, OptInQuery
 from molecule.hybrid.fanout.replies import name_list
 from molecule.hybrid.feature_interface import HybridContext
@@ -56,8 +55,7 @@ class OrderRecorder:
     async def record(self, outcomes: Mapping[str, MoleculeError | None]) -> None:
         """Store the order for the unreachable sites. None means that a site has applied it."""
         intent, context = self._intent, self._context
-        # A leader of an earlier release would never deliver the order.
-        if intent is None or context.state().rules_version < feature_gates.RELEASE_0_8:
+        if intent is None:
             return
         changes: list[c.AccessChange] = []
         for site, error in sorted(outcomes.items()):
@@ -158,10 +156,7 @@ class OrderRecorder:
                 "the site's policy applies"
             )
             if self._intent and not self._intent.is_pause:
-                sentences.append(
-                    "It will not lift a pause that was made at the site, or any pause at a site "
-                    "that runs release 0.7 or earlier"
-                )
+                sentences.append("It will not lift a pause that was made at the site")
             elif self._intent and self._intent.subject.noun == "trigger":
                 sentences.append(
                     "Work that the trigger accepts until then still runs, unless you also pause "

@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 
-from molecule.cluster.rules import feature_gates
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.link.record_commits import commit
 from molecule.hybrid.monitoring.report_builder import policy_of
@@ -33,8 +32,6 @@ class PolicyActions:
         context = self._context
         await context.catch_up()
         self._refuse_at_hub()
-        # An older leader would ignore the record, and go on sharing what it forbids.
-        context.records.require_rules(feature_gates.RECORD_GUARANTEES, "changing a site's policy")
         version = context.records.version(STORED_POLICY, RECORD_NAME)
         policy = changes.apply(self._file, self._stored(), call.arguments)
         view = self._view(policy)

@@ -179,9 +179,7 @@ class RecoveryActions:
             )
             ledger = site_holds.ledger(state, site, environment)
             if ledger.hold is not None:
-                after = differences.decided(
-                    ledger, hub, site_holds.basis(state, site), adopts=adopts
-                )
+                after = differences.decided(ledger, hub, site_holds.basis(state), adopts=adopts)
                 # Unconditional, because the leader rewrites the differences after an adoption.
                 await commit(context, LEDGERS.put(f"{site}/{environment}", after), by=call.actor)
 

@@ -12,7 +12,7 @@ from molecule.hybrid.deployment.releases import Release
 from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.recovery import adopted_settings, differences
 from molecule.model.codec import lossless_json
-from molecule.model.errors import Conflict, LinkDown, UnsupportedCall
+from molecule.model.errors import Conflict, LinkDown
 from molecule.model.hybrid import recovery
 from molecule.model.hybrid.recovery import FetchRequest, InspectRequest, Inventory
 from molecule.model.naming.ids import ProcessName, VersionId
@@ -46,9 +46,6 @@ async def inspect(context: HybridContext, environment: str, site: str) -> Invent
     request = InspectRequest(environments={environment: ()})
     try:
         reply = await context.calls.call(site, recovery.INSPECT, request)
-    except UnsupportedCall:
-        reason = "its release is too old"
-        raise needs_export(context.state(), environment, site, reason, "overwrite") from None
     except LinkDown:
         raise Conflict(
             f"site {site} is offline, so the hub cannot read its deployment; wait for it, or name "
@@ -77,7 +74,7 @@ async def fetch(
         reply = await context.calls.call(site, recovery.FETCH, request)
         if reply.is_withheld:
             reason = "they came from an earlier enrolment, and no policy of a site shares files"
-            raise needs_export(context.state(), environment, site, reason, "adopt")
+            raise needs_export(context.state(), environment, site, reason)
         content = await asyncio.to_thread(lossless_json.loads_stored, reply.body)
         settings = settings or content["settings"]
         packages |= {name: text.encode() for name, text in content["packages"].items()}
@@ -88,9 +85,7 @@ async def fetch(
     return SiteDeployment(inventory, settings, packages)
 
 
-def needs_export(
-    state: ClusterState, environment: str, site: str, reason: str, command: str
-) -> Conflict:
+def needs_export(state: ClusterState, environment: str, site: str, reason: str) -> Conflict:
     """Return the error that explains how to bring a site's files to the hub by hand."""
     attached = site_attachment_records.attached_clusters(state, environment) or ()
     held = (name for name, _, _ in site_holds.holds(state, environment))
@@ -115,7 +110,7 @@ def needs_export(
     return Conflict(
         f"site {site} does not return the files of {environment}, because {reason}. Run `molecule "
         f"export --environment {environment} -f FOLDER` at the site. {advice} If the site is then "
-        f"still held, run `molecule site {command} {environment} --site {site}`"
+        f"still held, run `molecule site adopt {environment} --site {site}`"
     )
 
 

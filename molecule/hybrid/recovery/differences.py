@@ -30,7 +30,7 @@ def is_informed(ledger: Ledger, revision: str, basis: tuple[int, int]) -> bool:
         return False
     if revision:
         return recovery.covers(ledger.revision, revision)
-    # The site has no evidence, so the hub's own record of restores and enrolments decides.
+    # The site has no evidence, so the hub must have compared it since its own last restore.
     return ledger.basis == basis
 
 

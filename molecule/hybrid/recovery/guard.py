@@ -19,10 +19,8 @@ from molecule.hybrid.feature_interface import HybridContext
 from molecule.hybrid.link.record_commits import commit
 from molecule.hybrid.recovery import differences, held_processes
 from molecule.hybrid.recovery.differences import Secrets
-from molecule.hybrid.recovery.old_sites import OldSite
 from molecule.hybrid.recovery.site_inventory import binding_digest
 from molecule.model.codec import lossless_json
-from molecule.model.errors import UnsupportedCall
 from molecule.model.hybrid import recovery
 from molecule.model.hybrid.deployment import EnvironmentStatus, SyncRequest, Wanted
 from molecule.model.hybrid.recovery import KEPT, FetchRequest, InspectRequest, Inventory
@@ -43,7 +41,6 @@ class RecoveryGuard:
         self._context, self._site = context, site
         self._compared: set[str] | None = None
         """The environments in which the hub knows as much as the site. None on a new link."""
-        self._is_old = False
         self.has_holds = False
 
     def forget(self) -> None:
@@ -52,8 +49,8 @@ class RecoveryGuard:
 
     async def screen(
         self, request: SyncRequest, environments: Sequence[AttachedEnvironment]
-    ) -> SyncRequest | None:
-        """Return the request without the held environments, or None if none may be sent."""
+    ) -> SyncRequest:
+        """Return the request without the held environments."""
         records, prefix = self._context.records, f"{self._site}/"
         stored = {
             name.removeprefix(prefix): each
@@ -99,9 +96,7 @@ class RecoveryGuard:
                 processes = seen[each.name].processes if each.name in seen else {}
                 status = EnvironmentStatus(processes=processes)
                 each.observations[self._site] = Observation(status, wall_ms(), is_held=True)
-        screened = _screened(request, ledgers).model_copy(update={"held": tuple(held)})
-        # An old site would stop being managed in the environments that are left out.
-        return None if self._is_old and held and not screened.environments else screened
+        return _screened(request, ledgers).model_copy(update={"held": tuple(held)})
 
     async def _compare(
         self,
@@ -110,24 +105,11 @@ class RecoveryGuard:
         ledgers: dict[str, Ledger],
     ) -> tuple[set[str], dict[str, Inventory]]:
         """Update `ledgers`. Returns the environments that are not held, and what the site has."""
-        basis = site_holds.basis(self._context.state(), self._site)
+        basis = site_holds.basis(self._context.state())
         named = {name: tuple(each.credentials) for name, each in request.environments.items()}
-        try:
-            inspect = InspectRequest(environments=named)
-            reply = await self._context.calls.call(self._site, recovery.INSPECT, inspect)
-            self._is_old, seen = False, reply.environments
-        except UnsupportedCall:
-            self._is_old, seen = True, {}
+        inspect = InspectRequest(environments=named)
+        seen = (await self._context.calls.call(self._site, recovery.INSPECT, inspect)).environments
         found: dict[str, list[Difference]] = {}
-        old_site = OldSite(self._context, self._site)
-        if self._is_old:
-            doubted = {
-                name: release
-                for name, release in current.items()
-                if not differences.is_informed(ledgers[name], "", basis)
-            }
-            found = {name: [] for name in current}
-            found |= await old_site.compare(_screened(request, ledgers, with_held=True), doubted)
         for name, inventory in seen.items():
             ledger, wanted = ledgers.setdefault(name, Ledger()), request.environments.get(name)
             if inventory.is_blank:
@@ -152,7 +134,7 @@ class RecoveryGuard:
             elif ledger.hold:
                 # The site has taken the environment back, and may offer it again later.
                 ledgers[name] = replace(ledger, hold=None)
-        return {name for name, each in found.items() if not each}, seen | old_site.inventories
+        return {name for name, each in found.items() if not each}, seen
 
     async def _deployment_differences(
         self, environment: str, release: Release | None, inventory: Inventory
@@ -213,14 +195,12 @@ def _issue(ledger: Ledger, wanted: Wanted) -> Ledger:
     )
 
 
-def _screened(
-    request: SyncRequest, ledgers: Mapping[str, Ledger], *, with_held: bool = False
-) -> SyncRequest:
+def _screened(request: SyncRequest, ledgers: Mapping[str, Ledger]) -> SyncRequest:
     """Return the request with its revisions, and with what the site keeps."""
     environments = {}
     for name, wanted in request.environments.items():
         ledger = ledgers[name]
-        if with_held or ledger.hold is None:
+        if ledger.hold is None:
             kept = dict.fromkeys(ledger.kept_credentials, KEPT)
             update = {
                 "revision": ledger.revision,

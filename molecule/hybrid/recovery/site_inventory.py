@@ -77,9 +77,9 @@ class SiteInventory:
         self._context.calls.from_hub.serve(recovery.FETCH, self._fetch)
 
     def refusal(self, environment: str, wanted: Wanted) -> Problem | None:
-        """Refuse a hub that has not issued the site's revision. Release 0.7 issues none."""
+        """Refuse a hub that has not issued the site's revision."""
         stored = self._context.records.get(_REVISIONS, environment)
-        if wanted.revision is None or not stored or recovery.covers(wanted.revision, stored):
+        if not stored or recovery.covers(wanted.revision, stored):
             return None
         message = f"the site has changes to {environment} that the hub has not compared yet"
         return Problem(code=recovery.HUB_BEHIND, message=message, is_temporary=True)

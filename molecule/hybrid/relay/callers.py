@@ -15,7 +15,7 @@ from molecule.wire.v1 import door_pb2 as d
 def for_design(actor: Actor) -> Actor:
     """Return the actor for one design request, in which `site.design` counts as `site.control`.
 
-    The hub translates the permission, because sites of earlier releases know only `site.control`.
+    The hub translates the permission, because a site checks only `site.control`.
     """
     rights = tuple(
         replace(right, permissions=(*right.permissions, CONTROL_SITE))

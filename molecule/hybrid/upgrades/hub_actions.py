@@ -5,7 +5,6 @@ from collections.abc import Mapping
 from typing import Final
 
 from molecule import __version__
-from molecule.cluster.rules import feature_gates
 from molecule.hybrid.deployment import rollout_stages
 from molecule.hybrid.deployment.actions import parse_attachment
 from molecule.hybrid.feature_interface import HybridContext
@@ -51,7 +50,6 @@ class SiteUpgradeActions:
     @handles_action(site_upgrades.START_SITE_UPGRADE)
     async def _start(self, call: ActionCall[StartUpgradeArguments]) -> View:
         self._require_hub()
-        self._records.require_rules(feature_gates.RECORD_GUARANTEES, "site_upgrades")
         bundle = BundleSignature.model_validate(call.arguments["signature"])
         selection = self._selection(call.arguments)
         sites = {

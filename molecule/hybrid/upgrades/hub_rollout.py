@@ -15,7 +15,7 @@ from molecule.hybrid.link.record_commits import commit
 from molecule.hybrid.link.records import ONLY
 from molecule.hybrid.records import SITES
 from molecule.hybrid.upgrades.bundle_store import BundleStore
-from molecule.model.errors import MoleculeError, UnsupportedCall
+from molecule.model.errors import MoleculeError
 from molecule.model.hybrid import upgrades
 from molecule.model.hybrid.link_call_types import BinaryMessage, LinkMessage
 from molecule.model.hybrid.upgrades import Offer, PartRequest, SiteStatus, UpgradeOrder
@@ -138,9 +138,6 @@ class HubRollout:
     async def _offer(self, site: str, offer: Offer) -> None:
         try:
             status = await self._context.calls.call(site, upgrades.OFFER_UPGRADE, offer)
-        except UnsupportedCall:
-            advice = "the site's release cannot take upgrades from a hub; upgrade it at the site"
-            status = SiteStatus(state="refused", error=advice)
         except MoleculeError as error:
             # The old observation keeps its time, so it cannot end a soak.
             if site in self._seen and self._seen[site].status.state == "upgraded":

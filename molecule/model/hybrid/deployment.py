@@ -23,7 +23,6 @@ _Text = Annotated[str, Field(max_length=256)]
 _Environment = Annotated[str, Field(pattern=r"^[^/\x00-\x1f]{1,128}$")]
 _Reason = Annotated[str, Field(max_length=PROBLEM_LENGTH_MAX)]
 _ENTRIES_MAX: Final = 10_000
-_RULES_OF_0_6: Final = 10
 _Requirements = Annotated[dict[_Text, tuple[_Text, ...]], Field(max_length=_ENTRIES_MAX)]
 """The extras and extensions that each process needs."""
 
@@ -44,9 +43,10 @@ class CredentialStamp(LinkMessage):
 
 
 class Abilities(LinkMessage):
-    """What limits the processes that a site can run. Release 0.6 sends neither field."""
+    """What limits the processes that a site can run."""
 
-    rules: int = _RULES_OF_0_6
+    rules: int = 0
+    """The site's rules version, or 0 in a reply that only refuses the environment."""
     lacking: dict[_Text, _Reason] = Field({}, max_length=_ENTRIES_MAX)
     """For each process in the hub's `requires` that no node can run, the software to install."""
 
@@ -70,8 +70,8 @@ class Wanted(LinkMessage):
     """The processes whose triggers may have run under an earlier enrolment of the site."""
     moved: dict[_Text, int] = Field({}, max_length=_ENTRIES_MAX)
     """The triggers that arrive without another cluster's progress, with the time of each move."""
-    revision: _Text | None = None
-    """The latest revision that the hub has issued; see `recovery`. Release 0.7 sends none."""
+    revision: _Text = ""
+    """The latest revision that the hub has issued; see `recovery`."""
     kept_bindings: tuple[_Text, ...] = Field((), max_length=_ENTRIES_MAX)
     """The credentials whose binding the site keeps as an earlier state of the hub set it."""
 
@@ -186,7 +186,7 @@ class PlanReply(LinkMessage):
     refusals: tuple[_Reason, ...] = Field((), max_length=WARNINGS_MAX)
     holds: tuple[_Reason, ...] = Field((), max_length=WARNINGS_MAX)
     missing_credentials: tuple[_Text, ...] | None = Field(None, max_length=_ENTRIES_MAX)
-    """The requested credentials that the site does not have. Release 0.7 does not report them."""
+    """The requested credentials that the site lacks, or None if it refuses the environment."""
     abilities: Abilities = Abilities()
 
 

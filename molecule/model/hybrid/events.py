@@ -23,7 +23,7 @@ class SiteEvent(LinkMessage):
     key: str = Field("", repr=False)
     value: str = Field(repr=False)
     tags: str = Field("", repr=False)
-    """The types in `value`. Release 0.5.0 ignores them."""
+    """The types in `value`."""
 
 
 class EventBatch(LinkMessage):
@@ -41,8 +41,8 @@ class EventBatch(LinkMessage):
     after_count: _Number = 0
     """The number of events up to and including `after`."""
     events: tuple[SiteEvent, ...] = Field(min_length=1, max_length=BATCH_EVENTS_MAX)
-    reused_at_ms: _Number | None = None
-    """From the `Recipient` that the sender means. The previous release does not send it."""
+    reused_at_ms: _Number = 0
+    """From the `Recipient` that the sender means."""
 
 
 class RecipientQuery(LinkMessage):
@@ -60,7 +60,6 @@ class Recipient(LinkMessage):
     """When the site took the name of a removed site, or 0. It distinguishes the two."""
     reused_ago_ms: _Number = 0
     """The same moment as an age, because the sender's clock may differ."""
-    requires_encryption: bool = False
 
 
 class EncryptedBatch(BinaryMessage):

@@ -33,7 +33,7 @@ Count = Annotated[int, Field(ge=0, lt=2**53)]
 Glob = Annotated[str, Field(pattern=GLOB_PATTERN)]
 Software = Annotated[str, Field(pattern=r"^[A-Za-z0-9.+_-]{0,64}$")]
 Trust = Literal["full", "partial", "restricted", "none", "unknown"]
-"""How far a site trusts its hub's deployers. An earlier release's trust is `unknown`."""
+"""How far a site trusts its hub's deployers, or `unknown` until it has reported that."""
 
 
 class ReportPart(LinkMessage):

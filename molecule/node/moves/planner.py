@@ -4,7 +4,6 @@ Invariant: a plan's records are committed before, or together with, the change t
 """
 
 import asyncio
-import re
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -16,7 +15,7 @@ import orjson
 from pydantic import TypeAdapter
 
 from molecule.access.policy import Actor
-from molecule.cluster.rules import feature_gates, trigger_starts
+from molecule.cluster.rules import trigger_starts
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.model.errors import InvalidProcess
 from molecule.model.hybrid.link_call_types import HUB
@@ -42,7 +41,6 @@ from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 
 _SITE_CREDENTIAL_KIND: Final = "site_credential"
-_SITE_REPORT_KIND: Final = "site_report"
 _CACHED_MAX: Final = 4096
 
 
@@ -269,7 +267,7 @@ class MovePlanner:
             *self._holds(environment, changes),
             *self._departures(environment, before, after, evidence, changes),
         ]
-        warnings = self._warnings(changes)
+        warnings = []
         if unknown := set(held) - reported.keys():
             warnings.append(
                 f"the hub cannot tell which processes run at {listed(unknown)}, so it holds no "
@@ -366,32 +364,6 @@ class MovePlanner:
                     ran.update(evidence.last_ran.get(name, ()))  # A held trigger has done nothing.
                 if ran:
                     yield LAST_RAN.put(f"{environment}/{name}", tuple(sorted(ran)))
-
-    def _warnings(self, changes: Mapping[str, ClusterChange]) -> list[str]:
-        state, warnings = self._state(), []
-        holding = [
-            cluster
-            for cluster, change in changes.items()
-            if any(each.outcome == "repeats" for each in change.verdicts.values())
-        ]
-        if holding and state.rules_version < feature_gates.RELEASE_0_8:
-            warnings.append(
-                "the hub's upgrade is not finalized, so a moved trigger may start although the "
-                "plan holds it; finalize the upgrade first, or switch the trigger off"
-            )
-        if old := [site for site in holding if _runs_release_0_7(state, site)]:
-            warnings.append(
-                f"the release of {listed(old)} cannot hold a process that the site has, or has "
-                "had; if that applies, upgrade the site first"
-            )
-        return warnings
-
-
-def _runs_release_0_7(state: ClusterState, site: str) -> bool:
-    """Return whether the site's last stored report names release 0.7 or an earlier one."""
-    record = state.access.get(_SITE_REPORT_KIND, site)
-    software = orjson.loads(record.value).get("report", {}).get("software", "") if record else ""
-    return bool(re.match(r"0\.[0-7]\.", software))
 
 
 @cache

@@ -59,14 +59,11 @@ class Ledger:
 
 
 LEDGERS: Final = RecordKind("site_ledger", Ledger)
-KNOWN_UNTIL: Final = RecordKind("site_known_until", int)
-"""By site, a time after which it has talked to another hub, or to a later state of this one."""
 
 
-def basis(state: ClusterState, site: str) -> tuple[int, int]:
-    """Return a value that changes whenever the hub learns that it may have lost state."""
-    record = state.access.get(KNOWN_UNTIL.name, site)
-    return state.generation.restored_at_ms, record.version if record else 0
+def basis(state: ClusterState) -> tuple[int, int]:
+    """Return a value that changes when the hub is restored, and that no empty ledger has."""
+    return state.generation.restored_at_ms, 1
 
 
 def ledger(state: ClusterState, site: str, environment: str) -> Ledger:

@@ -68,9 +68,3 @@ async def test_a_site_that_ignores_the_new_ca_works_until_it_is_forced_out(hub, 
         await site.connect()
     await site.act("disconnect_site")
     await site.connect(token=await hub.token("east"))
-
-
-async def test_a_rotation_needs_a_finalized_upgrade(hub, site):
-    hub.state().rules_version = 7
-    with pytest.raises(errors.NeedsFinalize):
-        await hub.act("rotate_link_ca")

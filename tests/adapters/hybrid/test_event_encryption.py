@@ -19,12 +19,9 @@ from molecule.model.errors import WrongState
 from molecule.model.hybrid import events
 from molecule.model.hybrid.link_call_types import HUB
 from molecule.model.settings.hybrid_settings import SiteSettings
-from molecule.model.settings.security_settings import SecuritySettings
-from molecule.node.clocks.cluster_clock import wall_ms
 from tests.unit.hybrid.events.replicas import OUTBOX
 
 TO_WEST = OUTBOX._replace(target=OUTBOX.target._replace(site="west"))
-REGULATED = SecuritySettings(profile="regulated")
 
 
 class Network:
@@ -55,12 +52,6 @@ class Network:
         west.calls.from_hub.serve(events.DELIVER_ENCRYPTED, receiver.encrypted_at_site)
         await west.connect(token=await self.hub.token("west"))
 
-    def downgrade(self, name):
-        """Remove the calls that the previous release lacks."""
-        table = self.hub.calls.from_sites if name == "hub" else self.west.calls.from_hub
-        for method in (events.GET_RECIPIENT, events.DELIVER_ENCRYPTED):
-            table._entries.pop(method.name, None)
-
     async def pin(self):
         key = await site_encryption.own_public_key(self.west)
         self.east.config.site = SiteSettings(pinned_keys={"west": key})
@@ -73,11 +64,6 @@ class Network:
         receipt = await self.delivery.deliver(TO_WEST, batch)
         self.east.replica.acknowledge(batch, receipt)
         return receipt.refusal
-
-    async def send_as_previous_release(self, value):
-        self.east.replica.send(value, site="west")
-        batch = batches.next_batch(self.east.state(), TO_WEST)
-        return (await self.east.calls.call(HUB, events.DELIVER_EVENTS, batch)).refusal
 
 
 @pytest.fixture
@@ -96,36 +82,22 @@ async def test_the_hub_sees_no_document_even_when_the_key_changes(net):
     assert b"patient" not in net.seen
 
 
-@pytest.mark.parametrize("old", ["hub", "west"])
-async def test_the_previous_release_receives_unencrypted_events(net, old):
-    net.downgrade(old)
-    assert await net.send("patient") == ""
-    assert net.west.replica.take_inbox() == ["patient"]
-    assert b"patient" in net.seen
-
-
-@pytest.mark.parametrize(
-    ("old", "strict"),
-    [("hub", "pin"), ("west", "pin"), ("hub", "east"), ("west", "east"), ("west", "hub")],
-)
-async def test_a_pin_or_the_regulated_profile_prevents_the_fallback(net, old, strict):
-    net.downgrade(old)
-    if strict == "pin":
-        await net.pin()
-    else:
-        getattr(net, strict).config.security = REGULATED
+async def test_events_wait_while_the_hub_reports_no_key(net):
+    record = net.hub.records.get(SITES, "west")
+    await commit(net.hub, SITES.put("west", replace(record, encryption_key="")))
     assert await net.send("patient") == "encryption_required"
     assert b"patient" not in net.seen
     assert net.east.replica.figures().depth == 1
 
 
-@pytest.mark.parametrize("strict", ["hub", "west"])
-async def test_only_a_regulated_cluster_refuses_a_sender_of_the_previous_release(net, strict):
-    assert await net.send_as_previous_release(1) == ""
-    getattr(net, strict).config.security = REGULATED
-    assert await net.send_as_previous_release(2) == "encryption_required"
+async def test_neither_the_hub_nor_the_receiver_takes_unencrypted_events_of_a_site(net):
+    net.east.replica.send(1, site="west")
+    batch = batches.next_batch(net.east.state(), TO_WEST).model_copy(update={"sender": "east"})
+    at_hub = await net.east.calls.call(HUB, events.DELIVER_EVENTS, batch)
+    at_receiver = await net.hub.calls.call("west", events.DELIVER_EVENTS, batch)
+    assert at_hub.refusal == at_receiver.refusal == "encryption_required"
     assert await net.send() == ""
-    assert net.west.replica.take_inbox() == [1, 2]
+    assert net.west.replica.take_inbox() == [1]
 
 
 async def test_events_wait_while_the_hub_has_another_key(net):
@@ -161,14 +133,3 @@ async def test_events_for_a_removed_site_wait_for_a_decision(net, action, expect
     assert await net.send() == ""
     assert net.west.replica.take_inbox() == expected
     assert net.east.replica.figures().missing == 0
-
-
-async def test_the_hub_holds_them_for_a_sender_of_the_previous_release(net):
-    await net.hub.act("remove_site", "west")
-    await net.enrol_west()
-    replica = net.east.replica
-    replica.at_ms = replica.state.time_ms = wall_ms() - 3_600_000
-    assert await net.send_as_previous_release("old") == "site_replaced"
-    replica.purge(TO_WEST.queue)
-    replica.at_ms = wall_ms()
-    assert await net.send_as_previous_release("new") == ""

@@ -1,15 +1,12 @@
-"""What a hub sends to a site that is too old, lacks an extra, or has lost its progress."""
+"""What a hub sends to a site that is not finalized, lacks an extra, or has lost its progress."""
 
 from types import SimpleNamespace
 from unittest import mock
 
-import pytest
-
 from molecule.access.policy import ADMIN
 from molecule.cluster.state.cluster_state import RULES_VERSION
-from molecule.hybrid.deployment import held_triggers, releases, rollout_stages, site_abilities
+from molecule.hybrid.deployment import held_triggers, releases, rollout_stages
 from molecule.hybrid.deployment.desired_state import AttachedEnvironment
-from molecule.hybrid.deployment.inherited_processes import INHERITED
 from molecule.hybrid.deployment.site_sync import SiteSync
 from molecule.model.hybrid import deployment
 from molecule.model.hybrid.deployment import Abilities, EnvironmentStatus
@@ -47,35 +44,16 @@ async def synchronize(hub, abilities, versions):
     return sent, environment.observations["plant"]
 
 
-@pytest.mark.parametrize("is_old", [True, False])
-async def test_a_fix_reaches_a_site_that_cannot_run_another_process(node, is_old):
+async def test_a_fix_reaches_a_site_that_cannot_run_another_process(node):
     hub = Site(node)
     before = await hub.apply()
     after = await hub.apply(
         greet=GREET + "options: {runs_at: [plant]}", orders=ORDERS.replace("5s", "6s")
     )
-    lacking = Abilities(rules=RULES_VERSION, lacking={"greet": "it needs an extra"})
-    limited = Abilities() if is_old else lacking
+    limited = Abilities(rules=RULES_VERSION, lacking={"greet": "it needs an extra"})
     assert (await synchronize(hub, limited, before))[0] == after | {"greet": before["greet"]}
     assert (await synchronize(hub, limited, {}))[0] == {"orders": after["orders"]}
     assert (await synchronize(hub, Abilities(rules=RULES_VERSION), before))[0] == after
-
-
-async def test_a_new_step_type_is_too_new_for_an_earlier_release(node):
-    files = {
-        "processes/a.yaml": b"steps: [{id: a, type: try, steps: [{id: b, type: transaction}]}]"
-    }
-    assert site_abilities.newer_feature(files, 10, node.limits) == "`transaction`"
-    assert site_abilities.newer_feature(files, 11, node.limits) == ""
-
-
-async def test_a_replacement_that_cannot_hold_triggers_receives_nothing(node):
-    hub = Site(node)
-    versions = await hub.apply()
-    await hub.records.commit(ADMIN, [INHERITED.put("plant/dev", ("orders",))], within_s=WITHIN_S)
-    sent, seen = await synchronize(hub, Abilities(), {})
-    assert (sent, seen.problem.code) == ({}, "site_replaced")
-    assert (await synchronize(hub, Abilities(), versions))[0] == versions
 
 
 async def test_a_process_that_has_lost_its_keys_cannot_start_from_now(node):

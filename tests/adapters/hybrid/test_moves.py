@@ -6,7 +6,7 @@ from unittest import mock
 import pytest
 
 from molecule.access.policy import ADMIN
-from molecule.cluster.state.cluster_state import RULES_VERSION, Group
+from molecule.cluster.state.cluster_state import Group
 from molecule.hybrid.deployment import held_triggers, inherited_processes
 from molecule.hybrid.moves import dropped_sites
 from molecule.hybrid.records import SITES, SiteRecord
@@ -195,14 +195,14 @@ async def test_a_site_holds_a_deployed_trigger_once_for_each_move(hub):
     assert (holds(5), holds(4), bool(holds(6))) == ([], [], True)
 
 
-async def test_a_moved_trigger_is_withheld_from_a_site_that_cannot_hold_it(hub):
+async def test_a_moved_trigger_is_withheld_from_a_site_that_is_not_finalized(hub):
     await hub.attach("north", "plant")
     others = await hub.apply()
     await hub.apply_files(files(runs_at=["north"]))
     await hub.apply_files(files(runs_at=["plant"]))
     sent, seen = await synchronize(hub, Abilities(rules=11), others)
-    assert (sent, seen.is_held, seen.problem.code) == (others, True, "site_cannot_hold")
-    assert "pay" in (await synchronize(hub, Abilities(rules=RULES_VERSION), others))[0]
+    assert (sent, seen.state, seen.problem.code) == ({}, "pending", "site_not_finalized")
+    assert "pay" in (await synchronize(hub, Abilities(rules=12), others))[0]
 
 
 async def test_a_hold_survives_dropping_the_site_and_attaching_it_again(hub):

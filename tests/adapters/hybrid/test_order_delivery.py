@@ -1,4 +1,4 @@
-"""What a hub does with a stored order after a restore, an interruption or at an old site."""
+"""What a hub does with a stored order after a restore or an interruption."""
 
 from types import SimpleNamespace
 
@@ -6,9 +6,9 @@ import pytest
 
 from molecule.hybrid.link.record_commits import commit
 from molecule.hybrid.orders import views
-from molecule.hybrid.orders.delivery import OrderDelivery, send
+from molecule.hybrid.orders.delivery import OrderDelivery
 from molecule.hybrid.orders.records import ORDERS, SITE_PAUSES, Order
-from molecule.model.errors import Forbidden, LinkDown, NotFound, UnsupportedCall
+from molecule.model.errors import Forbidden, LinkDown, NotFound
 from molecule.model.hybrid import orders, relay
 
 CALLER = relay.RelayedCaller(subject="user:anna", rights=())
@@ -63,12 +63,6 @@ async def test_an_order_that_stops_work_survives_a_restore(hub, operation):
     assert shown(hub) == []
 
 
-async def test_an_old_site_gets_only_pauses(hub):
-    stored = [order("resume", "a"), order("pause", "b")]
-    assert await deliver(hub, stored, UnsupportedCall("unknown")) == [("pause", "b")]
-    assert shown(hub) == [("resume", "a", "dropped")]
-
-
 async def test_a_refused_order_is_shown_until_a_later_one_succeeds(hub):
     await deliver(hub, [order("pause", "a"), order("freeze", "b")], Forbidden("no"))
     assert views.dropped_counts(hub) == {("east", "prod"): 2}
@@ -87,14 +81,3 @@ async def test_an_interrupted_delivery_keeps_the_order(hub):
         await deliver(hub, [order("pause", "a")], LinkDown("lost"))
     assert list(hub.records.all(ORDERS)) == ["east/prod/process/a"]
     assert shown(hub) == [("pause", "a", "waiting")]
-
-
-async def test_an_old_site_gets_no_repeated_pause():
-    methods = []
-
-    async def call(_site, method, _request):
-        methods.append(method)
-        raise UnsupportedCall("unknown")
-
-    await send(SimpleNamespace(call=call), "east", order("pause", "a"), is_repeat=True)
-    assert methods == [orders.APPLY_ORDER]

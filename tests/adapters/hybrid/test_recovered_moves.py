@@ -115,7 +115,7 @@ async def test_an_export_is_applied_only_if_no_other_cluster_is_known(hub, other
     await hold(hub, "south")
     if other == "held":
         await hold(hub, "north")
-    message = adoption.needs_export(hub.node.state, "dev", "south", "of this", "adopt").message
+    message = adoption.needs_export(hub.node.state, "dev", "south", "of this").message
     assert "under `sites:` for south" in message
     assert ("-f FOLDER --prune" in message) == (other == "none")
     assert ("Do not apply the export itself" in message) == (other != "none")

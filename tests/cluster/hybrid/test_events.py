@@ -108,7 +108,6 @@ async def test_a_full_outbox_holds_its_sender_and_drains_after_an_outage(hybrid,
     await outbox(east, "west", depth=0, delivered=51, missing=0, error_code="")
     (used,) = (await east.read("site-keys"))["others"]
     assert used["key"] == (await west.read("site-keys"))["key"]
-    assert "site_events_unencrypted" not in east.log("n1")
 
 
 async def test_an_undeliverable_event_waits_with_its_reason_until_it_is_purged(clusters):

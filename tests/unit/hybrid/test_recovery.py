@@ -4,11 +4,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from molecule.cluster.state.cluster_state import ClusterState
 from molecule.hybrid.recovery import adopted_settings, differences
 from molecule.hybrid.recovery.differences import Secrets
 from molecule.model.errors import Conflict
 from molecule.model.hybrid.recovery import Inventory, StoredCredential
 from molecule.model.settings.site_overrides import for_site
+from molecule.node.moves import site_holds
 from molecule.node.moves.site_holds import Hold, Ledger
 
 
@@ -26,6 +28,12 @@ from molecule.node.moves.site_holds import Hold, Ledger
 )
 def test_a_hub_is_informed_if_it_issued_the_revision(revision, basis, is_informed):
     assert differences.is_informed(Ledger("ab:10"), revision, basis) is is_informed
+
+
+def test_a_new_hub_compares_a_site_that_stores_no_revision():
+    basis = site_holds.basis(ClusterState())
+    assert not differences.is_informed(Ledger(), "", basis)
+    assert differences.is_informed(Ledger(basis=basis), "", basis)
 
 
 @pytest.mark.parametrize(

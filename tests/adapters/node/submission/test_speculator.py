@@ -260,8 +260,10 @@ async def test_both_paths_leave_the_same_execution(
     [
         "steps: [{id: a, type: wait, for: 1ms}]",
         "steps: [{id: a, type: foreach, steps: [{id: b, type: queue.put, queue: q}]}]",
-        "steps: [{id: a, type: foreach, concurrency: 2, spread: true, "
-        "steps: [{id: b, type: stop}]}]",
+        (
+            "steps: [{id: a, type: foreach, concurrency: 2, spread: true, "
+            "steps: [{id: b, type: stop}]}]"
+        ),
         f"options: {{timeout: 1m}}\n{MAP}",
         f"options: {{isolation: process}}\n{MAP}",
         f"options: {{overlap: queue}}\n{MAP}",

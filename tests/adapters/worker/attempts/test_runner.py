@@ -54,8 +54,10 @@ async def test_a_late_flight_costs_one_commit_and_the_completion() -> None:
     [
         "steps: [{id: copy, type: map, to: {late: minutes}}]",
         LATE,
-        "steps: [{id: each, type: foreach, concurrency: 5, "
-        "steps: [{id: tell, type: target.tell}]}]",
+        (
+            "steps: [{id: each, type: foreach, concurrency: 5, "
+            "steps: [{id: tell, type: target.tell}]}]"
+        ),
     ],
     ids=["local", "effects", "concurrent"],
 )

@@ -17,7 +17,7 @@ def configured(limits: dict[str, int], environ: dict[str, str] | None = None) ->
 @pytest.mark.parametrize(
     ("name", "hint"),
     [
-        ("documents_missing_told_max", "did you mean documents_missing_reported_max"),
+        ("volatile_steps_told_max", "did you mean volatile_steps_recorded_max"),
         ("colour", "check its name in docs/reference/configuration.md"),
     ],
 )

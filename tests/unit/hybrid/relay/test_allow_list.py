@@ -1,4 +1,4 @@
-"""A site accepts what the declarations say, and by default no more than release 0.6.0 did."""
+"""A site accepts what the declarations say, and by default no more than the listed requests."""
 
 import pytest
 

@@ -1,6 +1,6 @@
 """A hub of the current version manages a site that still runs the previous release."""
 
-import json
+import shutil
 
 import pytest
 
@@ -9,15 +9,14 @@ from tests.upgrade.single_node import free_address, running_node, wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
-RELEASE = "0.7.0"
+RELEASE = "0.8.0"
 STEPS = {
     "stores": [{"id": "keep", "type": "queue.put", "queue": "parcels"}],
     "fails": [{"id": "refuse", "type": "raise", "code": "NO_BED", "message": "no bed"}],
 }
-NEWER = {"id": "first", "type": "log", "message": "a", "accept_warnings": ["unset_variable"]}
 
 
-def test_a_hub_deploys_to_an_old_site_and_keeps_working_on_its_own(tmp_path):
+def test_a_hub_deploys_to_a_site_of_the_last_release_and_keeps_working_on_its_own(tmp_path):
     settings = {"hub": {"address": free_address()}}
     with running_node(releases.ROOT, tmp_path / "hub", settings=settings) as hub:
         with running_node(releases.shared_source(RELEASE), tmp_path / "site") as site:
@@ -27,7 +26,7 @@ def test_a_hub_deploys_to_an_old_site_and_keeps_working_on_its_own(tmp_path):
             hub.call("PUT", "environments/test/sites", {"sites": ["plant", "hub"]})
             wait_for(lambda: site.send("GET", "processes/stores").is_success, "the rollout")
             wait_for(lambda: hub.get("sites/plant")["policy"], "the site's report")
-            for check in (lists_include_the_site, pause_reaches_the_site, plan_warns):
+            for check in (lists_include_the_site, pause_reaches_the_site):
                 check(hub, site)
             own_queue_is_purged(hub, "forbidden")
         wait_for(lambda: hub.get("sites/plant")["link"]["state"] == "offline", "the link to drop")
@@ -36,6 +35,23 @@ def test_a_hub_deploys_to_an_old_site_and_keeps_working_on_its_own(tmp_path):
         started = hub.call("POST", "bulk-actions", {"action": "retry", "filter": {"since": "1"}})
         assert outcomes(started) == {"hub": "", "plant": "link_down"}
         assert hub.send("POST", "processes/stores/pause", {}).json()["code"] == "sites_incomplete"
+
+
+def test_an_older_site_is_refused_and_enrols_after_its_upgrade(tmp_path):
+    settings, folder = {"hub": {"address": free_address()}}, tmp_path / "site"
+    with running_node(releases.ROOT, tmp_path / "hub", settings=settings) as hub:
+        uplink = {"token": hub.call("POST", "sites", {"name": "plant"})["token"], "proxy": "none"}
+        with running_node(releases.shared_source("0.7.0"), folder) as site:
+            site.apply("own", STEPS)
+            refusal = site.send("PUT", "uplink", uplink).json()
+            assert refusal["code"] == "incompatible_release"
+            assert "upgrade the site on its own servers" in refusal["detail"]
+        upgraded = tmp_path / "upgraded"
+        shutil.copytree(folder / "data", upgraded / "data")
+        with running_node(releases.ROOT, upgraded) as site:
+            site.wait_for_state(submit(site, "stores"), "COMPLETED")
+            site.call("PUT", "uplink", uplink)
+            wait_for(lambda: hub.get("sites/plant")["policy"], "the site's report")
 
 
 def submit(api, process):
@@ -62,17 +78,6 @@ def pause_reaches_the_site(hub, site):
     for verb in ("pause", "resume"):
         hub.call("POST", f"processes/stores/{verb}", {})
         assert site.get("processes/stores")["deployments"][0]["paused"] is (verb == "pause")
-
-
-def plan_warns(hub, _site):
-    process = {"molecule": 2, "process": "newer", "owner": "a@example.com", "steps": [NEWER]}
-    files = {
-        "processes/newer.yaml": json.dumps(process),
-        "environments/test.yaml": "environment: test",
-    }
-    plan = hub.call("POST", "apply/plan?environment=test", {"files": files})
-    (warning,) = (one for one in plan["warnings"] if "plant" in one)
-    assert "too old for process newer, which uses `accept_warnings`" in warning
 
 
 def own_queue_is_purged(hub, site_error):
