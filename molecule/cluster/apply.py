@@ -15,7 +15,7 @@ from google.protobuf.message import DecodeError
 from molecule.cluster import commands
 from molecule.cluster.handlers.administration import change_history
 from molecule.cluster.lifecycle import dedup_window
-from molecule.cluster.rules import cluster_clock, feature_gates
+from molecule.cluster.rules import cluster_clock, feature_gates, replay_table
 from molecule.cluster.rules.data import key_claims, key_sets
 from molecule.cluster.snapshot import keyed_rows, state_decoder, state_encoder
 from molecule.cluster.state import hashing
@@ -84,7 +84,7 @@ class StateMachine:
         state.index = index
         self.term = term
         self.rolling_hash = hashing.next_rolling_hash(self.rolling_hash, entry, outcomes)
-        if state.rules_version >= feature_gates.RECORD_GUARANTEES:
+        if state.rules_version >= replay_table.KEYED_STORE:
             keyed_rows.choose_salt(state, self._dirty)
             # Removal must keep up with new keys, even if one command stores thousands.
             state.keyed.remove_expired(_EXPIRED_PER_ENTRY + state.keyed.writes - writes_before)

@@ -294,7 +294,7 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         wire.SubmitExecution, submission_commands.submit_external, _submission_senders
     ),
     "submit_completed": define(
-        wire.SubmitCompleted, completed_submission_commands.submit_completed, Sender.MEMBER, since=7
+        wire.SubmitCompleted, completed_submission_commands.submit_completed, Sender.MEMBER
     ),
     "assign_execution": define(
         wire.AssignExecution, execution_commands.assign_execution, Sender.LEADER
@@ -302,19 +302,15 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
     "record_checkpoint": define(
         wire.RecordCheckpoint, execution_commands.record_checkpoint, Sender.ANY_NODE
     ),
-    "stage_journal": define(wire.StageJournal, journal_commands.stage, Sender.ANY_NODE, since=9),
+    "stage_journal": define(wire.StageJournal, journal_commands.stage, Sender.ANY_NODE),
     "claim_writes": define(
-        write_log_pb2.ClaimWrites, write_order_commands.claim_writes, Sender.ANY_NODE, since=11
+        write_log_pb2.ClaimWrites, write_order_commands.claim_writes, Sender.ANY_NODE
     ),
     "import_records": define(
-        write_log_pb2.ImportRecords, import_commands.import_records, Sender.MEMBER, since=11
+        write_log_pb2.ImportRecords, import_commands.import_records, Sender.MEMBER
     ),
-    "write_links": define(
-        sync_links_pb2.WriteLinks, sync_pages.write_links, Sender.ANY_NODE, since=11
-    ),
-    "prune_links": define(
-        sync_links_pb2.PruneLinks, sync_pages.prune_links, Sender.MEMBER, since=11
-    ),
+    "write_links": define(sync_links_pb2.WriteLinks, sync_pages.write_links, Sender.ANY_NODE),
+    "prune_links": define(sync_links_pb2.PruneLinks, sync_pages.prune_links, Sender.MEMBER),
     "record_intents": define(wire.RecordIntents, effect_commands.record_intents, Sender.ANY_NODE),
     "confirm_effects": define(
         wire.ConfirmEffects, effect_commands.confirm_effects, Sender.ANY_NODE
@@ -333,7 +329,7 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
     ),
     "fail_parked": define(wire.FailParked, parked_execution_commands.fail_parked, Sender.MEMBER),
     "end_hold": define(wire.EndHold, parked_execution_commands.end_hold, Sender.LEADER),
-    "send_signal": define(wire.SendSignal, signal_commands.send_signal, Sender.ANY_NODE, since=11),
+    "send_signal": define(wire.SendSignal, signal_commands.send_signal, Sender.ANY_NODE),
     "signal_execution": define(
         wire.SignalExecution, signal_commands.signal_execution, Sender.MEMBER
     ),
@@ -355,7 +351,7 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         Sender.MEMBER,
         history=change_history_wording.retention_purge,
     ),
-    "erase_data": define(wire.EraseData, erasure_commands.erase_data, Sender.MEMBER, since=8),
+    "erase_data": define(wire.EraseData, erasure_commands.erase_data, Sender.MEMBER),
     "record_calls": define(
         wire.RecordCalls, breaker_and_rate_commands.record_calls, Sender.ANY_NODE
     ),
@@ -376,9 +372,7 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
     "discard_letter": define(
         wire.DiscardLetter, dead_letter_commands.discard_letter, Sender.MEMBER
     ),
-    "close_failure": define(
-        wire.CloseFailure, dead_letter_commands.close_failure, Sender.MEMBER, since=10
-    ),
+    "close_failure": define(wire.CloseFailure, dead_letter_commands.close_failure, Sender.MEMBER),
     "decide_approval": define(wire.DecideApproval, signal_commands.decide_approval, Sender.MEMBER),
     "dispatch_execution": define(
         wire.DispatchExecution, start_execution_commands.dispatch_execution, _dispatch_senders
@@ -387,23 +381,19 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
     "put_item": define(wire.PutItem, queue_commands.put_item, Sender.ANY_NODE),
     "take_items": define(wire.TakeItems, queue_commands.take_items, Sender.ANY_NODE),
     "set_item_aside": define(wire.SetItemAside, queue_commands.set_item_aside, Sender.ANY_NODE),
-    "send_site_event": define(
-        wire.SendSiteEvent, site_event_commands.send_event, Sender.ANY_NODE, since=7
-    ),
+    "send_site_event": define(wire.SendSiteEvent, site_event_commands.send_event, Sender.ANY_NODE),
     "receive_site_events": define(
-        wire.ReceiveSiteEvents, site_event_commands.receive_events, Sender.LEADER, since=7
+        wire.ReceiveSiteEvents, site_event_commands.receive_events, Sender.LEADER
     ),
     "acknowledge_site_events": define(
-        wire.AcknowledgeSiteEvents, site_event_commands.acknowledge_events, Sender.LEADER, since=7
+        wire.AcknowledgeSiteEvents, site_event_commands.acknowledge_events, Sender.LEADER
     ),
     "collect_document": define(
         wire.CollectDocument, collect_commands.collect_document, Sender.ANY_NODE
     ),
     "end_collection": define(wire.EndCollection, collect_commands.end_collection, Sender.LEADER),
-    "claim_key_set": define(
-        wire.ClaimKeySet, key_set_commands.claim_key_set, Sender.ANY_NODE, since=9
-    ),
-    "record_read": define(wire.RecordRead, key_set_commands.record_read, Sender.ANY_NODE, since=9),
+    "claim_key_set": define(wire.ClaimKeySet, key_set_commands.claim_key_set, Sender.ANY_NODE),
+    "record_read": define(wire.RecordRead, key_set_commands.record_read, Sender.ANY_NODE),
     "compare_set": define(wire.CompareSet, diff_baselines.compare_set, Sender.ANY_NODE),
     "set_credential": define(
         wire.SetCredential,
@@ -420,20 +410,16 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         Sender.MEMBER,
         history=change_history_wording.credential_deletion,
     ),
-    "lock_tokens": define(wire.LockTokens, token_commands.lock_tokens, Sender.ANY_NODE, since=7),
-    "store_tokens": define(wire.StoreTokens, token_commands.store_tokens, Sender.ANY_NODE, since=7),
+    "lock_tokens": define(wire.LockTokens, token_commands.lock_tokens, Sender.ANY_NODE),
+    "store_tokens": define(wire.StoreTokens, token_commands.store_tokens, Sender.ANY_NODE),
     "judge_deadline": define(wire.JudgeDeadline, deadline_breaches.judge_deadline, Sender.LEADER),
-    "record_alerts": define(
-        wire.RecordAlerts, alert_commands.record_alerts, Sender.LEADER, since=6
-    ),
+    "record_alerts": define(wire.RecordAlerts, alert_commands.record_alerts, Sender.LEADER),
     "acknowledge_alert": define(
-        wire.AcknowledgeAlert, alert_commands.acknowledge_alert, Sender.MEMBER, since=6
+        wire.AcknowledgeAlert, alert_commands.acknowledge_alert, Sender.MEMBER
     ),
-    "silence_alerts": define(
-        wire.SilenceAlerts, alert_commands.silence_alerts, Sender.MEMBER, since=6
-    ),
-    "end_silence": define(wire.EndSilence, alert_commands.end_silence, Sender.MEMBER, since=6),
-    "test_alert": define(wire.TestAlert, alert_commands.test_alert, Sender.MEMBER, since=6),
+    "silence_alerts": define(wire.SilenceAlerts, alert_commands.silence_alerts, Sender.MEMBER),
+    "end_silence": define(wire.EndSilence, alert_commands.end_silence, Sender.MEMBER),
+    "test_alert": define(wire.TestAlert, alert_commands.test_alert, Sender.MEMBER),
     "pause_trigger": define(
         wire.PauseTrigger,
         override_commands.pause_trigger,
@@ -469,7 +455,7 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         since=6,
         history=change_history_wording.bulk_start,
     ),
-    "work_bulk": define(wire.WorkBulk, _work_bulk, Sender.LEADER, since=6),
+    "work_bulk": define(wire.WorkBulk, _work_bulk, Sender.LEADER),
     "stop_bulk": define(
         wire.StopBulk,
         bulk_commands.stop_bulk,
@@ -492,7 +478,7 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         history=change_history_wording.switchover,
     ),
     "finish_switchover": define(
-        wire.FinishSwitchover, location_commands.finish_switchover, Sender.LEADER, since=9
+        wire.FinishSwitchover, location_commands.finish_switchover, Sender.LEADER
     ),
     "set_maintenance": define(
         wire.SetMaintenance,
@@ -529,12 +515,8 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         since=6,
         history=change_history_wording.process_release,
     ),
-    "record_backup": define(
-        wire.RecordBackup, restore_commands.record_backup, Sender.MEMBER, since=6
-    ),
-    "record_archived": define(
-        wire.RecordArchived, restore_commands.record_archived, Sender.MEMBER, since=6
-    ),
+    "record_backup": define(wire.RecordBackup, restore_commands.record_backup, Sender.MEMBER),
+    "record_archived": define(wire.RecordArchived, restore_commands.record_archived, Sender.MEMBER),
     "finalize_upgrade": define(
         wire.FinalizeUpgrade,
         upgrade_commands.finalize_upgrade,
@@ -549,11 +531,9 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         since=7,
         history=change_history_wording.finalization,
     ),
-    "change_access": define(
-        wire.ChangeAccess, access_commands.change_access, Sender.MEMBER, since=7
-    ),
-    "append_audit": define(wire.AppendAudit, audit_log.append, Sender.MEMBER, since=7),
-    "expire_audit": define(wire.ExpireAudit, audit_log.expire, Sender.LEADER, since=7),
+    "change_access": define(wire.ChangeAccess, access_commands.change_access, Sender.MEMBER),
+    "append_audit": define(wire.AppendAudit, audit_log.append, Sender.MEMBER),
+    "expire_audit": define(wire.ExpireAudit, audit_log.expire, Sender.LEADER),
     "set_log_level": define(
         wire.SetLogLevel,
         log_level_commands.set_log_level,
@@ -582,17 +562,11 @@ COMMANDS: Final[Mapping[str, CommandSpec]] = {
         since=7,
         history=change_history_wording.duplicate_node,
     ),
-    "tell_notices": define(
-        wire.TellNotices, notification_outbox.tell_notices, Sender.LEADER, since=6
-    ),
-    "record_notices": define(
-        wire.RecordNotices, notification_outbox.record_notices, Sender.LEADER, since=6
-    ),
-    "send_notice": define(
-        wire.SendNotice, notification_outbox.send_notice, Sender.ANY_NODE, since=6
-    ),
+    "tell_notices": define(wire.TellNotices, notification_outbox.tell_notices, Sender.LEADER),
+    "record_notices": define(wire.RecordNotices, notification_outbox.record_notices, Sender.LEADER),
+    "send_notice": define(wire.SendNotice, notification_outbox.send_notice, Sender.ANY_NODE),
     "report_refusal": define(
-        wire.ReportRefusal, failure_notifications.report_refusal, Sender.ANY_NODE, since=12
+        wire.ReportRefusal, failure_notifications.report_refusal, Sender.ANY_NODE
     ),
 }
 """Every replicated command, by the name of its field in `wire.Command`."""

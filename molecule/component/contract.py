@@ -517,7 +517,7 @@ class ClusterKeys(Protocol):
 
     @property
     def batches_rows(self) -> bool:
-        """False until an upgrade from 0.4.0 is finalized. Each write then uses an effect key."""
+        """Always true: `read_rows` and `write_rows` put many rows into one command."""
         ...
 
     async def read_rows(self, reads: Sequence[TableChange]) -> list[KeyAnswer]:

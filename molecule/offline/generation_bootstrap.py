@@ -75,8 +75,7 @@ class FirstVoter:
             removed=tuple(removed[-_REMOVED_MAX:]),
         )
         yield memory_log.CONFIGURATION + configuration.encode()
-        # The state may use a rules version that predates generations. The leadership claim upgrades
-        # it.
+        # The claim also finalizes the upgrade of a backup from any release.
         claim = c.ClaimLeadership(node=node, life="offline", rules_version=RULES_VERSION)
         begin = c.BeginGeneration(generation=self.generation, cause=self.cause)
         commands = [

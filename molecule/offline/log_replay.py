@@ -175,9 +175,7 @@ class LogReplay:
                 f"entry {entry.index} was written by a newer Molecule version "
                 f"({stopped}): restore with that version"
             ) from None
-        store.stage(
-            storage_rows.entry_batch(changes, rules_version=self._machine.state.rules_version)
-        )
+        store.stage(storage_rows.entry_batch(changes))
 
     async def _flush(self, store: StateStore) -> None:
         store.stage(storage_rows.snapshot_batch(self._machine.take_dirty()))

@@ -111,7 +111,7 @@ def _plan(  # noqa: PLR0917
     # The other documents of a resume may still take any path.
     is_single = way is Way.REDRIVE or max(case.past.received.values(), default=0) == 1
     passed_by = first.alternatives if first and is_single and case.past.is_complete else ()
-    order = ordering.check(case, request, [x for x in owed if x.path not in passed_by], way)
+    order = ordering.check(case, request, [x for x in owed if x.path not in passed_by])
     objections += ordering.later_reruns(case, [s for s in owed if s.path not in case.repeatable])
     objections += shared_source.check(case, request, owed, way)
     objections += lookups.check(case, start, owed) if request.start is None else ()
@@ -125,7 +125,7 @@ def _plan(  # noqa: PLR0917
         begins_at=start,
         repeats_records=request.may_repeat
         and (request.ways == (Way.REDRIVE,) or bool(case.letter and case.letter.needs_review)),
-        skipped=tuple(dict.fromkeys([*request.skipped, *case.skipped, *order.skipped])),
+        skipped=tuple(dict.fromkeys([*request.skipped, *case.skipped])),
         uncompared=order.uncompared,
         objections=(*objections, *order.objections),
     )

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from enum import Enum, StrEnum, auto
 from typing import NamedTuple
 
-from molecule.model.runtime.versions.repair_profile import PredictedWrite, RepairProfile
+from molecule.model.runtime.versions.repair_profile import RepairProfile
 from molecule.repair.other_runs import OtherRuns
 from molecule.repair.past_effects import PastEffects
 from molecule.repair.row_comparison import Difference, Outdated
@@ -97,16 +97,6 @@ class DeadLetter:
     """Whether a trigger set the document aside, so that no step has run for it."""
 
 
-class NewerWrite(NamedTuple):
-    """A write of newer data that has certainly or possibly happened."""
-
-    execution: str
-    fields: tuple[str, ...] | None
-    is_certain: bool
-    is_sibling: bool
-    """Whether it belongs to a later document of the same input."""
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NewerWork:
     """What the other executions of the process mean for a repair."""
@@ -123,12 +113,10 @@ class NewerWork:
     """An unfinished repair with which this one could race."""
     running_newer: str = ""
     """An unfinished execution with newer data that may concern the same records."""
-    predicted: Mapping[PredictedWrite, tuple[NewerWrite, ...]] = field(default_factory=dict)
-    """For a failure that is older than the write log: each write, with the newer ones."""
     message_keys: int = 0
     """The number of different keys among the messages of the repair's own input, if known."""
     must_rewrite: bool = False
-    """Whether only writing all rows of such a failure again keeps their order."""
+    """Whether only writing all rows of the failure again keeps their order."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -8,8 +8,7 @@ from typing import Final, NamedTuple
 
 from molecule.model.effect import Effect, WriteKind
 from molecule.model.runtime.versions.repair_profile import StepProfile
-from molecule.repair import pre_upgrade_writes
-from molecule.repair.facts import Case, Objection, RepairRequest, Risk, Way
+from molecule.repair.facts import Case, Objection, RepairRequest, Risk
 
 _CHECK: Final = (
     "check the target, and leave out what is outdated with `molecule repair --skip STEP`, or "
@@ -24,19 +23,18 @@ _MESSAGE_ADVICE: Final = (
 
 
 class OrderCheck(NamedTuple):
-    """The writes that newer ones have made obsolete, and the conflicts that remain."""
+    """The conflicts with newer writes, and the steps whose documents could not be compared."""
 
-    skipped: list[str]
     objections: list[Objection]
     uncompared: tuple[str, ...]
 
 
-def check(case: Case, request: RepairRequest, owed: Iterable[StepProfile], way: Way) -> OrderCheck:
+def check(case: Case, request: RepairRequest, owed: Iterable[StepProfile]) -> OrderCheck:
     """Compare the steps that would run with the newer work of the process."""
     newer, ordered = case.newer, [one for one in owed if one.depends_on_order]
     steps = {one.path: one for one in ordered if not one.logged_key or one.path in newer.unchecked}
     steps = {path: one for path, one in steps.items() if not _compares_versions(case, one)}
-    result = OrderCheck([], [], _uncompared(case, steps.values()))
+    result = OrderCheck([], _uncompared(case, steps.values()))
     refusing = tuple(one.path for one in ordered if not _has_new_version(case, one))
     if case.refused_write and refusing and not request.skipped:
         reason = case.refused_write.partition(". Check")[0]
@@ -44,10 +42,6 @@ def check(case: Case, request: RepairRequest, owed: Iterable[StepProfile], way: 
     if not steps:
         return result
     conflicts = {path: newer.unchecked.get(path, newer.related) for path in steps}
-    if newer.predicted:
-        obsolete, undone = pre_upgrade_writes.compare(case, steps, way)
-        result.skipped.extend(obsolete)
-        conflicts |= undone
     if paths := tuple(path for path, other in conflicts.items() if other):
         reason = f"execution {conflicts[paths[0]]} had newer data, which these steps may overwrite"
         is_sent = all(steps[path].kind is WriteKind.SEND for path in paths)

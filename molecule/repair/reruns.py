@@ -38,7 +38,7 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
     objections += _old_mapping(case, steps)
     is_current = case.profile.reads_current and not case.begins_at
     objections += () if is_current else lookups.check(case, case.begins_at, steps)
-    order = ordering.check(case, request, [] if is_current else steps, Way.RERUN)
+    order = ordering.check(case, request, [] if is_current else steps)
     # A running repair may write its stored rows after this one has written the current ones.
     may_race = is_current and any(one.depends_on_order for one in steps)
     if may_race and case.newer.running:
@@ -64,7 +64,7 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
             for one in written
             if not (one.is_rewritable or one.is_refreshed or one.reapplies_writes)
         ),
-        skipped=tuple(dict.fromkeys([*skipped, *order.skipped])),
+        skipped=tuple(dict.fromkeys(skipped)),
         resent=tuple(
             one.path
             for one in steps

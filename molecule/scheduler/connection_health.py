@@ -23,7 +23,6 @@ from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 
-_SINCE_RULES: Final = 9
 _TEST_INTERVAL_MS: Final = 3_000
 _SUSPICION_MS: Final = 12_000
 """How long a report counts. This spans the longest default delay between retries."""
@@ -196,7 +195,7 @@ class ConnectionHealth:
     def routes(self, state: ClusterState, node: Node, *, now_ms: int) -> w.ConnectionRoutes | None:
         """Return the verdicts for a node's workers, or None if their work cannot move."""
         has_peer = any(each.is_schedulable and each is not node for each in state.nodes.values())
-        if not self._is_enabled or not has_peer or state.rules_version < _SINCE_RULES:
+        if not self._is_enabled or not has_peer:
             return None
         routes = w.ConnectionRoutes()
         for connection in sorted(node.unreachable_connections):

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final, NamedTuple
 
-from molecule.cluster.commands import VERSION, required_rules
+from molecule.cluster.commands import VERSION
 from molecule.cluster.state.cluster_state import ClusterState, Node
 from molecule.model.naming.ids import NodeId
 from molecule.model.runtime.disk_usage import DiskPressure, DiskReport
@@ -161,9 +161,7 @@ class NodeHealth:
             elif problems:
                 verdict.detail = "too few other nodes are healthy"
             command = wire.Command(version=VERSION, set_node_health=verdict)
-            if verdict.cause != node.health_cause and state.rules_version >= required_rules(
-                command
-            ):
+            if verdict.cause != node.health_cause:
                 planned.append(PlannedCommand(command, "node_health"))
         return planned
 

@@ -10,13 +10,12 @@ from collections.abc import Iterator
 
 from molecule.cluster.invariants import override_checks, queue_checks
 from molecule.cluster.lifecycle import transitions
-from molecule.cluster.rules import listener_routes
+from molecule.cluster.rules import listener_routes, replay_table
 from molecule.cluster.rules.executions import dead_letter_resolution
 from molecule.cluster.rules.reporting import failover_tracking
 from molecule.cluster.rules.scheduling import quotas, run_queues, trigger_index
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
-from molecule.cluster.state.records import retention_policy
 from molecule.cluster.state.records.quota import Usage
 from molecule.cluster.state.records.write_log import WriteLog
 from molecule.cluster.views import core_views
@@ -354,7 +353,9 @@ def _check_dead_letters(state: ClusterState) -> Iterator[str]:
     if settled != set(state.resolved_letters):
         yield "resolved dead letters and their index differ"
     serials = [state.letters[name].serial for name in state.resolved_letters if name in settled]
-    is_capped = state.rules_version < retention_policy.RULES  # A legal hold lifts the limit.
+    is_capped = (
+        state.rules_version < replay_table.RETENTION_POLICIES
+    )  # A legal hold lifts the limit.
     is_too_long = is_capped and len(serials) > dead_letter_resolution.RESOLVED_MAX
     if serials != sorted(serials) or is_too_long:
         yield "the index of resolved dead letters is out of order or too long"

@@ -9,25 +9,20 @@ compensation can end the execution as FAILED.
 from typing import Final
 
 from molecule.cluster.lifecycle import failover_hold, transitions
+from molecule.cluster.rules import replay_table
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import NO_TOKEN, Execution, ensure_progress
 from molecule.model.runtime.execution_states import ExecutionState
-
-RULES: Final = 3
-"""First rules version that supports compensation."""
-
-_ONCE_RULES: Final = 6
-"""First rules version in which a second cancellation does not interrupt a running compensation."""
 
 _S: Final = ExecutionState
 REGISTERED: Final = "registered"
 RUNNING: Final = "running"
 
 
-def record_status(state: ClusterState, execution: Execution, status: str) -> None:
+def record_status(execution: Execution, status: str) -> None:
     """Store the compensation status reported by the latest checkpoint."""
-    if state.rules_version >= RULES and execution.progress is not None:
+    if execution.progress is not None:
         execution.progress.undo = status if status in (REGISTERED, RUNNING) else ""
 
 
@@ -40,7 +35,7 @@ def cancel(state: ClusterState, execution: Execution, changes: Changes, *, reaso
     """
     progress = ensure_progress(execution)
     is_already_cancelling = execution.is_cancelled and execution.state is _S.ASSIGNED
-    if is_already_cancelling and state.rules_version >= _ONCE_RULES:
+    if is_already_cancelling and state.rules_version >= replay_table.CANCEL_ONCE:
         return  # the owner is already returning the execution or compensating
     changes.touch(execution)
     progress.cancelled = reason
@@ -56,6 +51,6 @@ def cancel(state: ClusterState, execution: Execution, changes: Changes, *, reaso
         transitions.reschedule_wait(state, execution, changes, until_ms=not_before_ms)
 
 
-def may_park(state: ClusterState, execution: Execution) -> bool:
+def may_park(execution: Execution) -> bool:
     """Return whether the owner may park the execution because compensation failed."""
-    return state.rules_version >= RULES and bool(execution.undo)
+    return bool(execution.undo)

@@ -23,14 +23,12 @@ from molecule.model.naming.ids import ProcessName
 from molecule.model.runtime.execution_states import TERMINAL
 from molecule.wire.v1 import commands_pb2 as wire
 
-RULES: Final = 4
-"""First rules version in which a version can have a subscription."""
 _STATES: Final = frozenset(state.value for state in TERMINAL)
 
 
-def decode(message: wire.Hearing, *, rules_version: int = RULES) -> Subscription | None:
+def decode(message: wire.Hearing) -> Subscription | None:
     """Decode a subscription; return None if it is empty or the rules version ignores it."""
-    if not message.process or rules_version < RULES:
+    if not message.process:
         return None
     return Subscription(ProcessName(message.process), tuple(sorted(_STATES & set(message.states))))
 

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Final
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.reporting import notification_outbox
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, DeploymentName, Version
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -23,14 +24,10 @@ from molecule.model.naming.ids import ExecutionId, GroupId, ProcessName
 from molecule.wire.v1 import commands_pb2 as wire
 from molecule.wire.v1 import state_pb2
 
-RULES: Final = 5
-"""First rules version in which a version can have a deadline."""
-_EARLIER_DUE_RULES: Final = 6
-"""First rules version in which a deployment's next time-of-day deadline may move earlier."""
 _TIME_OF_DAY: Final = re.compile(r"([01][0-9]|2[0-3]):[0-5][0-9]")
 
 
-def decode_deadline(message: wire.Deadline, *, rules_version: int = RULES) -> Deadline | None:
+def decode_deadline(message: wire.Deadline) -> Deadline | None:
     """Decode a deadline; return None if it sets no limit or the rules version ignores it."""
     decoded = Deadline(
         message.at if _TIME_OF_DAY.fullmatch(message.at) else "",
@@ -42,7 +39,7 @@ def decode_deadline(message: wire.Deadline, *, rules_version: int = RULES) -> De
         clamp_duration(message.every_ms),
     )
     has_limit = decoded.at or decoded.within_ms or decoded.documents_max or decoded.every_ms
-    return decoded if has_limit and rules_version >= RULES else None
+    return decoded if has_limit else None
 
 
 def encode_deadline(configured: Deadline | None) -> wire.Deadline | None:
@@ -162,7 +159,7 @@ def judge_deadline(state: ClusterState, command: wire.JudgeDeadline, changes: Ch
         return Rejected("stale_epoch", {"current": state.epoch})
     name = (command.environment, ProcessName(command.process))
     deployment = state.deployments.get(name)
-    if deployment is None or state.rules_version < RULES:
+    if deployment is None:
         return Rejected("unknown_deployment")
 
     reported = 0
@@ -203,7 +200,7 @@ def is_new_due_time(state: ClusterState, deployment: Deployment, *, due_ms: int)
     An earlier time counts too, because a new process version may move the deadline. Older rules
     versions accept only a later time.
     """
-    if state.rules_version < _EARLIER_DUE_RULES:
+    if state.rules_version < replay_table.EARLIER_DEADLINE:
         return due_ms > deployment.due_ms
     return due_ms not in (0, deployment.due_ms)
 

@@ -10,6 +10,7 @@ is never accepted as new.
 from collections import OrderedDict
 from typing import Final
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import diff_baselines
 from molecule.cluster.rules.executions import (
     child_executions,
@@ -30,14 +31,6 @@ from molecule.model.naming.idempotency_keys import (
 )
 from molecule.model.naming.ids import ExecutionId, ProcessName
 
-_RENEWAL_RULES: Final = 6
-"""First rules version in which a trigger's resubmission restarts the dedup window of its
-idempotency key.
-"""
-BATCH_RULES: Final = 8
-"""First rules version in which the key of a batch's item has the timestamp of the batch."""
-_RESTORE_RULES: Final = 8
-"""First rules version that rejects keys from before a restore for processes that it lost too."""
 _EXPIRED_PER_ENTRY: Final = 64
 """How many expired dedup records one log entry may remove. Each command in the entry adds two more,
 so that removal keeps up with submissions.
@@ -51,7 +44,7 @@ def window_ms(state: ClusterState, version: Version) -> int:
 
 def key_created_ms(state: ClusterState, key: str) -> int | None:
     """Return the timestamp in an idempotency key, or None if it has none."""
-    if state.rules_version < BATCH_RULES:
+    if state.rules_version < replay_table.BATCH_KEY_TIME:
         return created_at_ms(key)
     return key_or_batch_created_at_ms(key)
 
@@ -60,7 +53,10 @@ def is_too_old(
     state: ClusterState, name: DeploymentName, version: Version, key: str, created_ms: int
 ) -> bool:
     """Return whether an idempotency key is so old that it may have been used and forgotten."""
-    if state.rules_version >= _RESTORE_RULES and created_ms <= state.generation.restored_at_ms:
+    if (
+        state.rules_version >= replay_table.KEYS_BEFORE_RESTORE
+        and created_ms <= state.generation.restored_at_ms
+    ):
         return True
     is_expired = created_ms <= state.time_ms - window_ms(state, version)
     item = batch_item(key)
@@ -128,7 +124,11 @@ def renew(state: ClusterState, execution: ExecutionId, changes: Changes) -> None
     """
     ended = stored_keys.find(state, execution)
     # Do not renew a straggler: stragglers are ordered by when they finished.
-    if ended is None or execution in state.stragglers or state.rules_version < _RENEWAL_RULES:
+    if (
+        ended is None
+        or execution in state.stragglers
+        or state.rules_version < replay_table.KEY_RENEWAL
+    ):
         return
     window = ended.window_ms
     if state.time_ms - ended.ended_at_ms <= (window or state.bounds.dedup_window_ms) // 2:

@@ -6,7 +6,7 @@ Invariant: an execution has the same view while it is live and in history.
 from dataclasses import asdict
 from typing import Any
 
-from molecule.cluster.rules.executions import repairs
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution, Intent
@@ -70,13 +70,14 @@ def execution_view(state: ClusterState, execution: Execution) -> dict[str, Any]:
             doubt["occurrence"] = intent.occurrence(state.generation.number)
     if execution.token_owner:
         view["token_owner"] = execution.token_owner
-    if progress and progress.tally and state.rules_version >= field_counts.RULES:
-        view |= field_counts.view(progress.tally, state.rules_version)
+    if progress and progress.tally and state.rules_version >= replay_table.MISSING_FIELDS:
+        with_mistakes = state.rules_version >= replay_table.MISTAKE_WARNINGS
+        view |= field_counts.view(progress.tally, with_mistakes=with_mistakes)
     if progress and progress.caught_errors:
         view["caught_errors"] = progress.caught_errors
     if progress and progress.resumed_at:
         view["resumed_at"] = progress.resumed_at
-    if state.rules_version >= repairs.RULES:
+    if state.rules_version >= replay_table.REPAIRS:
         view["serial"] = execution.accepted_serial
     if progress and (progress.repair_of or progress.skipped):
         view["repair_of"], view["skipped"] = progress.repair_of, list(progress.skipped)

@@ -9,8 +9,8 @@ from dataclasses import asdict, replace
 from typing import Final
 
 from molecule.cluster.lifecycle import failover_hold, transitions, unrecorded_requests
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import key_sets
-from molecule.cluster.rules.executions import repairs
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
@@ -50,7 +50,9 @@ def fail_over(
     if version.failover == "fail":
         _fail_or_park(state, execution, changes, reason=reason)
         return
-    may_lose_rows = state.rules_version >= repairs.RULES and MAY_REMOVE_OWN_ROWS in version.traits
+    may_lose_rows = (
+        state.rules_version >= replay_table.REPAIRS and MAY_REMOVE_OWN_ROWS in version.traits
+    )
     # After a `once` effect, a restart would repeat that effect and forget what is in doubt.
     if version.failover == "restart" and not (progress.once_started or may_lose_rows):
         transitions.drop_checkpoint(state, execution, changes)

@@ -18,6 +18,7 @@ from molecule.cluster.lifecycle import (
     failover_hold,
     waiting_dispatchers,
 )
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import document_refs, retention
 from molecule.cluster.rules.executions import (
     child_executions,
@@ -48,8 +49,6 @@ _S: Final = ExecutionState
 _CHILD_BATCH_WAIT_MS: Final = 10_000
 """How long a parent waits for further child executions after one has finished."""
 
-_WAITING_STEP_RULES: Final = 7
-"""The rules version from which a `waiting` event names its step."""
 _NO_ERROR: Final[Mapping[str, str]] = {"error_code": "", "error": "", "step": ""}
 
 
@@ -152,7 +151,7 @@ def wait(
         record_queues.release_key(state, execution, changes)
     if not has_awaited_signal(execution):
         passed_turns.on_stopped(state, execution, changes)
-    if step and state.rules_version >= _WAITING_STEP_RULES:
+    if step and state.rules_version >= replay_table.WAITING_STEP:
         facts = {**facts, "step": step}
     changes.add_event(state, execution, "waiting", facts)
 

@@ -8,15 +8,11 @@ entering WAITING.
 
 from typing import Final
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.executions import child_executions
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution, ensure_progress
 from molecule.model.runtime import scheduling_reasons
-
-_RULES: Final = 6
-"""First rules version that stores whether an attempt may have sent requests after its last
-checkpoint. Older versions infer it.
-"""
 
 _MOVE_REASONS: Final = scheduling_reasons.OWNER_LOST | {
     *("node_returned", "hold_over", "released"),
@@ -29,7 +25,7 @@ its last checkpoint. They also cover executions that changed owner before an upg
 
 def mark_possibly_unrecorded(state: ClusterState, execution: Execution) -> None:
     """Record that the current attempt may have sent requests after its last checkpoint."""
-    if state.rules_version >= _RULES:
+    if state.rules_version >= replay_table.UNRECORDED_REQUESTS:
         ensure_progress(execution).is_unheard = True
 
 
@@ -41,7 +37,7 @@ def may_resend_requests(state: ClusterState, execution: Execution) -> bool:
         return True
     if state.generation.number and _predates_restore(state, execution):
         return True
-    if state.rules_version < _RULES:
+    if state.rules_version < replay_table.UNRECORDED_REQUESTS:
         # Waiting for an in-doubt effect overwrites the reason, but the intent remains.
         return execution.reason == "cancelled" or bool(execution.intents)
     return execution.progress is not None and execution.progress.is_unheard

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import Final
 
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
+from molecule.cluster.rules import replay_table
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -20,8 +21,6 @@ from molecule.model.naming.ids import NodeId
 from molecule.wire.v1 import commands_pb2 as wire
 
 ROLES: Final = ("voter", "worker")
-_RULES: Final = 6
-"""First rules version in which the leader forgets short-lived nodes without banning them."""
 _TOKENS_MAX: Final = 256
 _REMOVED_MAX: Final = 1_000
 
@@ -95,7 +94,7 @@ def forget_node(state: ClusterState, command: wire.ForgetNode, changes: Changes)
     """
     name = NodeId(command.node)
     node = state.nodes.get(name)
-    is_banned = command.actor.kind != "node" or state.rules_version < _RULES
+    is_banned = command.actor.kind != "node" or state.rules_version < replay_table.FORGOTTEN_NODES
     if not is_banned and node is not None and node.is_up:
         return Rejected("node_busy", {"held": len(node.held)})  # the node has just come back
     if node is None and is_removed(state, name):

@@ -17,7 +17,7 @@ from molecule.cluster.node_handlers import (
     reachability_commands,
     upgrade_commands,
 )
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import feature_gates, replay_table
 from molecule.cluster.rules.executions import fencing, step_records, straggler_key_locks
 from molecule.cluster.rules.reporting import failover_tracking
 from molecule.cluster.rules.reporting.failover_tracking import LossEvidence
@@ -36,8 +36,6 @@ _PAST_RUNS_MAX: Final = 8
 """How many ended runs of each node process are remembered, so that a delayed registration from one
 of them is rejected.
 """
-_UNREGISTERED_RUN_RULES: Final = 6
-"""First rules version that remembers the death of a node process that had not registered yet."""
 _FORMER_LEASES_MAX: Final = 8
 """How many lease durations of earlier leaders are tracked. Beyond this number, the shortest is
 merged into the next longer one.
@@ -179,7 +177,7 @@ def report_node_death(
         return Rejected("unknown_node")
     if command.life in node.past_lives:
         return Applied(node.incarnation, {"repeated": True})
-    if node.life != command.life and state.rules_version < _UNREGISTERED_RUN_RULES:
+    if node.life != command.life and state.rules_version < replay_table.UNREGISTERED_DEATHS:
         return Rejected("unknown_life", {"incarnation": node.incarnation})
 
     changes.dirty.mark("nodes", node.id)

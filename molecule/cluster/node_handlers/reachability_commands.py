@@ -7,9 +7,8 @@ Invariant: an execution with a concurrency key or a `once` effect never moves he
 version declares.
 """
 
-from typing import Final
-
 from molecule.cluster.lifecycle import failover
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.executions import child_executions
 from molecule.cluster.rules.reporting import failover_tracking
 from molecule.cluster.rules.reporting.failover_tracking import LossEvidence
@@ -22,9 +21,6 @@ from molecule.model.effect import Effect
 from molecule.model.naming.ids import NodeId
 from molecule.model.runtime import scheduling_reasons
 from molecule.wire.v1 import commands_pb2 as wire
-
-_REPORT_RULES: Final = 8
-"""First rules version whose failover reports include the executions that move here."""
 
 
 def mark_unreachable(
@@ -39,7 +35,7 @@ def mark_unreachable(
     held = map(state.executions.__getitem__, node.held)
     moving = [execution for execution in held if _may_overlap(state, execution)]
     report = None
-    if moving and state.rules_version >= _REPORT_RULES:
+    if moving and state.rules_version >= replay_table.UNREACHABLE_FAILOVERS:
         detail = f"links lost from {', '.join(command.reporters)}" if command.reporters else ""
         evidence = LossEvidence(scheduling_reasons.UNREACHABLE, detail)
         report = failover_tracking.open_report(state, node, changes, evidence)

@@ -19,9 +19,9 @@ from molecule.cluster.handlers.administration import (
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.lifecycle import dedup_window, failover_hold, transitions
 from molecule.cluster.node_handlers import location_commands, node_lifecycle_commands
-from molecule.cluster.rules import feature_gates, trigger_starts
+from molecule.cluster.rules import replay_table, trigger_starts
 from molecule.cluster.rules.data import once_per_record
-from molecule.cluster.rules.executions import data_loss_window, lost_keys, step_records
+from molecule.cluster.rules.executions import lost_keys, step_records
 from molecule.cluster.rules.reporting import notification_outbox
 from molecule.cluster.rules.reporting.failover_tracking import LossEvidence
 from molecule.cluster.rules.scheduling import run_queues
@@ -47,7 +47,6 @@ from molecule.wire.v1 import commands_pb2 as wire
 REASON: Final = "restored"
 ASSUMED: Final = ("done", "verify", "repeat")
 _CAUSES: Final = ("restore", "recover")
-_REOPEN_RULES: Final = 9
 _RESOLUTIONS: Final = {"done": "done", "repeat": "not_done"}
 
 
@@ -102,7 +101,10 @@ def start_generation(state: ClusterState, generation: Generation, changes: Chang
     # versions.
     state.epoch = Epoch(max(state.epoch, generation.number))
     state.credentials_version = max(state.credentials_version, generation.number)
-    if state.rules_version >= _REOPEN_RULES and generation.restored_at_ms == generation.number:
+    if (
+        state.rules_version >= replay_table.REOPENED_EFFECTS
+        and generation.restored_at_ms == generation.number
+    ):
         _reopen_unsent_effects(state, changes)
 
 
@@ -207,7 +209,7 @@ def release_process(state: ClusterState, command: wire.ReleaseProcess, changes: 
     for execution in former:
         _release_execution(state, execution, changes, assume=command.assume)
         changes.add_event(state, execution, "released", facts)
-    if repeats and not held.trigger_only and state.rules_version >= data_loss_window.RULES:
+    if repeats and not held.trigger_only and state.rules_version >= replay_table.DATA_LOSS_WINDOW:
         _lift_verification(state, name, changes)
     return Applied(len(former))
 
@@ -215,7 +217,7 @@ def release_process(state: ClusterState, command: wire.ReleaseProcess, changes: 
 def _forget_watermark(state: ClusterState, deployment: Deployment, changes: Changes) -> None:
     """Let a trigger that returns to this cluster start from now, instead of where it once was."""
     traits = state.versions[deployment.process, deployment.version].traits
-    if state.rules_version < feature_gates.RELEASE_0_8 or KEEPS_WATERMARK not in traits:
+    if state.rules_version < replay_table.FORGOTTEN_WATERMARKS or KEEPS_WATERMARK not in traits:
         return
     for group in state.groups.values():
         is_own = (group.environment, group.process) == (deployment.environment, deployment.process)
@@ -229,7 +231,7 @@ def _verify_period(
     state: ClusterState, deployment: Deployment, command: wire.ReleaseProcess
 ) -> VerifyPeriod | None:
     """Return the period that applies after a release. The first release starts one by default."""
-    if state.rules_version < data_loss_window.RULES or not state.generation.restored_at_ms:
+    if state.rules_version < replay_table.DATA_LOSS_WINDOW or not state.generation.restored_at_ms:
         return None
     if command.HasField("verify_for_ms"):
         duration_ms = clamp_duration(command.verify_for_ms)

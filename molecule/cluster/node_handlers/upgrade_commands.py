@@ -2,15 +2,10 @@
 
 Invariant: only an operator finalizes an upgrade, only when every member supports the new rules
 version, and it cannot be reversed.
-
-Each upgrade writes a row. Software that predates these rows stops when it sees one, which is
-intended: it must not load this state or accept it as a snapshot.
 """
 
-from typing import Final
-
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text, unassign_trigger
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import feature_gates, replay_table
 from molecule.cluster.rules.executions import step_records
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -20,18 +15,12 @@ from molecule.model.runtime.versions import version_traits
 from molecule.wire.v1 import commands_pb2 as wire
 from molecule.wire.v1 import state_pb2
 
-_SECOND_RELEASE: Final = 6
-
 
 def finalize_upgrade(
     state: ClusterState, command: wire.FinalizeUpgrade, changes: Changes
 ) -> Outcome:
-    """Switch to rules version 6; repeating the command is harmless.
-
-    Release 0.2.0 rejects any other version in this command and keeps running, so it would diverge
-    from replicas that accept one. Later versions have a command at which that release stops.
-    """
-    if command.rules != _SECOND_RELEASE:
+    """Replay the first upgrade. Every later one uses `activate_rules`."""
+    if command.rules != replay_table.FIRST_UPGRADE:
         return Rejected("invalid", {"field": "rules"})
     return finalize_later_upgrade(state, command, changes)
 
@@ -40,7 +29,7 @@ def finalize_later_upgrade(
     state: ClusterState, command: wire.FinalizeUpgrade, changes: Changes
 ) -> Outcome:
     """Switch to the requested rules version; repeating the command is harmless."""
-    if not feature_gates.FIRST_RELEASE < command.rules <= RULES_VERSION:
+    if not replay_table.FIRST_RELEASE < command.rules <= RULES_VERSION:
         return Rejected("invalid", {"field": "rules"})
     if command.rules <= state.rules_version:
         return Applied(state.rules_version, {"repeated": True})
@@ -50,7 +39,7 @@ def finalize_later_upgrade(
     upgrade = Upgrade(
         state.time_ms, actor_text(command.actor), step_records.truncate(state, command.reason)
     )
-    if state.rules_version < feature_gates.REPLICATED_ROWS <= command.rules:
+    if state.rules_version < replay_table.REPLICATED_ROWS <= command.rules:
         _restart_replications(state, changes)
     activate_rules(state, command.rules, upgrade, changes)
     return Applied(state.rules_version)
@@ -74,7 +63,7 @@ def activate_rules(state: ClusterState, rules: int, upgrade: Upgrade, changes: C
         return
     changes.dirty.mark("header", "")
     state.rules_version = rules
-    if rules > feature_gates.FIRST_RELEASE:
+    if rules > replay_table.FIRST_RELEASE:
         changes.dirty.mark("upgrades", str(rules))
         state.upgrades[rules] = upgrade
 

@@ -9,6 +9,7 @@ time. The same holds for the leases of earlier leaders.
 
 from dataclasses import replace
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.executions import straggler_key_locks
 from molecule.cluster.rules.scheduling import connection_gates
 from molecule.cluster.state import replicated_limits
@@ -38,7 +39,7 @@ def _extend_timeouts(
     That much time may not really have passed. Timeouts that had already expired stay expired,
     because their expiry has been reported.
     """
-    counts_abandoned = state.rules_version >= straggler_key_locks.ABANDONED_RULES
+    counts_abandoned = state.rules_version >= replay_table.ABANDONED_IN_FLIGHT
     for execution in state.executions.values():
         intents = execution.progress.intents if execution.progress is not None else {}
         in_flight = [

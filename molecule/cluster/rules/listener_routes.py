@@ -8,6 +8,7 @@ Invariant: no two active versions in an environment serve the same method and pa
 from collections.abc import Iterator
 from typing import Any, Final
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.cluster.state.records.listener import Listener
 from molecule.model.naming import http_path
@@ -15,27 +16,18 @@ from molecule.model.naming.ids import ProcessName
 from molecule.wire.v1 import commands_pb2 as wire
 
 METHODS: Final = ("POST", "GET", "PUT", "PATCH", "DELETE")
-_REPLY_RULES: Final = {"result": 0, "accepted": 0, "empty": 12}
-AUTH_RULES: Final = {
-    "token": 0,
-    "none": 0,
-    "hmac": 4,
-    "basic": 4,
-    "oidc": 7,
-    "mtls": 7,
-    "shared_token": 12,
-}
-"""The first rules version in which a listener may use each kind of authentication."""
+_REPLIES: Final = ("result", "accepted", "empty")
+_AUTH_KINDS: Final = ("token", "none", "hmac", "basic", "oidc", "mtls", "shared_token")
 
 
 def is_valid(listener: wire.Listener, *, rules_version: int) -> bool:
     """Return whether gateways can serve this listener."""
     return (
         listener.method in METHODS
-        and listener.reply in _REPLY_RULES
-        and _REPLY_RULES[listener.reply] <= rules_version
-        and listener.auth in AUTH_RULES
-        and AUTH_RULES[listener.auth] <= rules_version
+        and listener.reply in _REPLIES
+        and listener.auth in _AUTH_KINDS
+        and rules_version >= replay_table.LISTENER_REPLIES.get(listener.reply, 0)
+        and rules_version >= replay_table.LISTENER_AUTH_KINDS.get(listener.auth, 0)
         and not http_path.validation_error(listener.path)
     )
 

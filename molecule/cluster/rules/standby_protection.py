@@ -8,6 +8,7 @@ from collections.abc import Callable
 from functools import wraps
 from typing import Final, Literal
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.cluster.state.entry_changes import Changes
@@ -16,7 +17,6 @@ Mode = Literal["off", "on", "suspended"]
 
 INPUT_FACT: Final = "awaits_standby"
 """Marks the outcome of a command whose input must stay at its source until the standby has it."""
-_INPUT_RULES: Final = 10
 
 
 def mode(state: ClusterState) -> Mode:
@@ -40,7 +40,7 @@ def waiting(state: ClusterState) -> int:
 
 def holds_input(state: ClusterState) -> bool:
     """Return whether a source may release its input only after the standby has stored it."""
-    return is_protected(state) and state.rules_version >= _INPUT_RULES
+    return is_protected(state) and state.rules_version >= replay_table.PROTECTED_INPUT
 
 
 def accepts_input[Command](

@@ -6,10 +6,9 @@ a position, the deployment has the same hold as a trigger after a restore.
 
 from typing import Final
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
 
-RULES: Final = feature_gates.RECORD_GUARANTEES
 RECORD_KIND: Final = "trigger_start"
 UNDECIDED: Final = "undecided"
 POSITIONS: Final = {"done": "now", "repeat": "beginning"}
@@ -19,7 +18,11 @@ POSITIONS: Final = {"done": "now", "repeat": "beginning"}
 def position(state: ClusterState, name: DeploymentName) -> str:
     """Return `now`, `beginning` or `UNDECIDED`, or "" for a process that was not inherited."""
     record = state.access.get(RECORD_KIND, "/".join(name))
-    return record.value.decode() if record is not None and state.rules_version >= RULES else ""
+    return (
+        record.value.decode()
+        if record is not None and state.rules_version >= replay_table.TRIGGER_POSITIONS
+        else ""
+    )
 
 
 def is_undecided(state: ClusterState, name: DeploymentName) -> bool:

@@ -22,14 +22,10 @@ Items = Sequence[Document]
 
 
 class Lists:
-    """Works on lists. Only an instance with a store can look inside batches.
+    """Works on lists. Only an instance with a store can look inside batches."""
 
-    Without `mixes_inputs`, a batch is ordered as a whole, because all its rows descend from one
-    input. Workers of rules version 8 rely on that.
-    """
-
-    def __init__(self, store: BatchAccess | None = None, *, mixes_inputs: bool = True) -> None:
-        self._store, self._mixes_inputs = store, mixes_inputs
+    def __init__(self, store: BatchAccess | None = None) -> None:
+        self._store = store
 
     @property
     def store(self) -> BatchAccess:
@@ -40,7 +36,7 @@ class Lists:
 
     def writer(self) -> ListWriter:
         """Return a writer for a new list."""
-        return ListWriter(self._store if self._mixes_inputs else None)
+        return ListWriter(self._store)
 
     def collect(self, documents: Iterable[Document]) -> DocumentList:
         """Return a list of these documents, in batches if they are many."""
@@ -180,7 +176,7 @@ class Lists:
         return self.collect(merged).items
 
     def _reads_rows(self, inputs: DocumentList, *others: Items) -> bool:
-        return self._mixes_inputs and (inputs.has_batches or any(map(is_batch, chain(*others))))
+        return inputs.has_batches or any(map(is_batch, chain(*others)))
 
     def _keyed(
         self, inputs: DocumentList, outputs: Items

@@ -21,8 +21,6 @@ import orjson
 from molecule.data.record_journal.id_lists import IdList, descends, differences, number_below
 from molecule.model.errors import DamagedData
 
-RULES: Final = 9
-"""The first rules version in which the cluster stores journals and balances."""
 DIGEST_BYTES: Final = 8
 ALL_RECORDS: Final = "all records"
 """The `system` of keys that come from the only list through which records enter the execution."""

@@ -28,8 +28,6 @@ from molecule.model.types.field_types import (
 )
 from molecule.model.types.value_matching import has_types, inherited_types
 
-ARROW_RULES: Final = 9
-"""The first rules version in which every node can read batches with Arrow columns."""
 _VERSION: Final = 1
 _ARROW_VERSION: Final = 2
 _ARROW_ROWS_MIN: Final = 256
@@ -331,13 +329,13 @@ def _is_integer(column: Column) -> bool:
     return column.kind is Kind.INTEGER
 
 
-def encode(rows: Rows, *, with_arrow: bool = False) -> bytes:
+def encode(rows: Rows) -> bytes:
     """Return the content of a batch. Raises `TypeError` for a value that no document can hold."""
     if rows.own is not None and binary_properties.may_be_needed(rows.own.encoded_tags):
         own = [[kind, binary_properties.with_names(one)] for kind, one in rows.own.values]
         rows = replace(rows, own=Column(own))
     columns = list(rows.stored_columns())
-    with_arrow &= rows.count >= _ARROW_ROWS_MIN
+    with_arrow = rows.count >= _ARROW_ROWS_MIN
     parts = [column.packed if with_arrow else column.compressed for _, _, column in columns]
     described = [
         [role, name, len(part), column.size_bytes, column.kind, column.declared]

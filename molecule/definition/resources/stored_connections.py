@@ -11,8 +11,6 @@ import orjson
 
 from molecule.model.codec import lossless_json
 
-RULES: Final = 8
-"""The first rules version whose nodes keep these files when they apply a repository."""
 _KEY: Final = "connection_files"
 
 

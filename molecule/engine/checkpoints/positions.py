@@ -71,9 +71,7 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
     """Encode the execution's current position; `stored` lists blobs the cluster already has."""
     # Known limit: every checkpoint of a large file lists all its chunks.
     variables = VariableEncoder(run.variables) if run.variables is not None else None
-    writer = _FrameEncoder(
-        stored, variables, shares_input=run.load is not None and run.facts.batches_in_blocks
-    )
+    writer = _FrameEncoder(stored, variables, shares_input=run.load is not None)
     roots = [
         writer.sequence(root)
         for place, root in enumerate(run.roots)

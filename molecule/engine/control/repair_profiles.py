@@ -28,13 +28,6 @@ def profile_of(
     return _Analysis(definition, tables or {}).profile()
 
 
-def parent_deletion(every: list[StepNode], write: StepNode) -> StepNode | None:
-    """Return the step that deletes by key the rows that `write` then inserts, if there is one."""
-    removing = rereads.removing_steps(every, write)
-    is_pair = len(removing) == 1 and removing[0].path in rereads.clearing_steps(every, write)
-    return removing[0] if is_pair and removing[0].writes.records else None
-
-
 class _Analysis:
     def __init__(self, definition: ProcessDefinition, tables: Mapping[str, Table]) -> None:
         self._mappings = mapping_digests.by_step(definition, tables)
@@ -72,7 +65,6 @@ class _Analysis:
             message_key=self._message_key(),
             has_forwarded_input=definition.trigger.capabilities.polls_cluster_queue,
             has_watched_rows=definition.trigger.capabilities.delivers_rows_once,
-            batches_messages=definition.trigger.batches_messages,
             orders_writes=definition.batching.orders_writes,
             undoes=any(one.undo for one in self._every),
             compares_baseline=any(one.capabilities.compares_baseline for one in self._every),
@@ -104,7 +96,6 @@ class _Analysis:
             effect=node.effect,
             kind=node.writes.kind if is_write else None,
             depends_on_order=is_write and self._depends_on_order(node),
-            names_records=is_write and self._names_records(node),
             logged_key=f"{logged.target} {sorted(logged.key)}{node.writes.key_kind}"
             if logged
             else block_members.logged_key(node, self._definition.write_order),
@@ -221,11 +212,6 @@ class _Analysis:
             is_instead = one.when or write.when or self._excludes(write, one)
             if is_keyless and is_instead and rereads.may_remove(one.writes, write.writes):
                 yield one.path
-
-    def _names_records(self, write: StepNode) -> bool:
-        if self._removing[write.path] and write.writes.targets:
-            return parent_deletion(self._every, write) is not None
-        return write.writes.records is not None and self._has_one_key(write)
 
     def _has_one_key(self, write: StepNode) -> bool:
         """Return False if another step may write the same record under another kind of key."""

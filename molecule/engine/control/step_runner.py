@@ -49,7 +49,7 @@ def start(run: Run, sequence: Sequence, node: StepNode, *, is_loose: bool) -> No
     """Start the step. With `is_loose`, its input is long enough to be packed into batches."""
     in_batches = False
     if is_loose or (run.load is not None and sequence.documents.has_batches):
-        if unpacking.needs_documents(run, sequence, node):
+        if unpacking.needs_documents(sequence, node):
             if not unpacking.unpack(run, sequence, node):
                 return
         elif is_loose:

@@ -8,16 +8,13 @@ from molecule.definition.process.model import OutputMode, StepNode, WhenEmpty
 from molecule.engine.control import streaming
 from molecule.engine.flow import selection
 from molecule.engine.operations import dispatch_results
-from molecule.engine.operations.batching import batch_writes
-from molecule.engine.state.frames import Scope, Sequence
+from molecule.engine.state.frames import Sequence
 from molecule.engine.state.run_state import Run
 from molecule.model.document import Document, is_batch
 
 
-def needs_documents(run: Run, sequence: Sequence, node: StepNode) -> bool:
+def needs_documents(sequence: Sequence, node: StepNode) -> bool:
     """Return whether the step cannot work through its input one batch at a time."""
-    if not run.facts.batches_in_blocks and not _is_batched_in_rules_8(run, sequence, node):
-        return True
     if node.spec.per == "list" and not node.spec.by_row:
         return not takes_whole_batches(node)
     return (
@@ -61,7 +58,7 @@ def unpack(run: Run, sequence: Sequence, node: StepNode) -> bool:
 
     The rows that bypass a waiting step stay in their batches.
     """
-    is_selective = pauses(node) and node.when is not None and run.facts.batches_in_blocks
+    is_selective = pauses(node) and node.when is not None
     items, size_bytes = DocumentList(), 0
     for item in sequence.documents:
         if not is_batch(item):
@@ -95,16 +92,3 @@ def _selected(run: Run, sequence: Sequence, node: StepNode, batch: Document) -> 
         parts += DocumentList([batch]).between(start, stop) if is_bypassing else documents
         start = stop
     return parts
-
-
-def _is_batched_in_rules_8(run: Run, sequence: Sequence, node: StepNode) -> bool:
-    """Return whether a worker of rules version 8 could resume the step with batches."""
-    if node.kind == "operation" and node.spec.per != "list":
-        return batch_writes.is_supported(run, node)
-    if any(node.paths.values()) or run.process.definition.reads_parent:
-        return False
-    if node.spec.per != "list":
-        return node.spec.by_row
-    block = sequence.parent
-    has_one_origin = not isinstance(block, Scope) or block.inputs.count == 1
-    return node.when is None and (node.spec.by_row or has_one_origin)

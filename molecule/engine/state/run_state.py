@@ -109,15 +109,11 @@ class ExecutionFacts:
     skipped: frozenset[str] = field(default=frozenset(), kw_only=True)
     """The writes that a repair leaves out, each as `STEP` or `STEP DOCUMENT`."""
     batches: bool = False
-    """Whether the shell and all nodes support long lists and writes of several documents."""
-    batches_in_blocks: bool = True
-    """Whether all nodes can resume a block or a request whose input has batches."""
+    """Whether the shell supports long lists and writes of several documents."""
     has_key_sets: bool = False
     """Whether the cluster stores the claims of long lists and the records of reads."""
     batches_writes: bool = True
     """Whether a request may write several documents. A mocked target responds to each one."""
-    batches_results: bool = field(default=False, kw_only=True)
-    """Whether all nodes can resume a write of several documents that has a result for each."""
     waits_for_targets: bool = field(default=False, kw_only=True)
     """Whether `options.outage_wait` applies, because no caller waits for this attempt."""
     keeps_failures: bool = False
@@ -125,7 +121,7 @@ class ExecutionFacts:
     keeps_resume_point: bool = False
     """Whether to report a `ResumePoint` if the execution fails."""
     batches_dead_letters: bool = True
-    """Whether the cluster can store dead letters in batches."""
+    """Whether dead letters are stored in batches, which those of a volatile execution are not."""
     keeps_journal: bool = False
     """Whether the cluster stores the record journal of a process that tracks business keys."""
     reports_deliveries: bool = field(default=False, kw_only=True)
@@ -139,7 +135,7 @@ class ExecutionFacts:
     digests_reads: bool = field(default=False, kw_only=True)
     """Whether the timeline gets a digest of the rows that a load has read."""
     marks_running: bool = False
-    """Whether all nodes understand `tally.RUNNING`."""
+    """Whether a checkpoint marks its tally as `tally.RUNNING`."""
     counted_writes: dict[str, int] | None = None
     """For a retry, the writes of each step that earlier executions have counted, if known."""
 

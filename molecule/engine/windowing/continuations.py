@@ -57,7 +57,7 @@ def must_defer(run: Run, block: Scope) -> bool:
 
 
 def _continue(run: Run, store: BatchAccess) -> None:
-    run.lists = Lists(store, mixes_inputs=run.facts.batches_in_blocks)
+    run.lists = Lists(store)
     try:
         while run.continuations:
             run.continuations.pop(0)[1]()

@@ -32,7 +32,7 @@ def is_loose(run: Run, sequence: Sequence, listed: DocumentList, allowed: int = 
     if len(listed.items) - listed.packed <= (allowed or min(run.limits.batch_rows, _ROWS_MAX)):
         return False
     # A child execution passes its output to its parent as ordinary documents.
-    if not (facts.batches and facts.batches_in_blocks) or facts.part_of:
+    if not facts.batches or facts.part_of:
         return False
     block = sequence.parent
     while isinstance(block, Scope):

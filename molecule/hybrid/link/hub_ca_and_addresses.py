@@ -16,7 +16,7 @@ from molecule.hybrid.link.records import (
     Authority,
     VoterAddress,
 )
-from molecule.model.errors import Conflict, NeedsFinalize, Unavailable
+from molecule.model.errors import Conflict, Unavailable
 from molecule.model.hybrid.link_messages import ADDRESSES_MAX
 from molecule.model.settings.hybrid_settings import HubSettings
 from molecule.rpc.pki.certificates import KeyPair
@@ -29,7 +29,7 @@ async def publish_address(context: HybridContext, settings: HubSettings) -> None
     node, own = context.config.id, VoterAddress(settings.address)
     while True:
         if context.leader() and context.records.all(VOTER_ADDRESSES).get(node) != own:
-            with contextlib.suppress(Unavailable, NeedsFinalize):
+            with contextlib.suppress(Unavailable):
                 await commit(context, VOTER_ADDRESSES.put(node, own))
         await asyncio.sleep(_POLL_S)
 

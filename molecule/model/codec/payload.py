@@ -33,8 +33,6 @@ from molecule.model.types.typed_values import Typed, may_hold_types
 
 TAGS = "tags"
 """The field of an encoded document that holds the tags of its value and properties."""
-TAG_RULES = 10
-"""The first rules version in which key tables, queues and outboxes store tags."""
 _ESCAPES = ("$bytes", "$map")
 _BATCH_FIELDS = ("count", "row_bytes", "start", "parent", "first")
 

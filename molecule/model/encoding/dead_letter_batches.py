@@ -12,7 +12,6 @@ import orjson
 
 from molecule.model.naming.ids import LetterId
 
-RULES: Final = 9
 MEMBERS_MAX: Final = 999
 FIRST_NUMBER: Final = 1_000_000
 """No log entry has room for this many single dead letters, so their numbers are all lower."""

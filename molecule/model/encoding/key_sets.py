@@ -14,8 +14,6 @@ ENTRY_BYTES: Final = 2 * KEY_BYTES
 PARTS_MAX: Final = 1 << 16
 _ENTRY: Final = struct.Struct("16s16s")
 
-KEEP_RULES: Final = 10
-"""The first rules version in which delivered rows keep their claims after a failure."""
 SETS: Final = "sets"
 """The answer to a claim whose key the worker must first look up in key sets."""
 COMPLETED: Final = "completed"

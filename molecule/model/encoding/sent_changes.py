@@ -7,8 +7,6 @@ from typing import Final, NamedTuple
 
 import orjson
 
-RULES: Final = 10
-"""The first rules version that stores what an unfinished execution has delivered."""
 ALL: Final = -1
 _ENDS_MAX: Final = 16
 

@@ -8,7 +8,6 @@ from typing import Any, Final
 
 from molecule.model.document import Document
 
-RULES: Final = 12
 PROPERTY: Final = "$due"
 _DUE_MS_MAX: Final = 2**62
 

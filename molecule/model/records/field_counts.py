@@ -14,8 +14,6 @@ import orjson
 
 from molecule.model.records import tally
 
-RULES: Final = 10
-"""The first rules version in which the view of an execution has its missing fields."""
 RECORDS_MIN: Final = 20
 """Fewer records may all lack an optional field by chance."""
 CHECKED: Final = "checked"
@@ -27,7 +25,6 @@ DEFAULTED: Final = "defaulted\t"
 ABSENT_IN_TIMELINE: Final = "warning: no input document has the field"
 MISTAKE: Final = "mistake\t"
 """Starts the name of a count that describes a mistake, which a step's input has revealed."""
-MISTAKE_RULES: Final = 12
 _MISSED: Final = "missed\t"
 _FIELDS_MAX: Final = 20
 
@@ -106,10 +103,10 @@ def mistake_name(text: str, absent_field: str) -> str:
 
 
 @lru_cache(maxsize=1_024)
-def warnings(packed: bytes, rules_version: int = MISTAKE_RULES) -> tuple[str, ...]:
+def warnings(packed: bytes, *, with_mistakes: bool = True) -> tuple[str, ...]:
     """Return a clause for each suspect field and each mistake in a packed tally."""
     suspects = {one.field: one.describe() for one in missing_fields(packed) if one.is_suspect}
-    mistakes = _mistakes(packed) if packed and rules_version >= MISTAKE_RULES else ()
+    mistakes = _mistakes(packed) if packed and with_mistakes else ()
     return (*suspects.values(), *(text for text, field in mistakes if field not in suspects))
 
 
@@ -122,9 +119,9 @@ def _mistakes(packed: bytes) -> list[tuple[str, str]]:
         return []
 
 
-def view(packed: bytes, rules_version: int = MISTAKE_RULES) -> dict[str, Any]:
+def view(packed: bytes, *, with_mistakes: bool = True) -> dict[str, Any]:
     """Return the entries that a packed tally adds to the view of its execution."""
-    missing, clauses = missing_fields(packed), warnings(packed, rules_version)
+    missing, clauses = missing_fields(packed), warnings(packed, with_mistakes=with_mistakes)
     if not (missing or clauses):
         return {}
     entries = {

@@ -5,7 +5,6 @@ from typing import Final, NamedTuple
 
 from molecule.model.codec import payload
 
-RULES: Final = 11
 DEFAULT_KEEP_MS: Final = 400 * 24 * 3_600_000
 WAIT_MS_MAX: Final = 409_600
 """The longest time after which a document asks again for a key that another effect holds."""

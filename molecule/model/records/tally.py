@@ -14,11 +14,8 @@ import orjson
 
 FIELD: Final = "tally"
 """The top-level field that holds the tally in a checkpoint and, packed, in a history row."""
-RULES: Final = 9
-"""The first rules version that stores tallies and daily balances."""
 RUNNING: Final = 2
 """Added to `is_interrupted` in a checkpoint after which the attempt continues."""
-RUNNING_RULES: Final = 10
 SYNCED: Final = "synced"
 SYNC_RUNS: Final = "sync_runs"
 """The counts of a sync's accepted writes, and of its inputs, which are no records."""

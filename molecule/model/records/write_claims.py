@@ -2,7 +2,6 @@
 
 from typing import Final
 
-RULES: Final = 11
 GRANTED: Final = "granted"
 BUSY: Final = "busy"
 FULL: Final = "full"

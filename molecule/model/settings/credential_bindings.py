@@ -15,8 +15,6 @@ from molecule.model.naming.credential_references import is_name
 from molecule.model.settings.outbound_list import Destination, OutboundList, parse_address
 
 RECORD_KIND: Final = "credential_bindings"
-RULES: Final = 8
-"""The first rules version whose workers enforce bindings."""
 ERROR_CODE: Final = "binding_refused"
 
 _CONNECTOR: Final = re.compile(r"connector:[a-z][\w.-]*(:[\w.-]+)?", re.ASCII)

@@ -8,10 +8,9 @@ from typing import Any
 from pydantic import TypeAdapter
 
 from molecule.access.policy import Actor
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.access import AccessRecord, AccessRecords
-from molecule.node.replication import protobuf_conversion, rejections, upgrade_guard
+from molecule.node.replication import protobuf_conversion, rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.wire.v1 import commands_pb2 as c
 
@@ -103,23 +102,15 @@ class RecordStore:
             cached = self._decoded[kind.name] = (access, serial, values)
         return cached[2]
 
-    def require_rules(self, rules: int, feature: str) -> None:
-        """Raise `NeedsFinalize` while an older node could misread the records of a feature."""
-        state = self._state()
-        if state.rules_version < rules:
-            old = feature_gates.old_nodes(state, rules=rules)
-            raise upgrade_guard.needs_finalize_error(feature, old)
-
     async def commit(
         self, actor: Actor, changes: Sequence[c.AccessChange], *, within_s: float
     ) -> None:
         """Apply all changes or none. Raises `Conflict` if an expected version is outdated.
 
-        Raises `NeedsFinalize` during an upgrade. This node's replica may lag behind afterwards.
+        This node's replica may lag behind afterwards.
         """
         change = c.ChangeAccess(changes=changes, actor=protobuf_conversion.actor_to_wire(actor))
         command = c.Command(version=1, change_access=change)
-        upgrade_guard.check_commands(self._state(), [command])
         result = await self._forwarder.propose_with_retry(
             [command], within_s=within_s, repeat_unknown=False
         )

@@ -14,9 +14,6 @@ from molecule.node.access.promotion_records import CHANGE_SETS
 from molecule.node.access.record_store import RecordKind
 from molecule.wire.v1 import commands_pb2 as c
 
-RULES: Final = 10
-"""The first rules version in which every node keeps the bases up to date."""
-
 
 @dataclass(frozen=True, slots=True)
 class Bases:
@@ -86,7 +83,7 @@ def put(
     state: ClusterState, environment: str, process: str, version: str, bases: Bases
 ) -> list[c.AccessChange]:
     """Return the changes that record the bases of a version, if they are not known yet."""
-    if state.rules_version < RULES or _recorded(state, environment, process, version) == bases:
+    if _recorded(state, environment, process, version) == bases:
         return []
     deployment, prefix = active(state, environment, process), f"{environment}/{process}/"
     oldest = deployment.former[FORMER_MAX - 1 :] if deployment else ()

@@ -19,7 +19,6 @@ import structlog
 from molecule import __version__
 from molecule.cluster.rules.data import document_refs
 from molecule.cluster.state.command_outcome import Applied
-from molecule.cluster.state.records.operator_controls import RULES
 from molecule.config import NodeConfig
 from molecule.model.errors import NotFound, Unavailable
 from molecule.model.naming.ids import Digest
@@ -95,9 +94,9 @@ class LogArchive:
 
     @property
     def is_enabled(self) -> bool:
-        """Whether the settings enable archiving and the cluster's rules version supports it."""
+        """Whether the settings enable archiving."""
         every_ms = self._settings.log_every_ms if self._settings is not None else 0
-        return bool(every_ms) and self._replica.state.rules_version >= RULES
+        return bool(every_ms)
 
     async def run(self) -> None:
         """Write each segment that is due on this node, until cancelled."""

@@ -23,7 +23,6 @@ import structlog
 
 from molecule import __version__
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.records.operator_controls import RULES
 from molecule.config import NodeConfig
 from molecule.model.errors import (
     Conflict,
@@ -202,10 +201,6 @@ class BackupRunner:
         if self._settings is None:
             raise Conflict(
                 f"{self._config.id} has no `backup` setting: configure a backup destination"
-            )
-        if self._state().rules_version < RULES:
-            raise Conflict(
-                "the leader runs an older version that does not support backups: upgrade it"
             )
         if self._pending_request is not None:
             raise Conflict(
@@ -400,7 +395,7 @@ def is_due(state: ClusterState, *, every_ms: int) -> bool:
     """Return whether the cluster needs a new backup."""
     # Known limit: two nodes can both find a backup due at the same moment, which produces one
     # redundant backup.
-    if state.rules_version < RULES or not state.deployments:
+    if not state.deployments:
         return False
     return state.time_ms >= state.backup.made_at_ms + every_ms
 

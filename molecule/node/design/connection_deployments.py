@@ -20,7 +20,6 @@ from molecule.model.errors import (
     Finding,
     InvalidInput,
     InvalidProcess,
-    NeedsFinalize,
     NotFound,
 )
 from molecule.model.operations.connections import (
@@ -43,7 +42,6 @@ from molecule.node.operation_handlers import ActionCall, View, handles_action, h
 from molecule.node.queries.deployed.deployed_files import DeployedFiles
 from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.queries.deployed.version_cache import VersionCache
-from molecule.node.replication.upgrade_guard import FINALIZE_COMMAND
 from molecule.node.tenants import single_process_deployment
 from molecule.node.tenants.single_process_deployment import SettingsChange
 
@@ -156,12 +154,6 @@ class ConnectionDeployer:
     async def _start(self, call: ActionCall[Any]) -> SettingsChange:
         environment, _, name = call.name.partition("/")
         version_permissions.require_connections(call.actor, environment, [name])
-        if self._state().rules_version < stored_connections.RULES:
-            raise NeedsFinalize(
-                "a connection cannot be changed by itself until the upgrade is finalized: upgrade "
-                f"all nodes and run `{FINALIZE_COMMAND}` first",
-                command=FINALIZE_COMMAND,
-            )
         return SettingsChange(
             process="",
             settings_digest=settings_digest(self._state(), environment),

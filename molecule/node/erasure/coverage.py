@@ -5,9 +5,8 @@ from collections import Counter
 from collections.abc import AsyncIterator, Iterable
 from typing import Final
 
-from molecule.data.record_journal import journal
+from molecule.cluster.rules import replay_table
 from molecule.model.responses.erasure import UnsearchedData
-from molecule.node.erasure.lineage import upgraded_at_ms
 from molecule.node.erasure.scan_progress import ScanProgress
 from molecule.node.erasure.sources import Sources
 from molecule.node.erasure.subject import Subject
@@ -76,8 +75,7 @@ class Coverage:
             if name not in progress.read_unfinished:
                 progress.read_unfinished.add(name)
                 yield name
-        is_journaled = state.rules_version >= journal.RULES
-        since_ms = (upgraded_at_ms(state, journal.RULES) or 0) if is_journaled else END_OF_TIME_MS
+        since_ms = replay_table.journaled_since_ms(state) or 0
         key = (subject.environment, subject.key_name, subject.key_value)
         while True:
             period = await queries.period_from(progress.from_ms, _ROWS_AT_ONCE)

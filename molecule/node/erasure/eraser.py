@@ -9,7 +9,6 @@ from typing import Final, NamedTuple
 from molecule.access.policy import Actor
 from molecule.cluster.rules.data import record_removal
 from molecule.cluster.state.command_outcome import Applied
-from molecule.data.record_journal import journal
 from molecule.model.errors import Conflict
 from molecule.node.erasure.batch_rewriting import add_rewritten_batches
 from molecule.node.erasure.findings import Finding, Kind, Obstacle
@@ -77,9 +76,7 @@ class Eraser:
 
     async def _propose(self, environment: str, batch: Iterable[Finding], seen_index: int) -> int:
         """Return the log index at which the batch was erased, or 0 if it was rejected."""
-        command = c.EraseData(environment=environment)
-        if self._sources.state().rules_version >= journal.RULES:
-            command.seen_index = seen_index
+        command = c.EraseData(environment=environment, seen_index=seen_index)
         for finding in batch:
             command.MergeFrom(finding.command)
             for content in finding.uploads:

@@ -8,7 +8,6 @@ from typing import Any, Final
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records import retention_policy
-from molecule.data.record_journal import journal
 from molecule.model.responses.erasure import ErasureGroup
 from molecule.node.erasure.subject import Match, Subject
 from molecule.wire.v1 import commands_pb2 as c
@@ -59,7 +58,6 @@ class Obstacle(StrEnum):
     PARTLY_SENT = auto()
     HOLDS_KEY = auto()
     IN_SOURCE = auto()
-    NOT_FINALIZED = auto()
 
 
 TEMPORARY: Final = (
@@ -70,7 +68,6 @@ TEMPORARY: Final = (
     Obstacle.RESUMABLE,
     Obstacle.PARTLY_SENT,
     Obstacle.HOLDS_KEY,
-    Obstacle.NOT_FINALIZED,
 )
 NOT_OWNED: Final = (Obstacle.EXCLUDED, Obstacle.MENTION, Obstacle.RELATED, Obstacle.NOT_FOUND)
 
@@ -119,7 +116,6 @@ _EXPLANATIONS: Final = {
         "is the concurrency key that other people's dead letters hold; redrive or discard them"
     ),
     Obstacle.IN_SOURCE: "is in the files of a draft; edit or delete the draft",
-    Obstacle.NOT_FINALIZED: "is stored with other people's data; finalize the upgrade first",
 }
 
 
@@ -165,8 +161,6 @@ def rewrite_obstacle(
     """Return the obstacle to removing records from data that stays."""
     if obstacle := policy_obstacle(state, subject, process, process=process):
         return obstacle
-    if state.rules_version < journal.RULES:
-        return Obstacle.NOT_FINALIZED
     return Obstacle.IN_USE if is_in_use else None
 
 

@@ -106,7 +106,7 @@ class ErasureHandlers:
 
     def _new_search(self, call: _Call) -> Search:
         """Return a search that also covers what earlier erasures of the same key had to keep."""
-        check_environment(self._sources.state(), call.name, "erasure")
+        check_environment(self._sources.state(), call.name)
         arguments = call.arguments
         name, value = arguments.get("key_name", ""), arguments.get("key_value", "")
         executions = tuple(arguments.get("executions", ()))

@@ -5,8 +5,7 @@ from typing import NamedTuple
 
 import orjson
 
-from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.records import retention_policy
+from molecule.cluster.rules import replay_table
 from molecule.model.naming.ids import ExecutionId
 from molecule.node.erasure.shared_data import paced
 from molecule.node.erasure.sources import Sources
@@ -30,12 +29,6 @@ class Member(NamedTuple):
         )
 
 
-def upgraded_at_ms(state: ClusterState, rules: int) -> int | None:
-    """Return when the cluster reached or skipped a rules version, if it has a record of that."""
-    reached = [each for each in state.upgrades if each >= rules]
-    return state.upgrades[min(reached)].at_ms if reached else None
-
-
 class Lineage:
     """The executions of one environment. It remembers links, which an erasure may remove."""
 
@@ -52,7 +45,7 @@ class Lineage:
 
     async def read_unlinked(self) -> None:
         """Read the links of the executions that finished before links were stored."""
-        at_ms = upgraded_at_ms(self._sources.state(), retention_policy.RULES)
+        at_ms = replay_table.linked_since_ms(self._sources.state())
         if at_ms is not None:
             async for row in paced(
                 await self._queries.unlinked_successors(self._environment, at_ms)

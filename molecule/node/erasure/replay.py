@@ -13,7 +13,6 @@ import structlog
 
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.rules.data import retention
-from molecule.cluster.state.records import retention_policy
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import ExecutionId
 from molecule.node.access.record_store import RecordStore
@@ -55,8 +54,7 @@ class ErasureReplay:
         while True:
             await asyncio.sleep(_CHECK_S)
             state = self._sources.state()
-            is_restored = state.generation.number and state.rules_version >= retention_policy.RULES
-            if not is_restored or self._epoch() is None:
+            if not state.generation.number or self._epoch() is None:
                 continue
             if (erasures := self._records.all(ERASURES)) is applied:
                 continue

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, Protocol
 
 from molecule.cluster.lifecycle import unrecorded_requests
-from molecule.cluster.rules import feature_gates, standby_protection, trigger_starts
+from molecule.cluster.rules import standby_protection, trigger_starts
 from molecule.cluster.rules.data.document_refs import signal_slot
 from molecule.cluster.rules.executions import child_executions, data_loss_window
 from molecule.cluster.rules.scheduling import run_queues
@@ -28,7 +28,6 @@ from molecule.wire.v1 import peer_pb2 as p
 from molecule.wire.v1 import worker_pb2 as w
 
 _RESULT: Final = "result"
-_BATCH_RULES: Final = 8
 
 PayloadName = tuple[str, str]
 """The key of a stored payload: the execution ID and the kind of payload, such as `input`."""
@@ -130,7 +129,7 @@ def run_message(
         trace=execution.trace,
         erasure_serial=erasure_serial(state),
         may_repeat=unrecorded_requests.may_resend_requests(state, execution),
-        batches=state.rules_version >= _BATCH_RULES,
+        batches=True,
         rules=state.rules_version,
         waits_for_targets=not is_awaited,
         protected=standby_protection.is_protected(state),
@@ -324,8 +323,9 @@ def trigger_message(state: ClusterState, assigned: TriggerAssignment) -> w.RunTr
         on_since_ms=deployment.trigger_since_ms,
         first_position=trigger_starts.position(state, (assigned.environment, assigned.process)),
         activated_at_ms=trigger_activated_at_ms(state, deployment),
-        orders_writes=state.rules_version >= feature_gates.ORDERED_WRITES,
-        replicates_rows=state.rules_version >= feature_gates.REPLICATED_ROWS,
+        # A worker of the last release still reads these two fields.
+        orders_writes=True,
+        replicates_rows=True,
         credentials_version=state.credentials_version,
     )
 

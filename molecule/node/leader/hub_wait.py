@@ -12,7 +12,6 @@ from typing import Final
 
 import structlog
 
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.access import HUB_WAIT_KIND, MANAGED_KIND
 from molecule.model.errors import MoleculeError
@@ -32,7 +31,7 @@ def start_commands(state: ClusterState, leaderless_ms: int | None) -> list[c.Com
     `leaderless_ms` is None if the node has known no leader since it started.
     """
     is_failover = leaderless_ms is not None and leaderless_ms < _OUTAGE_MS
-    if is_failover or state.rules_version < feature_gates.RELEASE_0_8:
+    if is_failover:
         return []
     changes = [
         c.AccessChange(kind=HUB_WAIT_KIND, name=environment, value=b"true")

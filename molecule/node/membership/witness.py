@@ -15,7 +15,6 @@ import structlog
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import NodeConfig
 from molecule.model.naming.ids import NodeId
-from molecule.node.replication.upgrade_guard import FINALIZE_COMMAND
 from molecule.scheduler import succession
 
 _log = structlog.get_logger()
@@ -99,11 +98,6 @@ class WitnessPolicy:
         me = state.nodes.get(NodeId(self.config.id))
         if me is None or me.life != self.life:
             return ""
-        if not me.witness:
-            return (
-                "`witness` needs the cluster's upgrade to be finalized: start this node without "
-                f"the setting, run `{FINALIZE_COMMAND}`, and then set it again"
-            )
         if succession.full_voters(state, voters):
             return ""
         # Only the witness that registered last stops, so that the others keep their quorum.

@@ -18,7 +18,6 @@ from molecule.cluster.commands import VERSION
 from molecule.cluster.handlers.administration import alert_commands
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.alert import AlertInstance
-from molecule.cluster.state.records.operator_controls import RULES
 from molecule.model.alerting.alert_catalog import ALERTS, render_text
 from molecule.model.alerting.conditions import required_metrics
 from molecule.model.alerting.notifications import Notification
@@ -141,8 +140,8 @@ class AlertEvaluator:
         now_s, epoch, state = self._now_us() / 1_000_000, self._epoch(), self._state()
         # Use a thread: with hundreds of processes this takes as long as an election timeout.
         self._local_readings = await asyncio.to_thread(self._read_metrics)
-        if epoch is None or state.rules_version < RULES:
-            self._has_unsent_readings = epoch is None
+        if epoch is None:
+            self._has_unsent_readings = True
             self._peer_readings.clear()
             self._alerting.record({self._node: self._local_readings}, now_s=now_s)
             return

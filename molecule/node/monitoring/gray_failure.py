@@ -12,7 +12,6 @@ from typing import Any, Protocol
 
 import structlog
 
-from molecule.cluster.commands import required_rules
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
 from molecule.model.errors import MoleculeError
@@ -109,10 +108,6 @@ class GrayFailureMonitor:
         _log.error("node_gets_nowhere", node=node, done=description, evidence=evidence)
         self._metrics.alarms.labels("gray_failure").inc()
         note = c.NoteWatchdog(node=node, text=description, reason=evidence)
-        note_command = c.Command(version=1, note_watchdog=note)
-        if self._state().rules_version >= required_rules(note_command):
-            commands.insert(0, note_command)
-        if commands:
-            await self._propose(commands)
+        await self._propose([c.Command(version=1, note_watchdog=note), *commands])
         if isinstance(remedy, TransferLeadership):
             self._group.transfer_leadership(remedy.to)

@@ -63,7 +63,7 @@ class NetworkMonitor:
     async def check(self) -> None:
         """Probe the endpoints that are due, and update the metrics."""
         state = self._state()
-        if not self._leads() or state.rules_version < probe_messages.PROBES_SINCE_RULES:
+        if not self._leads():
             self._coordinator.retain(())
             self._published = None
             await self._publish(())

@@ -5,7 +5,6 @@ from collections.abc import Callable, Iterable
 from typing import Literal
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model.errors import Conflict
 from molecule.model.network.dependencies import Endpoint
 from molecule.node.leader.connection_tests import ClusterConnectionTest
 from molecule.node.network import probe_messages
@@ -27,10 +26,6 @@ class ProbeClient:
         within_s: float,
     ) -> Results:
         """Return the results. No batch starts after `within_s`, so endpoints may be missing."""
-        if self._state().rules_version < probe_messages.PROBES_SINCE_RULES:
-            raise Conflict(
-                "network probes need a finalized upgrade; run `molecule upgrade finalize`"
-            )
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + within_s
         results: Results = {}

@@ -4,7 +4,7 @@ Those messages already reach every node through the leader, including worker nod
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Final, Literal
+from typing import Literal
 
 from molecule.model.network.dependencies import Endpoint, NetworkModel
 from molecule.model.network.probes import BATCH_MAX, ProbeResult, ProbeResults
@@ -15,9 +15,6 @@ from molecule.wire.v1 import worker_pb2 as w
 
 Results = dict[Endpoint, dict[str, ProbeResult]]
 """Probe results by endpoint and node."""
-
-PROBES_SINCE_RULES: Final = 7
-"""An older node would take a probe for a connection test."""
 
 
 class LeaderRequest(NetworkModel):

@@ -21,7 +21,6 @@ from molecule.cluster.commands import VERSION
 from molecule.cluster.rules.reporting import notification_codec
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
-from molecule.cluster.state.records.operator_controls import RULES
 from molecule.model.alerting.notification_routes import Route
 from molecule.model.alerting.notifications import Notification
 from molecule.model.errors import MoleculeError, NoLeader
@@ -125,7 +124,7 @@ class Notifier:
     async def tick(self) -> list[Any]:
         """Record which notifications are finished, and return a coroutine per message to send."""
         epoch, state = self._epoch(), self._state()
-        if epoch is None or state.rules_version < RULES or _is_held_after_restore(state):
+        if epoch is None or _is_held_after_restore(state):
             self._retries.reset()
             self._next_heartbeat_s.clear()
             self._metrics.set_stored_count(0)

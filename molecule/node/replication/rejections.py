@@ -198,13 +198,6 @@ ERRORS: Final[Mapping[str, tuple[type[MoleculeError], str]]] = {
     # Credentials
     "unknown_credential": (NotFound, "{environment} has no credential {credential}"),
     "credentials_changed": (Unavailable, "the credentials were changed concurrently: try again"),
-    "older_rules": (
-        Conflict,
-        (
-            "the leader runs an older version that does not support credentials: upgrade all "
-            "nodes first"
-        ),
-    ),
     # Repairs
     "already_repaired": (Conflict, "the failure was already repaired by {by}"),
     "repair_outdated": (

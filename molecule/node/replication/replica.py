@@ -118,7 +118,7 @@ class Replica:
         writes_before = state.keyed.writes
         result = self._machine.apply_entry(index, term, data)
         changes = result.changes
-        staged = storage_rows.entry_batch(changes, rules_version=state.rules_version)
+        staged = storage_rows.entry_batch(changes)
         self._store.stage(staged)
         self._unflushed += staged.row_count + len(changes.touched)
         self._unflushed += state.keyed.writes - writes_before

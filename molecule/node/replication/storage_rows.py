@@ -2,27 +2,21 @@
 
 from base64 import b64encode
 from collections.abc import Iterable, Iterator
-from typing import Final
 
 import orjson
 
 from molecule.cluster.state import entry_changes as cluster
 from molecule.model.encoding import dead_letter_origin
 from molecule.model.records import balance_sheets, tally
-from molecule.storage import erasure_queries, timeline_packs
+from molecule.storage import erasure_queries
 from molecule.storage import row_types as storage
 from molecule.wire.v1 import commands_pb2 as c
 
-_PACKED_TIMELINE_RULES: Final = 7
-"""The rules version from which no node can return to a release that cannot read timeline packs."""
 
-
-def entry_batch(changes: cluster.Changes, *, rules_version: int) -> storage.Batch:
+def entry_batch(changes: cluster.Changes) -> storage.Batch:
     """Return the timeline, history, payload and dead letter rows that one entry produced."""
-    is_packed = rules_version >= _PACKED_TIMELINE_RULES
     return storage.Batch(
-        events=changes.timeline if is_packed else (),
-        timeline=() if is_packed else tuple(map(timeline_packs.event_row, changes.timeline)),
+        events=changes.timeline,
         history=tuple(map(_history_row, changes.history)),
         postings=changes.postings,
         log_index=changes.index,

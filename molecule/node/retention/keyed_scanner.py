@@ -16,7 +16,6 @@ from typing import Final
 import structlog
 
 from molecule.access.policy import Actor, ActorKind
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.entry_changes import EntryResult
 from molecule.model.errors import MoleculeError
 from molecule.node.access.record_store import RecordStore
@@ -106,7 +105,7 @@ class KeyedScanner:
 
     def _is_due(self) -> bool:
         state, now_ms = self.replica.state, self.now_ms()
-        if state.rules_version < feature_gates.RELEASE_0_8 or not state.keyed.total:
+        if not state.keyed.total:
             return False
         soon_ms = min(self.every_ms, _SOON_MS)
         if self._latest is not None or now_ms < self._started_ms + soon_ms:

@@ -4,7 +4,6 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict
 from typing import Any, Final
 
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records import retention_policy
 from molecule.cluster.state.records.retention_policy import LegalHold, RetentionPolicy
@@ -14,18 +13,14 @@ from molecule.model.operations.declaration.base import NoArguments
 from molecule.model.operations.erasure import HoldArguments, PolicyArguments
 from molecule.node.access.record_store import RecordKind, RecordStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
-from molecule.node.replication import upgrade_guard
 from molecule.wire.v1 import commands_pb2 as c
 
 POLICIES: Final = RecordKind(retention_policy.POLICY_KIND, RetentionPolicy)
 HOLDS: Final = RecordKind(retention_policy.HOLD_KIND, LegalHold)
 
 
-def check_environment(state: ClusterState, environment: str, feature: str) -> None:
-    """Raise unless the environment exists and the cluster's rules version has `feature`."""
-    if state.rules_version < retention_policy.RULES:
-        old = feature_gates.old_nodes(state, rules=retention_policy.RULES)
-        raise upgrade_guard.needs_finalize_error(feature, old)
+def check_environment(state: ClusterState, environment: str) -> None:
+    """Raise `NotFound` unless the environment exists."""
     if environment not in state.environments:
         raise NotFound(f"there is no environment {environment}; see `molecule environment list`")
 
@@ -89,7 +84,7 @@ class RetentionPolicies:
 
     def _check_target(self, environment: str, process: str, feature: str) -> None:
         state = self._state()
-        check_environment(state, environment, feature)
+        check_environment(state, environment)
         if not state.runs_here(environment, process):
             raise Conflict(
                 f"{process or environment} runs only at sites; set {feature} at each site"

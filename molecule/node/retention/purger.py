@@ -16,7 +16,6 @@ from typing import Final, Protocol
 import structlog
 
 from molecule.cluster.handlers.data import retention_commands
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.data import retention, unused_versions
 from molecule.cluster.rules.executions import dead_letter_resolution
 from molecule.cluster.state.cluster_state import ClusterState
@@ -226,8 +225,7 @@ class Purger:
     def due_versions(self) -> list[str]:
         """Return the versions that exceed `versions_max` and that nothing needs."""
         state, settings = self._state(), self._settings
-        is_enabled = state.rules_version >= feature_gates.FIELDS["PurgeEnded.versions"]
-        if not (settings.versions_max and is_enabled):
+        if not settings.versions_max:
             return []
         unused = unused_versions.beyond(
             state,

@@ -4,7 +4,6 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass
 
 from molecule.access.policy import Actor
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import NodeConfig
 from molecule.model.errors import Conflict
@@ -18,12 +17,10 @@ from molecule.model.operations.declaration.base import NoArguments
 from molecule.node.access.encryption import ENCRYPTION
 from molecule.node.access.record_store import RecordStore
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
-from molecule.node.replication import upgrade_guard
 from molecule.node.retention.scrub_records import (
     REPORTS,
     REQUESTS,
     ROTATE_KEY,
-    RULES,
     SCRUB,
     ScrubReport,
     ScrubRequest,
@@ -59,10 +56,7 @@ class ScrubApi:
         return await call.read_back(GET_SCRUB, "", must_catch_up=True)
 
     async def request(self, actor: Actor, *also: str) -> None:
-        """Make every voter scrub now, or when it returns. Raises `NeedsFinalize` in an upgrade."""
-        if self.state().rules_version < RULES:
-            old = feature_gates.old_nodes(self.state(), rules=RULES)
-            raise upgrade_guard.needs_finalize_error("scrubbing", old)
+        """Make every voter scrub now, or when it returns."""
         changes = [REQUESTS.put(name, ScrubRequest()) for name in (SCRUB, *also)]
         await self.records.commit(actor, changes, within_s=self.config.limits.report_ms_max / 1000)
 

@@ -5,9 +5,6 @@ from typing import Final
 
 from molecule.node.access.record_store import RecordKind
 
-RULES: Final = 8
-"""The first rules version under which voters scrub their disks."""
-
 
 @dataclass(frozen=True)
 class ScrubRequest:

@@ -5,10 +5,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from molecule.access.policy import ActorKind
-from molecule.cluster.rules import feature_gates
-from molecule.cluster.rules.executions import imported_executions
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.model.errors import Conflict, NotFound
+from molecule.model.errors import NotFound
 from molecule.model.operations.administration.standby import PROMOTE_STANDBY
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.erasure.records import ERASURES
@@ -41,19 +39,12 @@ class ImportReceiver:
 
     async def add_records(self, records: ImportRecords) -> None:
         """Commit keys and logged writes."""
-        if self.state().rules_version < feature_gates.RECORD_GUARANTEES:
-            raise Conflict(
-                "the old primary had finalized its upgrade, so the import needs rules version "
-                f"{feature_gates.RECORD_GUARANTEES}: run `molecule upgrade finalize`"
-            )
         command = c.Command(version=1, import_records=records)
         require_applied(await self.forwarder.propose_with_retry([command], within_s=_COMMIT_S))
 
     async def accept(self, replica: str, command: c.SubmitExecution) -> ImportReply:
         """Commit an execution with its audit event, unless it is already known."""
         state, name = self.state(), command.execution
-        if state.rules_version < imported_executions.RULES:
-            raise Conflict("an import needs rules version 10: run `molecule upgrade finalize`")
         if name in state.executions or name in state.repairs or await self.store.history_one(name):
             return ImportReply(present_as=name)
         event = c.AuditEvent(

@@ -12,7 +12,6 @@ import orjson
 import structlog
 
 from molecule.cluster.commands import VERSION
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import Denied, MoleculeError, NotFound
 from molecule.model.naming.ids import ProcessName
@@ -132,8 +131,6 @@ class ListenerHealth:
     async def _notify(self, name: _Name, report: Report) -> None:
         state, latest = self._state(), report.latest
         environment = state.environments.get(name[0])
-        if state.rules_version < feature_gates.RELEASE_0_8:
-            return
         if environment is not None and environment.failure_routes:
             command = c.ReportRefusal(
                 environment=name[0],

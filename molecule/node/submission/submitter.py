@@ -13,8 +13,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 
 from molecule.access.policy import Actor, ActorKind
-from molecule.cluster.rules import feature_gates
-from molecule.cluster.rules.executions import data_loss_window, event_reruns
+from molecule.cluster.rules.executions import event_reruns
 from molecule.cluster.rules.scheduling import maintenance_mode, quotas, speculation
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
 from molecule.cluster.state.command_outcome import Rejected
@@ -227,12 +226,11 @@ class Submitter:
 
     def _keep_key(self, command: c.SubmitExecution, stamp: w.DoorStamp, version: Version) -> None:
         """Set how long a listener's `dedup` key lasts, and what a resend does after a failure."""
-        rules = self._state().rules_version
         has_writes = not (version.is_pure or version_traits.ONLY_READS in version.traits)
-        if has_writes and rules >= feature_gates.RELEASE_0_8:
+        if has_writes:
             command.rerun_failed_before_ms = event_reruns.ONLY_TRACKED
             command.reruns_at_once = stamp.reruns_at_once
-        if stamp.key_kept_ms and rules >= feature_gates.RECORD_GUARANTEES:
+        if stamp.key_kept_ms:
             command.key_kept_ms = stamp.key_kept_ms
             # Otherwise, resending a request that failed would do nothing for all that time.
             command.rerun_failed_before_ms = wall_ms()
@@ -240,11 +238,6 @@ class Submitter:
     def _add_request(self, command: c.SubmitExecution, request: d.SubmitRequest, key: str) -> None:
         command.trace, command.idempotency_key = request.credentials.trace, key
         command.has_waiting_caller = request.wait_ms > 0
-        # A possible retry must be verified even if the backup came from an earlier release.
-        state = self._state()
-        is_older = state.rules_version < data_loss_window.RULES
-        if is_older and data_loss_window.may_repeat_lost_submission(state, command):
-            command.came_at_ms = data_loss_window.LONG_AGO_MS
 
     async def _run_first(
         self, actor: Actor, request: d.SubmitRequest, deployment: Deployment, version: Version

@@ -50,20 +50,15 @@ class BindingStore:
     catch_up: Callable[[], Awaitable[None]] | None = None
     is_regulated: bool = False
 
-    @property
-    def is_available(self) -> bool:
-        """Whether bindings can be stored, which an unfinished upgrade prevents."""
-        return self.state().rules_version >= credential_bindings.RULES
-
     def policy(self, environment: str) -> BindingPolicy:
         """Return the bindings that workers enforce now."""
         return outbound_views.binding_policy(self.state(), environment)
 
     async def commit(self, actor: Actor, change: BindingChange) -> None:
-        """Store a change, if bindings are available. Raises `Conflict` after a concurrent one."""
+        """Store a change. Raises `Conflict` after a concurrent one."""
         environment = change.environment
         current = self.policy(environment).stored
-        if change.after in (change.before, current) or not self.is_available:
+        if change.after in (change.before, current):
             return
         if current != change.before:
             raise Conflict(f"the credential bindings of {environment} have just changed; try again")
@@ -116,7 +111,7 @@ class BindingStore:
         """Store the hub's bindings, and bind the secrets that an earlier release left unbound."""
         policy = self.policy(environment)
         after = replace(policy.stored, from_hub=from_hub)
-        if self.is_available and after.in_use is None and not self._is_empty(environment):
+        if after.in_use is None and not self._is_empty(environment):
             uses = await self._uses(environment, with_unfinished=True)
             after = replace(after, in_use=_local_entries(policy, uses))
         await self.commit(actor, BindingChange(environment, policy.stored, after))

@@ -15,7 +15,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Rejected
 from molecule.config import Limits
 from molecule.definition.resources.environment_codec import is_strict, requires_replay
-from molecule.model.errors import ApprovalRequired, MoleculeError, NeedsFinalize
+from molecule.model.errors import ApprovalRequired, MoleculeError
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.node.access import promotion_records, promotion_rules, site_attachment_records
 from molecule.node.access.promotion_records import OPEN, ChangeSet, Content, ProcessChange
@@ -241,7 +241,5 @@ class PromotionGate:
         """Add to the history. The deployment has committed, so a failure is only logged."""
         try:
             await self._store.add_to_history(actor, change, index=index, within_s=within_s)
-        except NeedsFinalize:
-            return  # The history starts when the upgrade is finalized.
         except MoleculeError as error:
             _log.warning("deployment_not_in_history", index=index, reason=error.message)

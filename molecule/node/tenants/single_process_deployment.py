@@ -59,8 +59,7 @@ class SingleProcess:
             return ""
         if active := self._active(state):
             return active.version
-        is_known = state.rules_version >= deployment_commands.NOT_DEPLOYED_RULES
-        return deployment_commands.NOT_DEPLOYED if is_known else ""
+        return deployment_commands.NOT_DEPLOYED
 
     def narrow(self, state: ClusterState, reply: w.WorkerReply) -> w.WorkerReply:
         """Return a build with only this process, and with its trigger switched as wanted."""

@@ -15,7 +15,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.access.policy import ActorKind
-from molecule.cluster.rules import feature_gates, standby_protection
+from molecule.cluster.rules import replay_table, standby_protection
 from molecule.cluster.rules.executions import imported_executions, repairs, stored_keys
 from molecule.cluster.state.records.access import AccessRecord
 from molecule.model.errors import MoleculeError, NotFound
@@ -177,7 +177,7 @@ class Importer:
             effects=orjson.dumps(past.as_facts()),
             is_input_erased=rest.has_lost_records or bool(view.get("input_erased")),
             erasures_index=cluster.erasures.index,
-            has_logged_writes=feature_gates.has_record_guarantees(state, view["accepted_at_ms"]),
+            has_logged_writes=replay_table.has_logged_writes(state, view["accepted_at_ms"]),
         )
         ordering_key = view["concurrency_key"]
         return c.SubmitExecution(

@@ -7,7 +7,6 @@ from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.component.registry import Registry
 from molecule.engine.state.run_state import ExecutionFacts
 from molecule.model.codec import lossless_json
@@ -165,7 +164,6 @@ def facts_of(execution: Mapping[str, Any], services: Services) -> ExecutionFacts
         submitted_at_ms=execution["accepted_at_ms"],
         begins_at=execution["begins_at"],
         batches=True,
-        rules=RULES_VERSION,
     )
     return replace(
         attempt_start.execution_facts(order, settle_ms=services.settle_ms),

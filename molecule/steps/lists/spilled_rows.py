@@ -25,7 +25,7 @@ def spill(source: LongList, rows: Rows) -> SpilledRows:
     """Return a function that reads the rows back."""
     if source.is_in_memory:
         return lambda: rows
-    content = source.spill(row_batches.encode(rows, with_arrow=True))
+    content = source.spill(row_batches.encode(rows))
     batch = Batch(_NO_PART, len(rows), 0, parent=rows.parent, first=rows.first)
     document = Document(batch.id, batch, rows.media_type, rows.properties)
     return partial(_read, content, document)

@@ -94,7 +94,7 @@ class TableGet(CoreCapabilities, standard=True):
         if values := self._values(result):
             # An error would discard the other rows, so they are read only after this one.
             later: list[KeyAnswer] = []
-            if call.upcoming and client.batches_rows:
+            if call.upcoming:
                 reads = (TableChange(**each.body) for each in call.upcoming)
                 # An empty key is invalid, and must fail only its own document.
                 later = await client.read_rows(list(takewhile(lambda read: read.key, reads)))

@@ -178,7 +178,7 @@ async def _write_ahead(client: ClusterKeys, call: CallContext) -> int:
 
     The failing document gets its error from its own request, which has the same effect key.
     """
-    if not (call.upcoming and client.batches_rows):
+    if not call.upcoming:
         return 0
     writes = [TableChange(**each.body) for each in call.upcoming]
     return (await client.write_rows(writes, effect_key=call.upcoming_keys)).count

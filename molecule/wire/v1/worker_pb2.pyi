@@ -1745,6 +1745,7 @@ class RunExecution(_message.Message):
     MAY_REPEAT_FIELD_NUMBER: _builtins.int
     BATCHES_FIELD_NUMBER: _builtins.int
     RULES_FIELD_NUMBER: _builtins.int
+    IS_VOLATILE_FIELD_NUMBER: _builtins.int
     ERASURE_SERIAL_FIELD_NUMBER: _builtins.int
     SKIPPED_FIELD_NUMBER: _builtins.int
     COUNTED_WRITES_FIELD_NUMBER: _builtins.int
@@ -1805,9 +1806,10 @@ class RunExecution(_message.Message):
     may_repeat: _builtins.bool
     """An earlier owner may have sent requests after the last checkpoint."""
     batches: _builtins.bool
-    """All nodes can resume from a checkpoint that refers to batches."""
+    """Whether long lists can be stored in batches."""
     rules: _builtins.int
-    """The cluster's active rules version; 0 from a leader before version 9."""
+    """The cluster's active rules version; 0 for a volatile execution."""
+    is_volatile: _builtins.bool
     erasure_serial: _builtins.int
     """Changes with each erasure; the worker then empties its caches."""
     has_counted_writes: _builtins.bool
@@ -1879,6 +1881,7 @@ class RunExecution(_message.Message):
         may_repeat: _builtins.bool = ...,
         batches: _builtins.bool = ...,
         rules: _builtins.int = ...,
+        is_volatile: _builtins.bool = ...,
         erasure_serial: _builtins.int = ...,
         skipped: _abc.Iterable[_builtins.str] | None = ...,
         counted_writes: _abc.Mapping[_builtins.str, _builtins.int] | None = ...,
@@ -1892,7 +1895,7 @@ class RunExecution(_message.Message):
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["input_ref", b"input_ref", "position_ref", b"position_ref"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "counted_writes", b"counted_writes", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "doubts_unknown_keys", b"doubts_unknown_keys", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_counted_writes", b"has_counted_writes", "has_new_keys", b"has_new_keys", "input", b"input", "input_ms", b"input_ms", "input_ref", b"input_ref", "is_version_replaced", b"is_version_replaced", "keys_lost_at_ms", b"keys_lost_at_ms", "may_overwrite", b"may_overwrite", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "set_aside_from", b"set_aside_from", "signals", b"signals", "skipped", b"skipped", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version", "waits_for_targets", b"waits_for_targets", "workload", b"workload", "writes_exclusively", b"writes_exclusively"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "counted_writes", b"counted_writes", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "doubts_unknown_keys", b"doubts_unknown_keys", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_counted_writes", b"has_counted_writes", "has_new_keys", b"has_new_keys", "input", b"input", "input_ms", b"input_ms", "input_ref", b"input_ref", "is_version_replaced", b"is_version_replaced", "is_volatile", b"is_volatile", "keys_lost_at_ms", b"keys_lost_at_ms", "may_overwrite", b"may_overwrite", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "set_aside_from", b"set_aside_from", "signals", b"signals", "skipped", b"skipped", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version", "waits_for_targets", b"waits_for_targets", "workload", b"workload", "writes_exclusively", b"writes_exclusively"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -2063,9 +2066,9 @@ class RunTrigger(_message.Message):
     """When this version was activated."""
     credentials_version: _builtins.int
     replicates_rows: _builtins.bool
-    """Whether all workers can give the steps of a replication rows."""
+    """Always true."""
     orders_writes: _builtins.bool
-    """Whether all workers can write a batch in the order of its messages."""
+    """Always true."""
     first_position: _builtins.str
     """now | beginning, as chosen for a replaced site; otherwise empty."""
     def __init__(
@@ -2712,7 +2715,6 @@ class EvaluateDoor(_message.Message):
     IS_LISTENER_REQUEST_FIELD_NUMBER: _builtins.int
     OUTCOME_FIELD_NUMBER: _builtins.int
     DESCRIBES_REPAIR_FIELD_NUMBER: _builtins.int
-    PREDICTIONS_FIELD_NUMBER: _builtins.int
     version: _builtins.str
     environment: _builtins.str
     environment_digest: _builtins.str
@@ -2747,10 +2749,6 @@ class EvaluateDoor(_message.Message):
     def outcome(self) -> Global___ListenerOutcome:
         """Instead of `inputs`: build the listener's response."""
 
-    @_builtins.property
-    def predictions(self) -> _containers.RepeatedCompositeFieldContainer[Global___RunExecution]:
-        """Instead of `inputs`: list the records of these runs."""
-
     def __init__(
         self,
         *,
@@ -2767,11 +2765,10 @@ class EvaluateDoor(_message.Message):
         is_listener_request: _builtins.bool = ...,
         outcome: Global___ListenerOutcome | None = ...,
         describes_repair: _builtins.bool = ...,
-        predictions: _abc.Iterable[Global___RunExecution] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["beginning", b"beginning", "came", b"came", "new_keys", b"new_keys", "outcome", b"outcome", "resume", b"resume"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["beginning", b"beginning", "came", b"came", "credentials_version", b"credentials_version", "describes_repair", b"describes_repair", "environment", b"environment", "environment_digest", b"environment_digest", "inputs", b"inputs", "is_listener_request", b"is_listener_request", "new_keys", b"new_keys", "outcome", b"outcome", "predictions", b"predictions", "process", b"process", "resume", b"resume", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["beginning", b"beginning", "came", b"came", "credentials_version", b"credentials_version", "describes_repair", b"describes_repair", "environment", b"environment", "environment_digest", b"environment_digest", "inputs", b"inputs", "is_listener_request", b"is_listener_request", "new_keys", b"new_keys", "outcome", b"outcome", "process", b"process", "resume", b"resume", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -3,28 +3,20 @@
 import hashlib
 import time
 from collections.abc import Callable
-from typing import Final
 
 from molecule.component.contract import Lineage
-from molecule.data.record_journal import journal
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.checkpoints import positions
 from molecule.engine.protocol.events import OpenIntent, Started
 from molecule.engine.state.run_state import ExecutionFacts
-from molecule.model.encoding import dead_letter_batches, sent_changes
 from molecule.model.errors import MoleculeError
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import Digest, EffectKey, ExecutionId
-from molecule.model.records import due_times, record_keys, tally
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.node_client import assignment_client
 from molecule.worker.node_client.assignment_client import AssignmentClient
 from molecule.worker.steps.record_reader import RecordReader
-
-_BATCHES_IN_BLOCKS_RULES: Final = 9
-_BATCHED_RESULTS_RULES: Final = 10
-_KEY_SET_RULES: Final = 9
 
 
 def execution_facts(
@@ -35,7 +27,7 @@ def execution_facts(
     `settle_ms` is the cluster's lease duration plus its safety margin.
     """
     # Each access to a protobuf field builds a new object.
-    execution, rules, batches = order.execution, order.rules, order.batches
+    execution, is_stored, batches = order.execution, not order.is_volatile, order.batches
     origin = order.origin or execution
     parent = part_ids.parent_of(execution)
     return ExecutionFacts(
@@ -57,20 +49,17 @@ def execution_facts(
         doubts_unknown_keys=order.doubts_unknown_keys,
         waits_for_targets=order.waits_for_targets,
         batches=batches,
-        batches_in_blocks=rules >= _BATCHES_IN_BLOCKS_RULES,
-        batches_results=rules >= _BATCHED_RESULTS_RULES,
-        batches_dead_letters=rules >= dead_letter_batches.RULES,
-        has_key_sets=batches and rules >= _KEY_SET_RULES,
-        input_ms=(order.input_ms or order.submitted_at_ms) if rules >= due_times.RULES else 0,
-        digests_reads=rules >= record_keys.RULES,
+        batches_dead_letters=is_stored,
+        has_key_sets=batches,
+        input_ms=(order.input_ms or order.submitted_at_ms) if is_stored else 0,
+        digests_reads=is_stored,
         keeps_failures=keeps_failures,
-        keeps_journal=rules >= journal.RULES,
-        reports_deliveries=rules >= sent_changes.RULES,
-        inherits_keys=rules >= record_keys.RULES,
+        keeps_journal=is_stored,
+        reports_deliveries=is_stored,
+        inherits_keys=is_stored,
         keeps_decisions=True,
-        marks_running=rules >= tally.RUNNING_RULES,
+        marks_running=is_stored,
         counted_writes=dict(order.counted_writes) if order.has_counted_writes else None,
-        # Both need the same rules version.
         keeps_resume_point=keeps_failures and batches and parent is None,
     )
 

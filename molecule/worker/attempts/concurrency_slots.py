@@ -34,7 +34,6 @@ _GATE_WAITS: Final = 2
 connection gate's permit. Each may take `gate_wait_ms_max`. If they take longer, the slot is
 acquired again.
 """
-_EXTENSION_RULES: Final = 11
 
 
 def under_way_ms(leaves_ms: int, timeout_ms: int, *, settle_ms: int) -> int:
@@ -108,7 +107,7 @@ class ConcurrencySlots:
             queue.in_flight += 1
             until_us = requested_us + self._wait_ms * _GATE_WAITS * 1_000
             try:
-                if self._order.rules >= _EXTENSION_RULES:
+                if not self._order.is_volatile:
                     held = ExtensibleSlot(until_us, partial(self._extend, item, gate, slot))
                     event = await held.hold(send(Permit(until_us, (held,))))
                 else:

@@ -37,7 +37,6 @@ _SENDING: Final = threading.Lock()
 _PAUSE_S: Final = 0.1
 _RETRIES_BEFORE_OUTAGE: Final = 2
 """A fault that a quick retry overcomes is not worth a test or an open circuit breaker."""
-_LOGIN_RULES: Final = 11
 _LOGIN_REPORT_S: Final = 1.0
 _TRANSIENT: Final = (ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN)
 
@@ -172,7 +171,7 @@ class GateClient:
 
     async def report_login(self, item: PerformRequest) -> None:
         """Record that the connection has worked. The next worker repeats a lost report."""
-        if self._order.rules < _LOGIN_RULES:
+        if self._order.is_volatile:
             return
         report = w.GateTold(
             environment=self._order.environment, connection=item.step.connections[0], logged_in=True

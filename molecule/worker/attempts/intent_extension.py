@@ -2,7 +2,6 @@
 
 import asyncio
 from functools import partial
-from typing import Final
 
 from molecule.engine.protocol.instructions import PerformRequest
 from molecule.wire.v1 import commands_pb2 as c
@@ -12,9 +11,6 @@ from molecule.worker.attempts.slot_extension import ExtensibleSlot
 from molecule.worker.node_client import kernel_lease
 from molecule.worker.node_client.assignment_client import AssignmentClient
 from molecule.worker.node_client.kernel_lease import Lease
-
-_EXTENSION_RULES: Final = 12
-"""The feature gates are not imported, because a worker must not load the cluster's state."""
 
 
 class IntentExtender:
@@ -29,7 +25,7 @@ class IntentExtender:
 
     def start(self, tasks: asyncio.TaskGroup) -> None:
         """Allow extensions, unless a standby cluster, which may miss them, could take over."""
-        if self._order.rules >= _EXTENSION_RULES and not self._order.protected:
+        if not (self._order.is_volatile or self._order.protected):
             self._tasks = tasks
 
     def slot(self, item: PerformRequest, guard: object, until_us: int) -> ExtensibleSlot | None:

@@ -36,7 +36,6 @@ class InternalClients:
             order.token,
             order.sequence,
             environment=order.environment,
-            rules=order.rules,
         )
         caches.forget_erased(order.erasure_serial)
         self._cache = caches.for_environment(order.environment)

@@ -29,8 +29,6 @@ from molecule.worker.runtime.opened_process import OpenedProcess
 from molecule.worker.steps.long_lists import LongLists
 from molecule.worker.write_order.write_guard import Send
 
-RULES: Final = 10
-"""The rules version from which every worker can continue such a batch."""
 _GROWTH: Final = 4
 _TRANSIENT: Final = (ErrorClass.TRANSIENT_DEFINITE, ErrorClass.TRANSIENT_UNKNOWN)
 _UNFORESEEN: Final = Failure(

@@ -18,7 +18,6 @@ from typing import Any, Final, assert_never
 import structlog
 
 from molecule.config import Limits
-from molecule.data.rows.row_batches import ARROW_RULES
 from molecule.engine.interpreter import Interpreter
 from molecule.engine.protocol.events import (
     BatchesRan,
@@ -46,10 +45,8 @@ from molecule.engine.protocol.instructions import (
 from molecule.engine.state.run_state import ExecutionFacts
 from molecule.model import error_text
 from molecule.model.effect import ErrorClass
-from molecule.model.encoding.key_sets import KEEP_RULES
 from molecule.model.errors import Forbidden, MoleculeError, StepError, Unavailable
 from molecule.model.naming import part_ids
-from molecule.model.records import write_claims
 from molecule.model.runtime import scheduling_reasons
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as c
@@ -175,7 +172,7 @@ class ExecutionRunner:
             order.token,
             limits,
             redactor,
-            rules=order.rules,
+            is_volatile=order.is_volatile,
             is_protected=order.protected,
         )
         self._internal_clients = InternalClients(
@@ -189,7 +186,6 @@ class ExecutionRunner:
             pin_ms=limits.document_pin_ms,
             result_bytes_max=limits.document_bytes_max,
             size=limits.batch_size,
-            with_arrow=order.rules >= ARROW_RULES,
         )
         self._events: asyncio.Queue[Event | None] = asyncio.Queue()
         """Events from background work; None only wakes the consumer."""
@@ -322,7 +318,7 @@ class ExecutionRunner:
         self._internal_clients.keys.baselines = progress.baselines
         if facts.inherits_keys:
             self._internal_clients.keys.marking = progress.marking
-        self._has_claims_to_keep = bool(progress.final_steps) and self._order.rules >= KEEP_RULES
+        self._has_claims_to_keep = bool(progress.final_steps) and self._is_durable
         async with self.running_steps.turn():
             # Reading the input and position can also crash a worker, so it counts as a step of this
             # execution.
@@ -373,7 +369,7 @@ class ExecutionRunner:
     def _guard_writes(self, opened: OpenedProcess, group: asyncio.TaskGroup) -> None:
         """Have keyed writes checked against the write log."""
         order, plans = self._order, opened.process.definition.write_order
-        is_logged = plans.writes and self._is_durable and order.rules >= write_claims.RULES
+        is_logged = plans.writes and self._is_durable
         if is_logged or order.writes_exclusively:
             log = self._write_log = WriteLogClient(self._assignment, order, group)
             guard = WriteGuard(
@@ -392,7 +388,7 @@ class ExecutionRunner:
     ) -> None:
         """Have the writes of several messages sent in the order of the messages."""
         messages = write_preview.message_numbers(started.documents)
-        if self._order.rules < ordered_sender.RULES or not any(messages.values()):
+        if self._order.is_volatile or not any(messages.values()):
             return
         process, lists = opened.process, self._long_lists
         writes = [step for step in process.definition.all_steps() if step.kind == "operation"]

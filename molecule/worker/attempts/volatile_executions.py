@@ -199,6 +199,7 @@ async def _run_to_completion(
     run_order = w.RunExecution(
         execution=order.execution,
         token=_TOKEN,
+        is_volatile=True,
         attempt=order.attempt,
         process=order.process,
         version=order.version,

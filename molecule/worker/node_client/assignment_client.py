@@ -34,7 +34,6 @@ from molecule.engine.protocol.instructions import (
 )
 from molecule.model.codec import payload
 from molecule.model.document import Document, DocumentRef, Stored
-from molecule.model.encoding import dead_letter_batches
 from molecule.model.errors import Conflict, LimitExceeded, MoleculeError
 from molecule.model.naming import part_ids
 from molecule.model.naming.ids import EffectKey, SignalId
@@ -101,14 +100,14 @@ class AssignmentClient:
         limits: Limits,
         redactor: Redactor | None = None,
         *,
-        rules: int = 0,
+        is_volatile: bool = False,
         is_protected: bool = False,
     ) -> None:
         self._calls = calls
         self._execution = execution
         self._token = token
         self._limits = limits
-        self._rules = rules
+        self._is_volatile = is_volatile
         self._redactor = redactor or Redactor()
         self._references: tuple[DocumentRef, ...] = ()
         """The references of the last payload. A long list repeats them in every checkpoint."""
@@ -528,7 +527,7 @@ class AssignmentClient:
         pending = dead_letter_encoding.encode(
             self._redactor.dead_letters(failed),
             self.sanitize,
-            in_batches=is_long and self._rules >= dead_letter_batches.RULES,
+            in_batches=is_long and not self._is_volatile,
         )
         messages = []
         free_bytes = self._limits.entry_bytes_max // 4

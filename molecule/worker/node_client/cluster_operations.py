@@ -51,9 +51,7 @@ class ClusterOperations:
         sequence: int,
         *,
         environment: str = "",
-        rules: int = payload.TAG_RULES,
     ) -> None:
-        self._rules = rules
         self._assignment = assignment
         self._execution = execution
         self.token = token
@@ -81,17 +79,17 @@ class ClusterOperations:
     @property
     def batches_rows(self) -> bool:
         """Whether one command can hold several rows."""
-        return self._rules >= table_batches.RULES
+        return True
 
     async def read_rows(self, reads: Sequence[TableChange]) -> list[KeyAnswer]:
         """Read many rows."""
-        return await table_batches.TableBatches(self._apply, self._rules).read(reads)
+        return await table_batches.TableBatches(self._apply).read(reads)
 
     async def write_rows(
         self, writes: Sequence[TableChange], *, effect_key: EffectKey | Sequence[EffectKey]
     ) -> RowsWritten:
         """Change many rows in order, until a change fails."""
-        return await table_batches.TableBatches(self._apply, self._rules).write(writes, effect_key)
+        return await table_batches.TableBatches(self._apply).write(writes, effect_key)
 
     async def claim(
         self, scope: str, key: str, *, window_ms: int, wait: bool, effect_key: EffectKey

@@ -14,8 +14,6 @@ from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.wire.v1 import commands_pb2 as c
 
-RULES: Final = 9
-"""The first rules version in which a command can hold several rows."""
 _ROWS_MAX: Final = 1_000
 _BYTES_MAX: Final = 256 * 1024
 
@@ -23,11 +21,9 @@ _BYTES_MAX: Final = 256 * 1024
 class TableBatches:
     """Divides batches into commands, and sends them one after another with `apply`."""
 
-    def __init__(
-        self, apply: Callable[[c.Command, EffectKey], Awaitable[KeyAnswer]], rules: int
-    ) -> None:
+    def __init__(self, apply: Callable[[c.Command, EffectKey], Awaitable[KeyAnswer]]) -> None:
         self._apply = apply
-        self._rows_max = _ROWS_MAX if rules >= RULES else 1
+        self._rows_max = _ROWS_MAX
 
     async def read(self, reads: Sequence[TableChange]) -> list[KeyAnswer]:
         """Return the result of each read."""

@@ -24,7 +24,7 @@ from molecule.component.clients.token_store import (
     Refresh,
 )
 from molecule.model.effect import ErrorClass
-from molecule.model.errors import CredentialUnavailable, NeedsFinalize, StepError
+from molecule.model.errors import CredentialUnavailable, StepError
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.security.pending_tokens import PendingTokens
@@ -168,7 +168,7 @@ class SharedTokens:
         answer = await self.call(_message(command))
         if not answer.done:
             message = f"cannot read the OAuth2 tokens of {lock.name}: {answer.message}"
-            raise _unavailable(message, is_permanent=answer.code == NeedsFinalize.code)
+            raise _unavailable(message)
         return self._read(lock, answer.outcomes[0], asked_at)
 
     def _read(self, lock: c.LockTokens, outcome: w.WordOutcome, asked_at: float) -> _Snapshot:
@@ -226,6 +226,6 @@ def _message(command: c.Command) -> w.FromWorker:
     return w.FromWorker(word=w.Word(commands=[command]))
 
 
-def _unavailable(message: str, *, is_permanent: bool = False) -> StepError:
-    error_class = ErrorClass.PERMANENT if is_permanent else ErrorClass.TRANSIENT_DEFINITE
+def _unavailable(message: str) -> StepError:
+    error_class = ErrorClass.TRANSIENT_DEFINITE
     return StepError(message, error_class=error_class, error_code=CredentialUnavailable.code)

@@ -44,7 +44,7 @@ from molecule.worker.network import requests as network
 from molecule.worker.runtime import listener_api
 from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.security.node_secrets import NodeSecrets
-from molecule.worker.services import connection_test, pre_upgrade_writes
+from molecule.worker.services import connection_test
 
 _log = structlog.get_logger()
 
@@ -71,7 +71,7 @@ async def handle_request(
                     _describe, request.describe, registry, limits, process_cache.credentials.on_node
                 )
             case "door":
-                reply = await _evaluate_admission(request.door, process_cache, limits)
+                reply = await _evaluate_admission(request.door, process_cache)
             case "describe_network":
                 version = request.describe_network
                 reply = await asyncio.to_thread(network.describe, version, registry, limits)
@@ -287,7 +287,7 @@ async def _authenticate_caller(
 
 
 async def _evaluate_admission(
-    request: w.EvaluateDoor, process_cache: ProcessCache, limits: Limits
+    request: w.EvaluateDoor, process_cache: ProcessCache
 ) -> w.WorkerReply:
     if request.HasField("came"):
         return await _authenticate_caller(request, process_cache)
@@ -299,9 +299,6 @@ async def _evaluate_admission(
             repair_profiles.profile_of, process.definition, process.tables
         )
         return w.WorkerReply(description=orjson.dumps(profile))
-    if request.predictions:
-        writes = await pre_upgrade_writes.predict(process, request.predictions, limits)
-        return w.WorkerReply(description=orjson.dumps(writes, default=tuple))
     if request.HasField("beginning"):
         for content in request.inputs:
             (record,) = payload.decode_documents(content)

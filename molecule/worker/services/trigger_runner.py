@@ -39,11 +39,9 @@ from molecule.model.document import Document, DocumentRef, Stored
 from molecule.model.effect import ErrorClass
 from molecule.model.encoding import trace_context
 from molecule.model.errors import (
-    Forbidden,
     InvalidConfig,
     LimitExceeded,
     MoleculeError,
-    NeedsFinalize,
     Overlap,
     Overloaded,
     StepError,
@@ -76,7 +74,6 @@ _RESTART_S: Final = 5.0
 _REASSIGNED_CODES: Final = frozenset({"stale_token"})
 _UNSUCCESSFUL_STATES: Final = frozenset({ExecutionState.FAILED, ExecutionState.CANCELLED})
 _TIMER_ERROR_S: Final = 0.005
-_NOT_UPGRADED_CODES: Final = frozenset({NeedsFinalize.code, Forbidden.code})
 _CAPACITY_CODES: Final = frozenset({Overloaded.code, StorageFull.code})
 
 
@@ -126,7 +123,6 @@ class TriggerRunner(TriggerContext):
         self.on_since_ms = order.on_since_ms
         self.first_position = order.first_position
         self.activated_at_ms = order.activated_at_ms
-        self._replicates_rows = order.replicates_rows
         self.process = order.process
         self.environment = order.environment
         self.health = TriggerHealthTracker(
@@ -192,7 +188,7 @@ class TriggerRunner(TriggerContext):
             if backoff is not None:
                 backoff.check()
             stamper = opened.process.stamper
-            if node.has_messages and self._order.orders_writes:
+            if node.has_messages:
                 if opened.process.definition.batching.orders_writes:
                     stamper = replace(stamper, may_reorder=False)
                 self._repeats_keys = is_batched and not stamper.may_reorder
@@ -208,7 +204,7 @@ class TriggerRunner(TriggerContext):
             destinations = Destinations(opened.process)
             self.destinations = destinations.addresses()
             self.column_uses_of = destinations.column_uses
-            if opened.process.definition.row_shape and self._replicates_rows:
+            if opened.process.definition.row_shape:
                 self.destinations_of = destinations.of_table
             self.connection_key = _connection_key(opened, node.connection)
             try:
@@ -563,7 +559,7 @@ class TriggerRunner(TriggerContext):
         refusal, self._refusal = self._refusal, None
         if refusal is not None:
             word = w.Word(commands=[c.Command(version=1, report_refusal=refusal)])
-            await self._call_with_retry(w.FromWorker(word=word), passing=_NOT_UPGRADED_CODES)
+            await self._call_with_retry(w.FromWorker(word=word))
 
     def report_gap(self, message: str, count: int = 1) -> None:
         """Log lost input, show it with the trigger's status, and raise the `SourceGap` alert."""

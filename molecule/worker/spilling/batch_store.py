@@ -35,10 +35,7 @@ class BatchStore:
         documents: DocumentStore,
         spill: Spill,
         size: BatchSize = DEFAULT_BATCH_SIZE,
-        *,
-        with_arrow: bool = False,
     ) -> None:
-        self._with_arrow = with_arrow
         self._documents = documents
         self.spill = spill
         self.size = size
@@ -64,7 +61,7 @@ class BatchStore:
         """Keep the rows and return their batch. Raises `StepError`."""
         self._check_open()
         try:
-            content = row_codec.encode(rows, with_arrow=self._with_arrow)
+            content = row_codec.encode(rows)
         except TypeError as error:
             raise data_error(f"a value cannot be stored: {error}") from None
         digest = Digest(hashlib.sha256(content).hexdigest())

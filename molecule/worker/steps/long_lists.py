@@ -51,9 +51,8 @@ class LongLists:
         pin_ms: int,
         result_bytes_max: int,
         size: BatchSize = DEFAULT_BATCH_SIZE,
-        with_arrow: bool = False,
     ) -> None:
-        self.size, self._with_arrow = size, with_arrow
+        self.size = size
         self._cluster = cluster
         self._documents, self._spill, self._pin_ms = documents, spill, pin_ms
         self._result_bytes_max = result_bytes_max
@@ -69,7 +68,7 @@ class LongLists:
         return self._store
 
     def _new_store(self) -> BatchStore:
-        return BatchStore(self._documents, self._spill, self.size, with_arrow=self._with_arrow)
+        return BatchStore(self._documents, self._spill, self.size)
 
     def close(self) -> None:
         """Stop the thread at its next batch."""

@@ -27,7 +27,7 @@ _REPEATS: Final = 5
 
 async def _read(step: Any, file: Path) -> int:
     def store(rows: row_batches.Rows) -> Any:
-        row_batches.encode(rows, with_arrow=True)
+        row_batches.encode(rows)
         return SimpleNamespace(row_bytes=rows.size_bytes // len(rows))
 
     client, builder = make_client("file", f"{{root: '{file.parent}'}}"), ListBuilder(store)

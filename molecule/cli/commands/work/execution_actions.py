@@ -251,20 +251,9 @@ def retry(
     )
     if how.plan:
         shared.request_and_print(routes.GET_REPEATS.request(f"check {execution}", execution))
-    elif key is None and _would_repeat_unchecked(execution, shared):
-        return resume(execution, version=version, overwrite=overwrite, reason=reason, shared=shared)
     else:
         replace(shared, reason=reason).request_and_print(call)
     return ExitCode.DONE
-
-
-def _would_repeat_unchecked(execution: str, shared: CommonOptions) -> bool:
-    """Return whether a node of release 0.5.0 may get the retry, and repeat a `once` effect."""
-    try:
-        repeats = shared.request(routes.GET_REPEATS.request(f"check {execution}", execution))
-    except Failure:
-        return False  # The retry itself reports what is wrong, and does not need this permission.
-    return bool(repeats.get("should_resume")) and not repeats.get("is_planned")
 
 
 @app.command

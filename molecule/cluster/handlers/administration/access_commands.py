@@ -13,7 +13,7 @@ from molecule.cluster.handlers.deployments.deployment_commands import (
     replace_deployment,
     restart_triggers,
 )
-from molecule.cluster.rules import feature_gates, trigger_starts
+from molecule.cluster.rules import replay_table, trigger_starts
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -62,7 +62,11 @@ def _follow_trigger_start(state: ClusterState, change: wire.AccessChange, change
     environment, _, process = change.name.rpartition("/")
     name = (environment, ProcessName(process))
     current = state.deployments.get(name)
-    if state.rules_version < feature_gates.RELEASE_0_8 or current is None or current.is_deleted:
+    if (
+        state.rules_version < replay_table.HELD_DEPLOYED_TRIGGERS
+        or current is None
+        or current.is_deleted
+    ):
         return
     if change.value == trigger_starts.UNDECIDED.encode() and current.held is None:
         hold = RestoreHold(state.time_ms, 0, trigger_only=True)

@@ -11,7 +11,8 @@ from itertools import islice
 from typing import Final
 
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
-from molecule.cluster.rules.executions import repairs, step_records
+from molecule.cluster.rules import replay_table
+from molecule.cluster.rules.executions import step_records
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
@@ -51,7 +52,7 @@ def begin_bulk(state: ClusterState, command: wire.BeginBulk, changes: Changes) -
     if command.bulk in bulks:
         return Applied(0, {"repeated": True})
     names = list(dict.fromkeys(command.items))
-    is_too_new = command.action == REPAIR and state.rules_version < repairs.RULES
+    is_too_new = command.action == REPAIR and state.rules_version < replay_table.REPAIRS
     if command.action not in ACTIONS or is_too_new:
         return Rejected("invalid", {"field": "action"})
     if not 0 < len(names) <= ITEMS_MAX:

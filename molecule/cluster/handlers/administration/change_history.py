@@ -16,12 +16,13 @@ from google.protobuf.message import Message
 
 from molecule.cluster.handlers.administration.change_history_wording import Description
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.executions import step_records
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.records import operator_controls
-from molecule.cluster.state.records.operator_controls import RULES, ChangeRecord
+from molecule.cluster.state.records.operator_controls import ChangeRecord
 
 _MERGE_WINDOW_MS: Final = 3_600_000
 _RETRY_LOOKBACK: Final = 1_000
@@ -39,7 +40,9 @@ def build_entry(
 
     The function `describe` supplies the wording. Returns None if the command gets no entry.
     """
-    description = describe(state, body) if state.rules_version >= RULES else None
+    description = (
+        describe(state, body) if state.rules_version >= replay_table.OPERATOR_CONTROLS else None
+    )
     if description is None:
         return None
     actor = getattr(body, "actor", None)

@@ -17,6 +17,7 @@ from molecule.cluster.handlers.deployments.deployment_commands import (
     unassign_trigger,
 )
 from molecule.cluster.handlers.executions import execution_commands
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import item_queues
 from molecule.cluster.rules.executions import child_executions, data_loss_window, step_records
 from molecule.cluster.rules.scheduling import maintenance_mode
@@ -25,7 +26,7 @@ from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.records import retention_policy
 from molecule.cluster.state.records.connection import Override
-from molecule.cluster.state.records.operator_controls import RULES, Maintenance, TriggerOrder
+from molecule.cluster.state.records.operator_controls import Maintenance, TriggerOrder
 from molecule.cluster.state.records.queue_item import QueueName
 from molecule.cluster.state.replicated_limits import clamp_duration, clamp_instant
 from molecule.cluster.state.row_codec import join_row_key
@@ -45,7 +46,9 @@ def override_process(state: ClusterState, command: wire.PauseProcess, changes: C
     if isinstance(outcome, Applied):
         subject = (command.environment, "process", command.process)
         pause_records.record(state, changes, subject, command.actor, is_paused=command.paused)
-    is_cancelling = command.paused and command.cancel and state.rules_version >= RULES
+    is_cancelling = (
+        command.paused and command.cancel and state.rules_version >= replay_table.OPERATOR_CONTROLS
+    )
     if not is_cancelling or not isinstance(outcome, Applied):
         return outcome
     name = (command.environment, command.process)

@@ -7,7 +7,7 @@ from typing import Final
 
 from molecule.cluster.handlers.administration.access_commands import store_record
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.records.access import MANAGED_KIND, AccessRecord
@@ -37,7 +37,7 @@ def record(
     # A site that has left an environment may be attached to it again.
     settings = state.environments.get(subject[0])
     was_managed = settings is not None and settings.actor.startswith("hub:")
-    if not (is_managed or was_managed) or state.rules_version < feature_gates.RELEASE_0_8:
+    if not (is_managed or was_managed) or state.rules_version < replay_table.PAUSE_RECORDS:
         return
     name, value = record_name(*subject), RESUMED
     if is_paused:

@@ -10,6 +10,7 @@ from typing import Final
 
 from molecule.cluster.handlers.administration import pause_records
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.executions import step_records
 from molecule.cluster.rules.scheduling import connection_gates
 from molecule.cluster.state.cluster_state import ClusterState
@@ -20,8 +21,6 @@ from molecule.model.settings.connection_gate_policy import RATE_LIMIT_MAX, RATE_
 from molecule.wire.v1 import commands_pb2 as wire
 
 _LIFTS: Final = {"resume": "pause", "reset": "trip"}
-_RESET_RULES: Final = 6
-"""First rules version in which `reset` also takes effect on a connection that stays paused."""
 
 
 def steer_connection(
@@ -69,7 +68,7 @@ def _lift_override(
     connection_gates.mark_dirty(changes, connection.key)
     if not connection.is_blocked and (verb == "reset" or connection.open_until_ms <= state.time_ms):
         connection_gates.ramp_up(state, connection, changes)
-    elif verb == "reset" and state.rules_version >= _RESET_RULES:
+    elif verb == "reset" and state.rules_version >= replay_table.RESET_WHILE_PAUSED:
         connection_gates.close_breaker(state, connection, changes)
 
 

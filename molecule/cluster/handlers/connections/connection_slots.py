@@ -7,7 +7,7 @@ request's timeout plus one lease, as for in-doubt effects, so slots do not need 
 Invariant: no more slots are taken than the connection has, and waiting executions go first.
 """
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.executions import fencing
 from molecule.cluster.rules.scheduling import connection_gates
 from molecule.cluster.state.cluster_state import ClusterState
@@ -37,7 +37,7 @@ def take_place(state: ClusterState, command: wire.TakePlace, changes: Changes) -
         return Applied()
     name = _slot_name(command)
     is_extension = 0 < command.gives == command.number
-    if is_extension and state.rules_version >= feature_gates.RECORD_GUARANTEES:
+    if is_extension and state.rules_version >= replay_table.EXTENDED_SLOTS:
         return _extend(state, connection, command, changes)
     if name in connection.places:
         return Applied()

@@ -19,8 +19,6 @@ from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.naming.credential_references import is_name
 from molecule.wire.v1 import commands_pb2 as wire
 
-RULES: Final = 4
-"""First rules version that supports credentials."""
 _ENCRYPTION_OVERHEAD_BYTES: Final = 128
 """The maximum number of bytes that encryption adds to a value."""
 _KEY_ID_LENGTH_MAX: Final = 64
@@ -30,7 +28,7 @@ _ENVIRONMENT_LENGTH_MAX: Final = 128
 def set_credential(state: ClusterState, command: wire.SetCredential, changes: Changes) -> Outcome:
     """Store an encrypted value as the latest; its environment need not exist yet."""
     name, encrypted = CredentialName(command.environment, command.name), command.sealed
-    if (rejection := _validate(state, name)) is not None:
+    if (rejection := _validate(name)) is not None:
         return rejection
     if not encrypted.value or not encrypted.data_key or not _is_key_id(encrypted.master_key):
         return Rejected("invalid", {"field": "sealed"})
@@ -61,7 +59,7 @@ def set_credential(state: ClusterState, command: wire.SetCredential, changes: Ch
 def wrap_credential(state: ClusterState, command: wire.WrapCredential, changes: Changes) -> Outcome:
     """Store a credential's data key encrypted with another master key; the value is unchanged."""
     name = CredentialName(command.environment, command.name)
-    if (rejection := _validate(state, name)) is not None:
+    if (rejection := _validate(name)) is not None:
         return rejection
     if not command.data_key or not _is_key_id(command.master_key):
         return Rejected("invalid", {"field": "data_key"})
@@ -85,7 +83,7 @@ def delete_credential(
 ) -> Outcome:
     """Delete a credential; anything that needs it fails from now on."""
     name = CredentialName(command.environment, command.name)
-    if (rejection := _validate(state, name)) is not None:
+    if (rejection := _validate(name)) is not None:
         return rejection
     if name not in state.credentials:
         return Rejected("unknown_credential")
@@ -97,9 +95,7 @@ def delete_credential(
     return Applied()
 
 
-def _validate(state: ClusterState, name: CredentialName) -> Rejected | None:
-    if state.rules_version < RULES:
-        return Rejected("older_rules")
+def _validate(name: CredentialName) -> Rejected | None:
     is_long = len(name.environment) > _ENVIRONMENT_LENGTH_MAX
     if not name.environment or "/" in name.environment or is_long:
         return Rejected("invalid", {"field": "environment"})

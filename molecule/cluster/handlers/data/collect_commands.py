@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from molecule.cluster.handlers.executions import submission_commands
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import item_queues
 from molecule.cluster.rules.executions import (
     data_loss_window,
@@ -32,10 +33,6 @@ from molecule.model.naming.ids import Digest, ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire
 
 COLLECTED: Final = "collected"
-_LAST_DOCUMENT_RULES: Final = 6
-"""First rules version in which the document that completes a `collect` list is exempt from the
-queue limits.
-"""
 
 
 def collect_document(
@@ -127,7 +124,7 @@ def _check_limits(
     collected_bytes = queue.size_bytes if queue is not None else 0
     if collected_bytes + size_bytes > state.bounds.collection_bytes_max:
         return Rejected("limit", {"limit": "collection_bytes_max"})
-    if is_complete and state.rules_version >= _LAST_DOCUMENT_RULES:
+    if is_complete and state.rules_version >= replay_table.LAST_DOCUMENT_EXEMPT:
         # completing a list frees space; if it needed space, no list could complete
         return None
     limit = item_queues.limit_reached(state, name, size_bytes, by=by)

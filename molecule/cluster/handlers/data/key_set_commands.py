@@ -6,6 +6,7 @@ from typing import Any
 
 import orjson
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import key_claims, key_reservations, key_sets
 from molecule.cluster.rules.executions import fencing
 from molecule.cluster.state.cluster_state import ClusterState
@@ -46,7 +47,7 @@ def record_read(state: ClusterState, command: wire.RecordRead, changes: Changes)
 
 def claim_key_set(state: ClusterState, command: wire.ClaimKeySet, changes: Changes) -> Outcome:
     """Carry out one stage of claiming the keys of a long list."""
-    if command.stage in ("list", "keep") and state.rules_version >= encoding.KEEP_RULES:
+    if command.stage in ("list", "keep") and state.rules_version >= replay_table.KEPT_CLAIMS:
         return _keep_delivered(state, command, changes)
     execution = state.executions.get(ExecutionId(command.execution))
     if execution is None or not fencing.may_use_tables(execution, command.token):
@@ -76,7 +77,7 @@ def claim_key_set(state: ClusterState, command: wire.ClaimKeySet, changes: Chang
         state.serial_last += 1
     serial = known[name].serial if name in known else state.serial_last
     own = KeySet(execution.id, _parts(command.parts), serial, clamp_duration(command.window_ms))
-    if state.rules_version >= encoding.KEEP_RULES:
+    if state.rules_version >= replay_table.KEPT_CLAIMS:
         own = replace(own, environment=execution.environment)
     key_sets.put(state, group, name, own, changes)
     sets = key_reservations.binding_sets(state, execution, group)

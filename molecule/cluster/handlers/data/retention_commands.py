@@ -80,7 +80,6 @@ def _advance_process_cutoff(
     before_ms = min(cutoff.before_ms, state.time_ms)
     if (
         deployment is None
-        or state.rules_version < retention.RULES
         or before_ms < deployment.purged_before_ms
         or retention_policy.is_covered(state.access, *name)
     ):

@@ -8,7 +8,7 @@ import json
 from typing import Final
 
 from molecule.cluster.handlers.data import key_set_commands
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import key_claims, key_reservations, key_table_changes
 from molecule.cluster.rules.executions import fencing, state_effect_results
 from molecule.cluster.state.cluster_state import ClusterState
@@ -22,8 +22,6 @@ from molecule.model.effect import SAVE_VARIABLES_STEP, VARIABLES_SAVED
 from molecule.model.naming.ids import EffectKey, ExecutionId
 from molecule.wire.v1 import commands_pb2 as wire
 
-_OWN_RULES: Final = 6
-"""First rules version in which an execution does not wait for a claim that it holds itself."""
 _READ_LENGTH_MAX: Final = 256 * 1024
 """A batch of reads ends once its values have this many characters."""
 
@@ -57,7 +55,7 @@ def use_table(state: ClusterState, command: wire.UseTable, changes: Changes) -> 
     if answer == key_table_changes.DONE:
         key_table_changes.apply_change(state, name, change, changes)
         is_saving = name.table == "variables" and f"/{SAVE_VARIABLES_STEP}/" in command.effect_key
-        if is_saving and state.rules_version >= feature_gates.RECORD_GUARANTEES:
+        if is_saving and state.rules_version >= replay_table.MOVED_BOOKMARKS:
             # The execution may be stopped before it can report that its bookmark has moved.
             changes.add_event(state, execution, VARIABLES_SAVED, {}, always=True)
         if command.more:
@@ -190,4 +188,4 @@ def claim_key(state: ClusterState, command: wire.ClaimKey, changes: Changes) -> 
 def _has_claimed(state: ClusterState, execution: Execution, name: str) -> bool:
     """Return whether the execution itself holds the claim, which makes waiting pointless."""
     own_claims = execution.progress.claims if execution.progress is not None else {}
-    return name in own_claims and state.rules_version >= _OWN_RULES
+    return name in own_claims and state.rules_version >= replay_table.OWN_CLAIMS

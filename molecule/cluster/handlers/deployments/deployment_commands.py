@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Final
 
 from molecule.cluster.lifecycle import completion_events, deadline_breaches
-from molecule.cluster.rules import listener_routes, trigger_starts
+from molecule.cluster.rules import listener_routes, replay_table, trigger_starts
 from molecule.cluster.rules.data import document_refs, retention, version_numbers
 from molecule.cluster.rules.executions import lost_keys, step_records
 from molecule.cluster.rules.scheduling import connection_gates, run_queues, trigger_index
@@ -26,7 +26,6 @@ from molecule.cluster.state.cluster_state import (
 )
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
 from molecule.cluster.state.entry_changes import Changes
-from molecule.cluster.state.records import operator_controls
 from molecule.cluster.state.records.concurrency_key import KeyName
 from molecule.cluster.state.records.restore import RestoreHold
 from molecule.cluster.state.replicated_limits import clamp_duration
@@ -48,21 +47,17 @@ DURABILITIES: Final = ("durable", "volatile")
 FORMER_MAX: Final = 10
 """Maximum number of rollback targets that a deployment remembers."""
 
-_ROLLBACK_RULES: Final = 3
-"""First rules version in which deployments remember previously active versions."""
 
 NOT_DEPLOYED: Final = "none"
 """The value of `ActivateVersion.replaces` that expects no version to be active."""
-NOT_DEPLOYED_RULES: Final = 7
 
 _ON_DEAD_LETTER: Final = ("", "continue", "hold_key")
 _SPREADS: Final = ("", "node", "zone")
-_MORE_TRAITS_RULES: Final = 9
 
 
 def lacks_traits(state: ClusterState, version: Version, traits: Iterable[str]) -> bool:
-    """Return whether a stored version takes these traits, which a later release has found."""
-    is_open = not version.traits or state.rules_version >= _MORE_TRAITS_RULES
+    """Return whether a stored version takes these traits, which it was stored without."""
+    is_open = not version.traits or state.rules_version >= replay_table.ADDED_TRAITS
     return is_open and set(traits) > set(version.traits)
 
 
@@ -126,15 +121,13 @@ def put_version(state: ClusterState, command: wire.PutVersion, changes: Changes)
         actor=actor_text(command.actor),
         listener=listener_routes.decode(options.listener) if options.HasField("listener") else None,
         durability=options.durability or "durable",
-        hearing=completion_events.decode(options.hearing, rules_version=state.rules_version),
-        retain_ms=retention.retain_ms(state, options),
+        hearing=completion_events.decode(options.hearing),
+        retain_ms=retention.retain_ms(options),
         requires=tuple(options.requires),
         is_pure=options.pure,
         fast_failover=options.fast_failover,
         traits=tuple(options.traits),
-        deadline=deadline_breaches.decode_deadline(
-            options.deadline, rules_version=state.rules_version
-        ),
+        deadline=deadline_breaches.decode_deadline(options.deadline),
     )
     return Applied()
 
@@ -217,8 +210,8 @@ def activate_version(
         actor=actor_text(command.actor),
         pause=current.pause if current is not None else None,
         trigger_since_ms=_trigger_since_ms(state, current, command),
-        replaced=_replaced_version(state, current, version.id),
-        former=_rollback_targets(state, current, version.id),
+        replaced=_replaced_version(current, version.id),
+        former=_rollback_targets(current, version.id),
         purged_before_ms=current.purged_before_ms if current is not None else 0,
         breaches=current.breaches if current is not None else (),
         interval_since_ms=deadline_breaches.interval_on_activation(state, current, version),
@@ -265,7 +258,11 @@ def pause_process(state: ClusterState, command: wire.PauseProcess, changes: Chan
     current = state.deployments.get(name)
     if current is None:
         return Rejected("unknown_process")
-    mode = command.mode if command.paused and state.rules_version >= operator_controls.RULES else ""
+    mode = (
+        command.mode
+        if command.paused and state.rules_version >= replay_table.OPERATOR_CONTROLS
+        else ""
+    )
     if mode not in PAUSE_MODES:
         return Rejected("invalid", {"field": "mode"})
     if (command.paused, mode) == (
@@ -311,27 +308,28 @@ def _has_version_conflict(
     state: ClusterState, current: Deployment | None, command: wire.ActivateVersion
 ) -> bool:
     """Return whether the active version differs from the one the caller expected to replace."""
-    if state.rules_version < _ROLLBACK_RULES or not command.replaces:
+    if not command.replaces:
         return False
-    if command.replaces == NOT_DEPLOYED and state.rules_version >= NOT_DEPLOYED_RULES:
+    if (
+        command.replaces == NOT_DEPLOYED
+        and state.rules_version >= replay_table.REPLACES_NOT_DEPLOYED
+    ):
         return current is not None and not current.is_deleted
     return current is None or current.is_deleted or current.version != command.replaces
 
 
-def _replaced_version(state: ClusterState, current: Deployment | None, version: VersionId) -> str:
-    if state.rules_version < _ROLLBACK_RULES or current is None:
+def _replaced_version(current: Deployment | None, version: VersionId) -> str:
+    if current is None:
         return ""
     return current.replaced if current.version == version else current.version
 
 
-def _rollback_targets(
-    state: ClusterState, current: Deployment | None, version: VersionId
-) -> tuple[FormerVersion, ...]:
+def _rollback_targets(current: Deployment | None, version: VersionId) -> tuple[FormerVersion, ...]:
     """Return the rollback targets after activating `version`.
 
     After a rollback, the versions that were rolled back are no longer targets.
     """
-    if state.rules_version < _ROLLBACK_RULES or current is None:
+    if current is None:
         return ()
     if current.version == version:
         return current.former

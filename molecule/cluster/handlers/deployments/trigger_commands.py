@@ -5,12 +5,9 @@ A group holds the executions of one trigger event. The scheduler chooses the nod
 Invariant: a trigger runs on at most one node, and the read position of a group never moves back.
 """
 
-from typing import Final
-
 from molecule.cluster.handlers.administration import override_commands
 from molecule.cluster.handlers.deployments.deployment_commands import unassign_trigger
-from molecule.cluster.lifecycle import deadline_breaches
-from molecule.cluster.rules import standby_protection
+from molecule.cluster.rules import replay_table, standby_protection
 from molecule.cluster.rules.executions import fencing, step_records
 from molecule.cluster.rules.reporting import failure_notifications
 from molecule.cluster.rules.scheduling import placement, trigger_index
@@ -21,11 +18,6 @@ from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.replicated_limits import clamp_instant
 from molecule.model.naming.ids import GroupId, NodeId, ProcessName, Token
 from molecule.wire.v1 import commands_pb2 as wire
-
-_MONOTONIC_NAME_RULES: Final = 6
-"""First rules version in which a delayed command cannot overwrite the `name` of a trigger's event
-group. Some triggers store their read position in that field.
-"""
 
 
 def assign_trigger(state: ClusterState, command: wire.AssignTrigger, changes: Changes) -> Outcome:
@@ -104,10 +96,12 @@ def record_group(state: ClusterState, command: wire.RecordGroup, changes: Change
     # A repeated command makes no progress and must not write its bad records twice.
     is_new = (command.through, command.rejected) > (group.through, group.rejected)
     # A command whose outcome the node missed may be resent after later commands.
-    is_late = command.through < group.through and state.rules_version >= _MONOTONIC_NAME_RULES
+    is_late = (
+        command.through < group.through and state.rules_version >= replay_table.MONOTONIC_GROUP_NAME
+    )
     if not is_late:
         group.name = command.name or group.name
-    if state.rules_version >= deadline_breaches.RULES and not is_late:
+    if not is_late:
         group.next_ms = clamp_instant(command.next_ms)
     group.through = max(group.through, command.through)
     group.closed = group.closed or command.closed

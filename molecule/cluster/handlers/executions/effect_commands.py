@@ -14,6 +14,7 @@ import orjson
 
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.lifecycle import failover, transitions
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import document_refs, once_per_record
 from molecule.cluster.rules.executions import (
     child_executions,
@@ -21,7 +22,6 @@ from molecule.cluster.rules.executions import (
     fencing,
     state_effect_results,
     step_records,
-    straggler_key_locks,
 )
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome, Rejected
@@ -277,7 +277,7 @@ def _check_safe_to_resume(
     checkpoint deletes its intent. If the execution resumed now, that request could reach the target
     after its compensation, or after the next execution with the same concurrency key has started.
     """
-    if state.rules_version < straggler_key_locks.ABANDONED_RULES or failover.must_fail(
+    if state.rules_version < replay_table.ABANDONED_IN_FLIGHT or failover.must_fail(
         state, execution
     ):
         return None

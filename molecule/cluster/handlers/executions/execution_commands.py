@@ -21,7 +21,7 @@ from molecule.cluster.lifecycle import (
     transitions,
     unrecorded_requests,
 )
-from molecule.cluster.rules import standby_protection
+from molecule.cluster.rules import replay_table, standby_protection
 from molecule.cluster.rules.data import document_refs
 from molecule.cluster.rules.executions import (
     child_executions,
@@ -57,11 +57,6 @@ from molecule.model.runtime.scheduling_reasons import DOCUMENTS_MISSING
 from molecule.wire.v1 import commands_pb2 as wire
 
 _S: Final = ExecutionState
-_DOUBT_CODE_RULES: Final = 9
-_CANCEL_RULES: Final = 6
-"""First rules version in which a cancelled execution is always compensated, so no wait or in-doubt
-effect blocks it forever.
-"""
 
 
 def assign_execution(
@@ -153,7 +148,7 @@ def record_checkpoint(
     step_records.record_caught_errors(execution, command.caught_errors)
     balance_postings.record_tally(execution, command.tally)
     held_resources.record_delivery(execution, command)
-    compensation.record_status(state, execution, command.undo)
+    compensation.record_status(execution, command.undo)
     if progress.intents:
         _drop_checkpointed_intents(state, execution, command, changes)
     if progress.answers:
@@ -209,7 +204,7 @@ def end_attempt(state: ClusterState, command: wire.EndAttempt, changes: Changes)
     is_terminal = command.state in _TERMINAL_ENDS
     # An attempt without open effects may always finish.
     if execution.intents or not is_terminal:
-        rejection = _check_end_state(state, execution, command.state)
+        rejection = _check_end_state(execution, command.state)
         if rejection is not None:
             return rejection
     if not step_records.dead_letters_fit(state, execution, command.dead_letters):
@@ -257,12 +252,10 @@ _TERMINAL_ENDS: Final = (_S.COMPLETED, _S.FAILED)
 _ENDS: Final = (*_TERMINAL_ENDS, _S.IN_DOUBT, _S.WAITING, _S.PENDING)
 
 
-def _check_end_state(state: ClusterState, execution: Execution, target: str) -> Rejected | None:
+def _check_end_state(execution: Execution, target: str) -> Rejected | None:
     """Return a rejection if the attempt may not end in the state `target`."""
     in_doubt = [key for key, intent in execution.intents.items() if intent.is_in_doubt]
-    is_compensation_failed = target == _S.COMPENSATION_FAILED and compensation.may_park(
-        state, execution
-    )
+    is_compensation_failed = target == _S.COMPENSATION_FAILED and compensation.may_park(execution)
     is_compensated = target == _S.CANCELLED and execution.is_cancelled
     if target not in _ENDS and not is_compensation_failed and not is_compensated:
         return Rejected("invalid", {"field": "state"})
@@ -298,7 +291,7 @@ def _apply_end_state(
     # A cancelled execution must not start a possibly endless wait. It waits only for in-doubt
     # effects.
     is_waiting = command.state == _S.WAITING and execution.is_cancel_pending
-    is_stopped = is_waiting and state.rules_version >= _CANCEL_RULES
+    is_stopped = is_waiting and state.rules_version >= replay_table.COMPENSATED_CANCEL
     match ExecutionState(command.state):
         case _S.CANCELLED as target:
             cancelled = ensure_progress(execution).cancelled
@@ -321,7 +314,7 @@ def _apply_end_state(
             state.totals["in_doubt"] += 1
             _, effects = failover.escalate_doubts(execution)
             facts = {"effects": effects, "step": command.step}
-            if command.error_code and state.rules_version >= _DOUBT_CODE_RULES:
+            if command.error_code and state.rules_version >= replay_table.DOUBT_ERROR_CODE:
                 facts["error_code"] = step_records.truncate(state, command.error_code)
             transitions.park(
                 state, execution, _S.IN_DOUBT, changes, reason=reason or "in_doubt", facts=facts
@@ -406,7 +399,7 @@ def cancel_execution(
             return Applied(0, {"repeated": True})
         return Rejected("wrong_state", {"state": ended.state.value})
     is_parked = execution.state in parked_execution_commands.RELEASABLE
-    if execution.undo and is_parked and state.rules_version >= _CANCEL_RULES:
+    if execution.undo and is_parked and state.rules_version >= replay_table.COMPENSATED_CANCEL:
         # The execution resumes to compensate, and only an operator could resume it later, so reject
         # the command if it is too early now.
         early = parked_execution_commands.check_safe_to_resume(state, execution)

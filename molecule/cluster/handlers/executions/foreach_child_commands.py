@@ -8,6 +8,7 @@ from typing import Final
 
 from molecule.cluster.handlers.executions import submission_commands
 from molecule.cluster.lifecycle import transitions, unrecorded_requests, waiting_dispatchers
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import document_refs
 from molecule.cluster.rules.executions import child_executions, fencing, state_effect_results
 from molecule.cluster.state.cluster_state import ClusterState
@@ -26,8 +27,6 @@ from molecule.model.runtime.execution_states import WaitReason
 from molecule.wire.v1 import commands_pb2 as wire
 
 STARTED: Final = "begun"
-_KEY_RULES: Final = 6
-"""First rules version in which a part never shares an idempotency key with another execution."""
 
 
 def begin_part(state: ClusterState, command: wire.BeginPart, changes: Changes) -> Outcome:
@@ -139,6 +138,6 @@ def _unused_key(state: ClusterState, part: ExecutionId) -> IdempotencyKey:
     executions sharing one.
     """
     key = IdempotencyKey(f"part:{part}")
-    while state.rules_version >= _KEY_RULES and key in state.keys:
+    while state.rules_version >= replay_table.UNIQUE_PART_KEYS and key in state.keys:
         key = IdempotencyKey(f"{key}~")
     return key

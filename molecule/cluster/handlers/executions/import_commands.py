@@ -10,7 +10,7 @@ import orjson
 
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.lifecycle import dedup_window, transitions
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import document_refs, once_per_record, retention
 from molecule.cluster.rules.executions import (
     data_loss_window,
@@ -125,7 +125,7 @@ def _has_erasure_after(state: ClusterState, index: int) -> bool:
 def _update_write_log(
     state: ClusterState, execution: Execution, imported: wire.ImportedExecution, changes: Changes
 ) -> None:
-    if state.rules_version < feature_gates.RECORD_GUARANTEES:
+    if state.rules_version < replay_table.WRITE_LOG:
         return
     name = (execution.environment, execution.process)
     log = state.write_logs.setdefault(name, WriteLog())

@@ -10,7 +10,7 @@ from typing import Final
 
 from molecule.cluster.handlers.executions import submission_commands
 from molecule.cluster.lifecycle import waiting_dispatchers
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.executions import (
     awaited_restarts,
     child_executions,
@@ -98,7 +98,7 @@ def _start(
     if started == submission.execution:
         child = state.executions[started]
         child.depth = execution.depth + 1
-        if command.wait and state.rules_version >= feature_gates.RECORD_GUARANTEES:
+        if command.wait and state.rules_version >= replay_table.AWAITED_RECORDS:
             dispatched_records.on_awaited(state, child, submission)
         if failed:  # A repair of the failed one would deliver the record again.
             repairs.on_redelivered(state, failed, child, changes)

@@ -13,7 +13,7 @@ from typing import Final
 from molecule.cluster.handlers.deployments.deployment_commands import actor_text
 from molecule.cluster.handlers.executions import dead_letter_commands, import_commands
 from molecule.cluster.lifecycle import compensation, dedup_window, transitions
-from molecule.cluster.rules import standby_protection
+from molecule.cluster.rules import replay_table, standby_protection
 from molecule.cluster.rules.data import document_refs, item_queues, retention
 from molecule.cluster.rules.executions import (
     child_executions,
@@ -49,12 +49,6 @@ from molecule.model.naming.ids import ExecutionId, GroupId, IdempotencyKey, Proc
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
-_UNDO_RULES: Final = 6
-"""First rules version that compensates an execution cancelled by `overlap: replace`."""
-_NAME_RULES: Final = 6
-"""First rules version that rejects execution ids with reserved characters. Such an id could collide
-with a child execution's id, or with the name under which another object stores its payloads.
-"""
 _RESERVED_ID_CHARACTERS: Final = frozenset({part_ids.SEPARATOR, "/"})
 
 
@@ -221,7 +215,9 @@ def _cancel_replaced(
     state: ClusterState, older: Execution, changes: Changes, *, replaced_by: str
 ) -> None:
     """Cancel an execution that a newer one replaces, running its compensation first if any."""
-    needs_compensation = bool(older.undo) and state.rules_version >= _UNDO_RULES
+    needs_compensation = (
+        bool(older.undo) and state.rules_version >= replay_table.COMPENSATED_REPLACE
+    )
     if needs_compensation and older.is_cancelled:
         return
     changes.add_event(state, older, "replaced", {"by": replaced_by})
@@ -278,7 +274,10 @@ def _validate(
     if not command.execution or not command.idempotency_key:
         return Rejected("invalid", {"field": "execution" if command.idempotency_key else "key"})
     execution_id = ExecutionId(command.execution)
-    if state.rules_version >= _NAME_RULES and not _RESERVED_ID_CHARACTERS.isdisjoint(execution_id):
+    if (
+        state.rules_version >= replay_table.RESERVED_ID_CHARACTERS
+        and not _RESERVED_ID_CHARACTERS.isdisjoint(execution_id)
+    ):
         return Rejected("invalid", {"field": "execution"})
     is_known = execution_id in state.executions or execution_id in state.ended
     if is_known or retention.find(state, execution_id) is not None:

@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import document_refs
 from molecule.cluster.rules.executions import fencing, state_effect_results
 from molecule.cluster.state.cluster_state import ClusterState
@@ -27,7 +28,6 @@ from molecule.cluster.state.row_codec import join_row_key
 from molecule.model.document import DocumentRef
 from molecule.model.encoding.uncertain_baselines import AMEND, MERGE, RENAMED, UncertainBaseline
 from molecule.model.naming.ids import Digest, ExecutionId
-from molecule.model.records import record_keys
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
@@ -70,7 +70,7 @@ def compare_set(state: ClusterState, command: wire.CompareSet, changes: Changes)
             _abandon(state, execution, command.step, former, changes)
         before = _adopt(state, execution, command, changes)
         comparison = SetComparison(given, before, command.name, command.has_target, command.source)
-        if command.has_target and state.rules_version >= record_keys.RULES:
+        if command.has_target and state.rules_version >= replay_table.DIFF_READ_INDEX:
             comparison = comparison._replace(read_index=state.index)
     _add_references(state, comparison.sets, changes)
     if former is not None:

@@ -13,7 +13,7 @@ from typing import Final
 
 from google.protobuf.message import DecodeError, Message
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import feature_gates, replay_table
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes, PayloadRow
 from molecule.cluster.state.execution import PayloadSummary, inline_summary
@@ -21,8 +21,6 @@ from molecule.cluster.state.records.retained_documents import DocumentUse
 from molecule.model.naming.ids import Digest, SignalId
 from molecule.wire.v1 import commands_pb2 as wire
 
-_RULES: Final = 6
-"""First rules version that records the log index since which a document is referenced."""
 _DIGEST: Final = re.compile(rb"[0-9a-f]{64}")
 _digest_of: Final = attrgetter("digest")
 
@@ -54,7 +52,7 @@ def replace_payload(
     The new references are added before the old ones are released, so a document that both payloads
     use is never unreferenced. Older rules versions release first.
     """
-    if state.rules_version < _RULES:
+    if state.rules_version < replay_table.REFERENCE_INDEX:
         release(state, changes, previous.digests)
         return store_payload(state, changes, owner, slot=slot, payload=payload)
     is_inline = not payload.HasField("stored")
@@ -108,7 +106,7 @@ def add_reference(state: ClusterState, changes: Changes, *, digest: str, size_by
     changes.dirty.mark("documents", name)
     use = state.documents.get(name)
     if use is None:
-        since_index = state.index if state.rules_version >= _RULES else 0
+        since_index = state.index if state.rules_version >= replay_table.REFERENCE_INDEX else 0
         use = state.documents[name] = DocumentUse(0, size_bytes, since_index)
     use.count += 1
     changes.documents[name] = use.count

@@ -13,6 +13,7 @@ from itertools import takewhile
 from sys import intern
 from typing import Final
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import document_refs
 from molecule.cluster.rules.executions import record_journals
 from molecule.cluster.state.cluster_state import ClusterState
@@ -31,14 +32,8 @@ from molecule.model.naming import queue_names, site_addresses
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
-_DOUBLE_LIMIT_RULES: Final = 6
-"""First rules version that doubles the queue limits for an execution that has taken queue items
-itself.
-"""
 _ALL_KEYS: Final = "\0all"
 """The ordering key that a batch of items with different keys blocks."""
-_KEY_RULES: Final = 8
-"""First rules version in which a trigger's executions block their ordering key for others."""
 _BACKOFF_MS: Final = 1_000
 _BACKOFF_DOUBLINGS_MAX: Final = 6
 """After a failure, an item is redelivered after 1 s, 2 s, 4 s and so on, up to about a minute."""
@@ -71,7 +66,7 @@ def limit_reached(
     """
     queue, bounds = state.item_queues.get(name), state.bounds
     has_items = by is not None and by.progress is not None and bool(by.progress.items)
-    factor = 2 if has_items and state.rules_version >= _DOUBLE_LIMIT_RULES else 1
+    factor = 2 if has_items and state.rules_version >= replay_table.DOUBLE_QUEUE_LIMITS else 1
     if queue is not None and len(queue.items) >= factor * bounds.queue_items_max:
         return "queue_items_max"
     if state.items_bytes.get(name.environment, 0) + size_bytes > factor * bounds.queues_bytes_max:
@@ -199,7 +194,11 @@ def consume(
     execution.depth = max(execution.depth, item.depth)
     record_journals.hand_over(item.link, execution.id, changes)
     # The cluster's own queues have only one consumer.
-    if item.key and state.rules_version >= _KEY_RULES and queue_names.NAME.match(name.queue):
+    if (
+        item.key
+        and state.rules_version >= replay_table.BLOCKED_ORDERING_KEY
+        and queue_names.NAME.match(name.queue)
+    ):
         held = execution.item_key
         count_key(state, name.environment, held, execution.process, -1)
         is_only_key = held is None or held.key == item.key

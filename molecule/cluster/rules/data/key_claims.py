@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import key_sets
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes, DirtyMarks
@@ -27,8 +27,6 @@ DUPLICATE: Final = "duplicate"
 RESERVED_SUFFIX: Final = ".reserved"
 
 _SPACE: Final = "claim"
-_SHARING_RULES: Final = 6
-"""First rules version in which concurrent retries of the same execution share a claim."""
 _EXPIRED_PER_ENTRY: Final = 64
 """How many expired claims one log entry may remove. Each command in the entry adds two more, so
 that removal keeps up with new claims.
@@ -64,7 +62,7 @@ def limit_reached(state: ClusterState, count: int = 1) -> str:
 
 def has_room_for_list(state: ClusterState, count: int) -> bool:
     """Return whether the keys of a list may become single claims, and leave room for others."""
-    if state.rules_version < feature_gates.RECORD_GUARANTEES:
+    if state.rules_version < replay_table.CROWDED_CLAIMS:
         return len(state.claims) + count <= state.bounds.claims_max // 2
     return not limit_reached(state, count + state.bounds.claims_max // 4)
 
@@ -95,7 +93,7 @@ def share(
     claim, own_claims = state.claims.get(name), ensure_progress(execution).claims
     if claim is None or claim.until_ms:
         return
-    if name in own_claims or state.rules_version < _SHARING_RULES:
+    if name in own_claims or state.rules_version < replay_table.SHARED_CLAIMS:
         return
     changes.dirty.mark("claims", name)
     state.claims[name] = replace(claim, others=(*claim.others, execution.id))
@@ -197,7 +195,7 @@ def expire(state: ClusterState, dirty: DirtyMarks, *, commands_now: int) -> None
 
 
 def _is_crowded(state: ClusterState, added: int = 0) -> bool:
-    is_active = state.rules_version >= feature_gates.RECORD_GUARANTEES
+    is_active = state.rules_version >= replay_table.CROWDED_CLAIMS
     return is_active and len(state.claims) + added > state.bounds.claims_max // 2
 
 

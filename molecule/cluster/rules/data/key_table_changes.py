@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from sys import intern
 from typing import Final
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import stored_rows
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
@@ -60,7 +60,7 @@ def _check_limits(
     if size_bytes > bounds.table_row_bytes_max:
         return Rejected("limit", {"limit": "table_row_bytes_max"})
     limit = _memory_limit(state, name, change.key, size_bytes)
-    if limit and state.rules_version >= feature_gates.RECORD_GUARANTEES:
+    if limit and state.rules_version >= replay_table.KEYED_STORE:
         is_allowed = state.keyed.has_room(1 + len(change.unique)) or find(state, name, change.key)
         limit = "" if is_allowed else "stored_keys_max"
     return Rejected("limit", {"limit": limit}) if limit else None
@@ -144,7 +144,7 @@ def apply_change(
     row = _new_row(state, change) if change.action == "put" else None
     size_bytes = row.size_bytes(key) if row is not None else 0
     limit = _memory_limit(state, name, key, size_bytes)
-    if state.rules_version >= feature_gates.RELEASE_0_8 and _loses_key(state, name, key, row):
+    if state.rules_version >= replay_table.KEY_REMOVALS and _loses_key(state, name, key, row):
         changes.dirty.mark("key_removals", join_row_key(name))
         state.key_removed_at_ms[name] = state.time_ms
     if table is not None and key in table.rows:

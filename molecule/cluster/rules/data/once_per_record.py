@@ -6,7 +6,7 @@ not to have happened, was undone, has expired, or an operator asks for a repeat.
 
 from typing import Final
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.executions import child_executions
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution, Intent
@@ -76,7 +76,7 @@ class Record:
             last = row.last
             last.request, last.result = held.request, result
             last.read_index, last.version = held.read_index, held.version
-        elif result and self._state.rules_version >= feature_gates.RELEASE_0_8:
+        elif result and self._state.rules_version >= replay_table.ANSWERED_RESULTS:
             row.last.result = result
         row.last.execution, row.last.is_uncertain = held.execution, is_uncertain
         row.ClearField("held")

@@ -10,8 +10,8 @@ from collections import OrderedDict
 from collections.abc import Container, Iterator
 from dataclasses import replace
 from itertools import islice
-from typing import Final
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import document_refs
 from molecule.cluster.rules.scheduling import quotas
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
@@ -29,15 +29,10 @@ from molecule.model.runtime.retention_classes import (
 )
 from molecule.wire.v1 import commands_pb2 as wire
 
-RULES: Final = 5
-"""First rules version with per-process retention cutoffs."""
-_ENVIRONMENT_RULES: Final = 7
-"""First rules version that records the environment of every retained execution."""
 
-
-def retain_ms(state: ClusterState, options: wire.VersionOptions) -> int:
-    """Return the `retain` option of a version; older rules versions ignore it."""
-    return clamp_duration(options.retain_ms) if state.rules_version >= RULES else 0
+def retain_ms(options: wire.VersionOptions) -> int:
+    """Return the `retain` option of a version."""
+    return clamp_duration(options.retain_ms)
 
 
 def cutoff_ms(state: ClusterState, name: RetentionClass) -> int:
@@ -130,10 +125,10 @@ def retain(
     if not digests:
         return
     name = document_class(execution.state)
-    is_exempt = not _uses_process_cutoff(state, execution)
-    has_letters = is_exempt and state.rules_version >= retention_policy.RULES
+    is_exempt = not _uses_process_cutoff(execution)
+    has_letters = is_exempt and state.rules_version >= replay_table.RETENTION_POLICIES
     process = execution.process if has_letters or not is_exempt else ""
-    is_attributed = process or state.rules_version >= _ENVIRONMENT_RULES
+    is_attributed = process or state.rules_version >= replay_table.RETAINED_ENVIRONMENT
     environment = execution.environment if is_attributed else ""
     changes.dirty.mark("retained", execution.id)
     record = RetainedExecution(
@@ -156,10 +151,10 @@ def _count_storage(state: ClusterState, record: RetainedExecution, change: int) 
         quotas.counters(state, record.environment).documents_bytes += change * size_bytes
 
 
-def _uses_process_cutoff(state: ClusterState, execution: Execution) -> bool:
+def _uses_process_cutoff(execution: Execution) -> bool:
     # Redriving a dead letter requires the execution that produced it.
     has_letters = execution.progress is not None and execution.progress.dead_letters > 0
-    return state.rules_version >= RULES and not has_letters
+    return not has_letters
 
 
 def rebuild_index(state: ClusterState) -> None:

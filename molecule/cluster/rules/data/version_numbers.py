@@ -6,13 +6,11 @@ number is used twice.
 """
 
 from dataclasses import replace
-from typing import Final
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.cluster.state.entry_changes import Changes
 from molecule.model.naming.ids import ProcessName, VersionId
-
-RULES: Final = 10
 
 
 def order(version: Version) -> tuple[int, int, str]:
@@ -39,7 +37,7 @@ def find(state: ClusterState, process: str, version: str) -> int:
 
 def store(state: ClusterState, process: ProcessName, changes: Changes) -> None:
     """Store the numbers of a process's versions that were only counted so far."""
-    if state.rules_version < RULES:
+    if state.rules_version < replay_table.VERSION_NUMBERS:
         return
     for number, version in numbered(state, process):
         if not version.number:
@@ -48,8 +46,8 @@ def store(state: ClusterState, process: ProcessName, changes: Changes) -> None:
 
 
 def assign_next(state: ClusterState, process: ProcessName, changes: Changes) -> int:
-    """Return the number to store with a new version, which is 0 until the upgrade is finalized."""
-    if state.rules_version < RULES:
+    """Return the number to store with a new version."""
+    if state.rules_version < replay_table.VERSION_NUMBERS:
         return 0
     store(state, process, changes)
     return 1 + max((number for number, _ in numbered(state, process)), default=0)

@@ -7,8 +7,7 @@ Invariant: `state.retries` lists exactly the unfinished executions that have an 
 children.
 """
 
-from typing import Final
-
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.executions import event_reruns
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Version
@@ -18,12 +17,14 @@ from molecule.model.naming import part_ids
 from molecule.model.runtime.versions import version_traits
 from molecule.wire.v1 import commands_pb2 as wire
 
-_RULES: Final = 8
-
 
 def check(state: ClusterState, command: wire.SubmitExecution, version: Version) -> Rejected | None:
     """Return a rejection if a new retry or redrive conflicts with an unfinished one."""
-    if state.rules_version < _RULES or not command.origin or command.trigger_token:
+    if (
+        state.rules_version < replay_table.EXCLUSIVE_RETRIES
+        or not command.origin
+        or command.trigger_token
+    ):
         return None
     other = undoing_retry(state, command.origin, version)
     # Redrives have different documents, and therefore different effect keys.

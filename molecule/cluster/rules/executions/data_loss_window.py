@@ -13,6 +13,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Final
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.executions import child_executions, imported_executions, lost_keys
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, DeploymentName, Version
 from molecule.cluster.state.entry_changes import Changes
@@ -37,8 +38,6 @@ LONG_AGO_MS: Final = 1
 It is set when retrying or redriving an execution that may have run in a restore's data-loss window,
 so that the new execution is treated with the same caution.
 """
-RULES: Final = 8
-"""First rules version that verifies the effects of input of unknown age."""
 _KEY_AHEAD_MS: Final = 5_000
 """A key whose timestamp is further ahead of cluster time comes from a wrong clock."""
 
@@ -73,7 +72,9 @@ def flag_unknown_age(
 
     Return whether the execution was flagged.
     """
-    if state.rules_version < RULES or not may_repeat_lost_submission(state, command):
+    if state.rules_version < replay_table.DATA_LOSS_WINDOW or not may_repeat_lost_submission(
+        state, command
+    ):
         return False
     ensure_progress(execution).assume = "verify"
     deployment = state.deployments[execution.environment, execution.process]
@@ -183,7 +184,10 @@ def _set_period(
 
 def received_at_ms(state: ClusterState, sent_at_ms: int) -> int:
     """Return the enqueue time for another site's event, backdated if it predates the restore."""
-    is_old = state.rules_version >= RULES and 0 < sent_at_ms <= state.generation.restored_at_ms
+    is_old = (
+        state.rules_version >= replay_table.DATA_LOSS_WINDOW
+        and 0 < sent_at_ms <= state.generation.restored_at_ms
+    )
     return min(sent_at_ms, state.time_ms) if is_old else state.time_ms
 
 

@@ -14,6 +14,7 @@ from dataclasses import replace
 from itertools import islice, takewhile
 from typing import Final
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import document_refs, retention
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.rules.write_order import writers
@@ -31,10 +32,6 @@ from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.wire.v1 import commands_pb2 as wire
 
-RULES: Final = 3
-"""First rules version that tracks which dead letters reference documents and which executions block
-a key.
-"""
 RESOLVED_MAX: Final = 100_000
 """Maximum number of resolved dead letters to remember; beyond it the oldest are purged early."""
 _EXCESS_BATCH: Final = 100
@@ -61,7 +58,7 @@ def record_references(
     batch_size: int,
 ) -> None:
     """Record the stored documents that a new dead letter or batch references, if any."""
-    if digests and state.rules_version >= RULES:
+    if digests:
         changes.dirty.mark("letters", letter)
         state.letters[letter] = DeadLetterRecord(digests, members=((1 << batch_size) - 1) << 1)
 
@@ -69,7 +66,7 @@ def record_references(
 def is_purged_member(state: ClusterState, letter: str) -> bool:
     """Return whether an id is in the range of batches, but no batch has such a member."""
     is_single = int(letter.partition(".")[2]) < dead_letter_batches.FIRST_NUMBER
-    if is_single or state.rules_version < dead_letter_batches.RULES:
+    if is_single or state.rules_version < replay_table.DEAD_LETTER_BATCHES:
         return False
     batch, offset = dead_letter_batches.locate(letter)
     return batch not in state.letters or not state.letters[batch].has_member(offset)
@@ -161,7 +158,7 @@ def resolve(
     letter = LetterId(ref.id)
     changes.dirty.mark("letters", letter)
     state.serial_last += 1
-    if state.rules_version >= retention_policy.RULES:
+    if state.rules_version >= replay_table.RETENTION_POLICIES:
         resolution = replace(resolution, environment=ref.environment, process=ref.process)
     state.letters[letter] = replace(
         resolution,
@@ -213,9 +210,7 @@ def hold_key(state: ClusterState, execution: Execution, changes: Changes) -> Non
         return
     changes.dirty.mark("key_holds", row_codec.join_row_key(key))
     hold = state.key_holds.get(key, KeyHold(execution.id, 0, state.time_ms))
-    held_for = hold.held_for
-    if state.rules_version >= RULES:
-        held_for = (*_blockers(hold), HeldFor(execution.id, open_count, execution.key_serial))
+    held_for = (*_blockers(hold), HeldFor(execution.id, open_count, execution.key_serial))
     state.key_holds[key] = replace(
         hold, dead_letters=hold.dead_letters + open_count, held_for=held_for
     )

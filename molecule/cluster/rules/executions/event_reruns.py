@@ -9,7 +9,7 @@ performed a `once` effect or ran a compensation.
 
 from typing import Final
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.executions import child_executions, repairs, stored_keys
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState
@@ -107,7 +107,7 @@ def on_accepted(
     """Start tracking a new execution if its event may be rerun."""
     if not execution.origin:
         execution.is_rerunnable = command.rerun_failed_before_ms > 0
-        if execution.is_rerunnable and state.rules_version >= repairs.RULES:
+        if execution.is_rerunnable and state.rules_version >= replay_table.REPAIRS:
             traits = run_queues.version_of(state, execution).traits
             execution.lasting_effects += version_traits.MAY_REMOVE_OWN_ROWS in traits
         return
@@ -137,7 +137,7 @@ def count_lasting_effects(
 def on_dispatched(state: ClusterState, caller: Execution, changes: Changes) -> None:
     """Rule out the rerun of a request whose key outlives that of an execution it has started."""
     whole = child_executions.parent_or_self(state, caller)
-    if whole.is_rerunnable and state.rules_version >= feature_gates.RELEASE_0_8:
+    if whole.is_rerunnable and state.rules_version >= replay_table.REQUEST_RERUNS:
         first = stored_keys.find(state, whole.origin) or whole
         count_lasting_effects(state, caller, int(first.key_kept_ms > 0), changes)
 
@@ -176,7 +176,7 @@ def on_finished(
     if original.rerun == RESUMED:
         return None
     is_whole = not (execution.begins_at or is_redrive(execution))
-    if is_completed and is_whole and state.rules_version >= feature_gates.RELEASE_0_8:
+    if is_completed and is_whole and state.rules_version >= replay_table.REQUEST_RERUNS:
         return _update(state, original, RESUMED, execution.id, changes)
     is_tracked = original.rerun == RUNNING and execution.is_rerunnable
     status = ALLOWED if is_tracked and not is_completed and _left_no_trace(execution) else BLOCKED

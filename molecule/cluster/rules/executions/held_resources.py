@@ -6,8 +6,7 @@ flight. Another execution must not receive the same item or claim until that req
 Invariant: an execution has leftovers only while it or one of its children is a straggler.
 """
 
-from typing import Final
-
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import (
     diff_baselines,
     item_queues,
@@ -25,16 +24,15 @@ from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
-RULES: Final = 8
-"""First rules version in which a straggler keeps its items and claims."""
-
 
 def has_any(state: ClusterState, execution: Execution) -> bool:
     """Return whether the execution holds something that it would keep as a straggler."""
     progress = execution.progress
     has_taken = progress is not None and bool(progress.items or progress.claims)
     has_taken = has_taken or execution.id in state.held_key_sets
-    return state.rules_version >= RULES and (has_taken or execution.item_key is not None)
+    return state.rules_version >= replay_table.STRAGGLER_RESOURCES and (
+        has_taken or execution.item_key is not None
+    )
 
 
 def record_delivery(execution: Execution, command: wire.RecordCheckpoint | wire.EndAttempt) -> None:
@@ -79,7 +77,9 @@ def finish(state: ClusterState, execution: Execution, changes: Changes) -> None:
         key_reservations.reserve(state, execution, changes)
     leftovers = Leftovers(execution.environment, execution.state, items, tuple(claims), item_key)
     key = KeyName(execution.environment, execution.process, execution.concurrency_key)
-    if state.rules_version >= RULES and has_stragglers(state, execution.id, key):
+    if state.rules_version >= replay_table.STRAGGLER_RESOURCES and has_stragglers(
+        state, execution.id, key
+    ):
         changes.dirty.mark("leftovers", execution.id)
         put(state, execution.id, leftovers)
     else:

@@ -7,12 +7,8 @@ Invariant: the `once` effects of such a repair are verified first, unless no oth
 have had its input.
 """
 
-from typing import Final
-
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution, ensure_progress
-
-RULES: Final = 10
 
 
 def substitute_key(execution: str) -> str:

@@ -9,7 +9,7 @@ delivered everything after it.
 
 from dataclasses import replace
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, DeploymentName, Version
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, ensure_progress
@@ -22,7 +22,7 @@ from molecule.wire.v1 import commands_pb2 as wire
 
 def marked(state: ClusterState, deployment: Deployment, at_ms: int) -> Deployment:
     """Return the deployment after a data-loss window that has ended at this time."""
-    if state.rules_version < feature_gates.RELEASE_0_8:
+    if state.rules_version < replay_table.LOST_KEYS:
         return deployment
     return replace(deployment, keys_lost_at_ms=at_ms, first_run_until_ms=INSTANT_MS_MAX)
 
@@ -45,7 +45,7 @@ def lost_at_activation(state: ClusterState, environment: str, current: Deploymen
     """Return `keys_lost_at_ms` for an activation. A new process shares its environment's keys."""
     if current is not None and not current.is_deleted:
         return current.keys_lost_at_ms
-    if state.rules_version < feature_gates.RELEASE_0_8 or not state.generation.number:
+    if state.rules_version < replay_table.LOST_KEYS or not state.generation.number:
         return 0
     deployed = [one for one in state.deployments.values() if not one.is_deleted]
     peers = [one for one in deployed if one.environment == environment] or deployed
@@ -63,7 +63,7 @@ def _awaits_release(deployment: Deployment) -> bool:
 def keeps_position(state: ClusterState, version: Version) -> bool:
     """Return whether a position in the cluster selects the records that a run sends."""
     traits = version.traits
-    if state.rules_version < feature_gates.RELEASE_0_8:
+    if state.rules_version < replay_table.LOST_KEYS:
         return False
     if version_traits.KEEPS_POSITION in traits:
         return True

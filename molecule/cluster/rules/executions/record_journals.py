@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from typing import Final
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
@@ -11,7 +12,6 @@ from molecule.model.runtime import journal_rows
 from molecule.model.runtime.journal_rows import HandoverRow, JournalRow
 from molecule.wire.v1 import commands_pb2 as wire
 
-_LINK_RULES: Final = 9
 _SERIALS_PER_ENTRY: Final = 1 << 20
 _FIRST_AFTER_RESUME: Final = 2
 """The number of a resumed execution's first own checkpoint."""
@@ -58,7 +58,7 @@ def index_dead_letter(dead_letter: str, keys: bytes, changes: Changes) -> None:
 
 def link(state: ClusterState, execution: Execution, effect_key: str) -> str:
     """Return the link for an item that an effect adds. It is empty if no search can need it."""
-    if state.rules_version < _LINK_RULES:
+    if state.rules_version < replay_table.RECORD_JOURNALS:
         return ""
     name = part_ids.parent_of(execution.id) or execution.id
     if state.versions[execution.process, execution.version].tracked:

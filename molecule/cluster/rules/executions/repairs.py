@@ -9,8 +9,8 @@ repair that works on the same documents.
 
 from collections.abc import Iterator
 from itertools import islice
-from typing import Final
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import retention
 from molecule.cluster.rules.executions import dead_letter_resolution, dispatched_records
 from molecule.cluster.rules.write_order import writers
@@ -23,7 +23,6 @@ from molecule.cluster.state.records.repair import RepairRecord
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.wire.v1 import commands_pb2 as wire
 
-RULES: Final = 10
 _Owner = tuple[str, str]
 
 
@@ -50,7 +49,7 @@ def on_accepted(
     state: ClusterState, execution: Execution, command: wire.SubmitExecution, changes: Changes
 ) -> None:
     """Record a new execution that has an origin, or repairs a record without an execution."""
-    if state.rules_version < RULES:
+    if state.rules_version < replay_table.REPAIRS:
         return
     owner, repair = (execution.environment, execution.process), command.repair
     if repair.execution or repair.skipped:
@@ -78,7 +77,7 @@ def on_accepted(
 
 def on_redelivered(state: ClusterState, failed: str, rerun: Execution, changes: Changes) -> None:
     """Close the failure of an event that its trigger has delivered again."""
-    if state.rules_version >= RULES and not is_closed(state, failed):
+    if state.rules_version >= replay_table.REPAIRS and not is_closed(state, failed):
         record = _record(state, failed, (rerun.environment, rerun.process))
         _store(state, failed, record._replace(is_closed=True, successor=rerun.id), changes)
 

@@ -6,7 +6,7 @@ contain the key, so an erasure has nothing to remove from it.
 Invariant: a record is either in `state.ended` or in the keyed store.
 """
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.state import key_index, row_codec
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import DirtyMarks
@@ -73,7 +73,7 @@ def lacks_room(state: ClusterState, command: wire.SubmitExecution) -> bool:
 
 def _is_storable(state: ClusterState, key: str) -> bool:
     # A generated key needs no record, because its timestamp lets a late repeat be rejected.
-    is_active = state.rules_version >= feature_gates.RECORD_GUARANTEES
+    is_active = state.rules_version >= replay_table.KEYED_STORE
     return is_active and key_or_batch_created_at_ms(key) is None
 
 

@@ -16,6 +16,7 @@ Invariant: each straggler has either a node that will report back or a time at w
 from dataclasses import replace
 from typing import Final
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.executions import child_executions, held_resources
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Node
@@ -29,23 +30,6 @@ from molecule.model.runtime import scheduling_reasons
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.wire.v1 import commands_pb2 as wire
 
-RULES: Final = 2
-"""First rules version in which a straggler blocks its concurrency key. Earlier versions release the
-key as soon as the execution finishes.
-"""
-_ORDER_RULES: Final = 6
-"""First rules version that releases a lost node's stragglers by finish time and fencing token,
-instead of in table order.
-"""
-
-ABANDONED_RULES: Final = 6
-"""First rules version that treats a request abandoned by an operator as possibly in flight."""
-
-_UNANSWERED_RULES: Final = 6
-"""First rules version that treats an in-doubt request as in flight even after its owner ended the
-attempt.
-"""
-
 _LEAVES_DOUBT: Final = (ExecutionState.IN_DOUBT, ExecutionState.WAITING)
 
 
@@ -58,7 +42,7 @@ def register(
     """
     keyed = child_executions.parent_or_self(state, execution)
     is_needed = run_queues.is_queued_for_key(state, keyed) or held_resources.has_any(state, keyed)
-    if state.rules_version < RULES or not is_needed or execution.id in state.stragglers:
+    if not is_needed or execution.id in state.stragglers:
         return
     is_acknowledged = execution.token_ended == execution.token
     has_owner = execution.state is ExecutionState.ASSIGNED and not is_acknowledged
@@ -84,7 +68,7 @@ def _abandoned_until_ms(state: ClusterState, execution: Execution) -> int:
     An operator may abandon an effect while its request is still in flight, for example after a node
     loss or when a proxy or broken connection left the result uncertain.
     """
-    if state.rules_version < ABANDONED_RULES:
+    if state.rules_version < replay_table.ABANDONED_IN_FLIGHT:
         return 0
     intents = execution.intents.values()
     deadlines = [intent.deadline_at_ms for intent in intents if intent.resolution == "fail"]
@@ -100,9 +84,11 @@ def register_parked(
     """
     is_lost = execution.token_ended != execution.token
     key = run_queues.key_of(execution)
-    if state.rules_version < RULES or key is None:
+    if key is None:
         return
-    if in_doubt_until_ms > state.time_ms and (is_lost or state.rules_version >= _UNANSWERED_RULES):
+    if in_doubt_until_ms > state.time_ms and (
+        is_lost or state.rules_version >= replay_table.UNANSWERED_IN_FLIGHT
+    ):
         changes.dirty.mark("stragglers", execution.id)
         at_ms, until_ms = state.time_ms, in_doubt_until_ms
         put(state, Straggler(execution.id, key, execution.token, NO_NODE, until_ms, at_ms))
@@ -173,7 +159,7 @@ def handle_worker_death(
 def handle_node_loss(state: ClusterState, node: Node, changes: Changes) -> None:
     """Mark the stragglers that were running on a lost node as stopped."""
     on_node = [straggler for straggler in state.stragglers.values() if straggler.node == node.id]
-    if state.rules_version >= _ORDER_RULES:
+    if state.rules_version >= replay_table.STRAGGLER_ORDER:
         # Sort explicitly: table order changes after a restart if a dedup record has expired.
         on_node.sort(key=lambda straggler: (straggler.ended_at_ms, straggler.token))
     for straggler in on_node:

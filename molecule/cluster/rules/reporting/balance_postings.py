@@ -1,10 +1,10 @@
 """Keep the tally of a live execution, and post finished work to the daily balance."""
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.state.cluster_state import ClusterState, Group
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, ensure_progress
 from molecule.model.naming import part_ids
-from molecule.model.records import tally
 from molecule.model.records.balance_sheets import DAY_MS, Posting
 
 
@@ -28,7 +28,7 @@ def posting_of(execution: Execution, day: int) -> Posting | None:
 def post_end(state: ClusterState, execution: Execution, changes: Changes) -> bytes:
     """Post an execution that has reached its final state, and return its packed tally."""
     posting = posting_of(execution, state.time_ms // DAY_MS)
-    if posting is None or state.rules_version < tally.RULES:
+    if posting is None or state.rules_version < replay_table.BALANCES:
         return b""
     changes.postings.append(posting)
     return posting.packed_tally
@@ -36,6 +36,6 @@ def post_end(state: ClusterState, execution: Execution, changes: Changes) -> byt
 
 def post_set_aside(state: ClusterState, group: Group, count: int, changes: Changes) -> None:
     """Post records that a trigger rejected before they became executions."""
-    if count > 0 and state.rules_version >= tally.RULES:
+    if count > 0 and state.rules_version >= replay_table.BALANCES:
         day = state.time_ms // DAY_MS
         changes.postings.append(Posting(day, group.environment, group.process, set_aside=count))

@@ -10,7 +10,7 @@ executions or refusals since the last delivery and describes the latest.
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.executions import step_records
 from molecule.cluster.rules.reporting import notification_outbox
 from molecule.cluster.state.cluster_state import ClusterState, Group
@@ -70,7 +70,7 @@ def notify_bad_records(
     state: ClusterState, group: Group, dead_letters: Sequence[wire.DeadLetter], changes: Changes
 ) -> None:
     """Notify of the files, rows or messages that a trigger has just stored as dead letters."""
-    if dead_letters and state.rules_version >= feature_gates.RELEASE_0_8:
+    if dead_letters and state.rules_version >= replay_table.BAD_RECORD_NOTIFICATIONS:
         latest = dead_letters[-1]
         labels = {"process": group.process, "error_code": latest.error_code, "kept": "dead_letters"}
         event = _Event("refusal", "InputRefused", "kept", labels, latest.error, len(dead_letters))

@@ -7,7 +7,7 @@ messages, a list also waits for single records, because no write log can leave o
 from collections.abc import Iterator
 from typing import Final
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.records.concurrency_key import KeyName
@@ -29,7 +29,7 @@ def record_key(digest: str, destination: str) -> str:
 
 def follows_records(state: ClusterState, version: Version) -> bool:
     """Return whether the version's lists wait for earlier single records."""
-    is_active = state.rules_version >= feature_gates.RELEASE_0_8
+    is_active = state.rules_version >= replay_table.PASSED_TURNS
     return is_active and version_traits.ORDERS_MESSAGES in version.traits
 
 

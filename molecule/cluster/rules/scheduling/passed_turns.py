@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Final
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.scheduling import list_queues, run_queues
 from molecule.cluster.rules.write_order import record_queues
 from molecule.cluster.state.cluster_state import ClusterState
@@ -27,7 +27,7 @@ _USUAL_DOUBT_MS: Final = 60_000
 
 def on_stopped(state: ClusterState, execution: Execution, changes: Changes) -> None:
     """Reorder the queues after an execution has started to wait, or was parked."""
-    if state.rules_version < feature_gates.RELEASE_0_8:
+    if state.rules_version < replay_table.PASSED_TURNS:
         return
     if not _is_blocked(state, execution):
         if execution.concurrency_key and _has_finished_with_source(state, execution):
@@ -49,7 +49,7 @@ def on_stopped(state: ClusterState, execution: Execution, changes: Changes) -> N
 def record_waiters(state: ClusterState, holder: Execution) -> list[Execution]:
     """Return the executions that may be waiting for a record whose key this one holds."""
     has_record = any(intent.record for intent in holder.intents.values())
-    if state.rules_version < feature_gates.RELEASE_0_8 or not has_record:
+    if state.rules_version < replay_table.PASSED_TURNS or not has_record:
         return []
     return [one for one in _timed_waiters(state, holder) if one.reason == WaitReason.RECORD]
 

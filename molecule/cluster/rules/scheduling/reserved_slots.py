@@ -5,9 +5,9 @@ Invariant: no process can fill the reserve alone, even if all its callers wait.
 
 from typing import Final
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName, Node
 
-_RULES: Final = 10
 _SLOTS_MIN: Final = 32
 _RESERVED_PART: Final = 8
 
@@ -19,7 +19,7 @@ def with_reserve(slots: int) -> int:
 
 def count(state: ClusterState, node: Node) -> int:
     """Return the number of a node's slots that are reserved."""
-    has_reserve = state.rules_version >= _RULES and node.slots >= _SLOTS_MIN
+    has_reserve = state.rules_version >= replay_table.RESERVED_SLOTS and node.slots >= _SLOTS_MIN
     return node.slots // _RESERVED_PART if has_reserve else 0
 
 

@@ -10,7 +10,7 @@ from collections import OrderedDict
 from itertools import islice, takewhile
 from typing import Final
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.scheduling import list_queues, quotas
 from molecule.cluster.state.cluster_state import ClusterState, Lane, Share, Version
 from molecule.cluster.state.entry_changes import Changes
@@ -88,8 +88,8 @@ def passes_parked_run(state: ClusterState, execution: Execution) -> bool:
 
 
 def has_turn_trait(state: ClusterState, version: Version, trait: str) -> bool:
-    """Return whether a version has this trait, and every replica knows that runs take turns."""
-    return trait in version.traits and state.rules_version >= feature_gates.RECORD_GUARANTEES
+    """Return whether a version has this trait, by which runs take turns."""
+    return trait in version.traits and state.rules_version >= replay_table.RECORD_TURNS
 
 
 def join_key(state: ClusterState, execution: Execution) -> None:

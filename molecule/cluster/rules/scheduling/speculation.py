@@ -3,14 +3,11 @@
 Both the receiving node and the state machine apply this rule.
 """
 
-from typing import Final
-
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.scheduling import quotas
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.model.runtime.versions import version_traits
 from molecule.wire.v1 import commands_pb2 as wire
-
-_READ_RULES: Final = 9
 
 
 def is_eligible(
@@ -46,7 +43,10 @@ def is_candidate(version: Version) -> bool:
 
 def _may_read(state: ClusterState, version: Version, environment: str) -> bool:
     """Return whether the process only reads, and no cluster-wide limit has to count it first."""
-    if version_traits.ONLY_READS not in version.traits or state.rules_version < _READ_RULES:
+    if (
+        version_traits.ONLY_READS not in version.traits
+        or state.rules_version < replay_table.SPECULATIVE_READS
+    ):
         return False
     quota = quotas.quota_of(state, environment)
     if quota is not None and (quota.running or quota.rate):

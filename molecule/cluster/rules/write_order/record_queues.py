@@ -5,7 +5,7 @@ The write log alone would leave out an overtaken write. With the queue, the targ
 
 from typing import Final
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.scheduling import list_queues, overlap_policy, run_queues
 from molecule.cluster.rules.scheduling.list_queues import KEY_PREFIX, LISTS
 from molecule.cluster.state.cluster_state import ClusterState, Version
@@ -26,7 +26,7 @@ def derive_key(state: ClusterState, version: Version, command: wire.SubmitExecut
 
     The label is empty unless it covers every record that the execution can write.
     """
-    if state.rules_version < feature_gates.RECORD_GUARANTEES or command.begins_at:
+    if state.rules_version < replay_table.RECORD_TURNS or command.begins_at:
         return ""
     if (declared := record_labels.key_of(version.traits)) is None:
         return ""
@@ -71,7 +71,7 @@ def _queue(
 
 def release_key(state: ClusterState, execution: Execution, changes: Changes) -> None:
     """Let later executions pass one that waits. The write log orders its remaining writes."""
-    is_active = state.rules_version >= feature_gates.RECORD_GUARANTEES
+    is_active = state.rules_version >= replay_table.RECORD_TURNS
     if is_active and execution.concurrency_key.startswith(KEY_PREFIX):
         run_queues.leave_key(state, execution, changes)
         execution.concurrency_key = ""

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 import orjson
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.write_order import pages
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
@@ -31,7 +31,7 @@ class _File(NamedTuple):
 
 def on_accepted(state: ClusterState, execution: Execution, modified_ms: int, name: bytes) -> None:
     """Note when a file was accepted, or give the execution of a returned file that age."""
-    if state.rules_version < feature_gates.RECORD_GUARANTEES:
+    if state.rules_version < replay_table.WRITE_LOG:
         return
     known, now = _get(state, execution.group), (execution.accepted_at_ms, execution.accepted_serial)
     process = f"{execution.environment}/{execution.process}/".encode()

@@ -8,7 +8,7 @@ Invariant: no claim is granted while an exclusive attempt may have written its r
 
 from typing import Final
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.scheduling.list_queues import KEY_PREFIX
 from molecule.cluster.rules.write_order import pages, stored_versions
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
@@ -48,7 +48,7 @@ def _whole(state: ClusterState, execution: Execution) -> Execution:
 
 def inherit_age(state: ClusterState, execution: Execution, planned: wire.DataAge) -> None:
     """Give a repair, or an event that was delivered again, the age of its original input."""
-    if state.rules_version < feature_gates.RECORD_GUARANTEES:
+    if state.rules_version < replay_table.WRITE_LOG:
         return
     stored = state.keyed.get(_AGES, execution.origin.encode()) or b""
     age = decode_age(wire.DataAge.FromString(planned.SerializeToString() + stored))
@@ -73,14 +73,14 @@ def on_dispatched(
 
 def _passes_age_on(state: ClusterState, caller: Execution) -> bool:
     traits = state.versions[caller.process, caller.version].traits
-    is_active = state.rules_version >= feature_gates.RECORD_GUARANTEES
+    is_active = state.rules_version >= replay_table.WRITE_LOG
     return is_active and version_traits.DISPATCHES_INPUT in traits
 
 
 def on_accepted(state: ClusterState, execution: Execution, changes: Changes) -> None:
     """Count a new execution, and create its process's log if it needs one."""
     name = (execution.environment, execution.process)
-    if name not in state.write_logs and state.rules_version >= feature_gates.RECORD_GUARANTEES:
+    if name not in state.write_logs and state.rules_version >= replay_table.WRITE_LOG:
         traits = state.versions[execution.process, execution.version].traits
         if execution.record_label or version_traits.ORDERS_WRITES in traits:
             state.write_logs[name] = WriteLog()

@@ -14,10 +14,6 @@ from molecule.cluster.state.records.notification import PendingNotification
 from molecule.cluster.state.records.queue_item import QueueName
 from molecule.model.naming.ids import GroupId, ProcessName
 
-RULES: Final = 6
-"""First rules version that stores operator controls, alerts and backups."""
-
-
 HISTORY_RETENTION_MS: Final = 30 * 86_400_000
 HISTORY_ENTRIES_MAX: Final = 10_000
 """The maximum number of `cluster changes` entries; `HISTORY_RETENTION_MS` limits their age."""

@@ -12,8 +12,6 @@ import orjson
 from molecule.cluster.state.records.access import AccessRecords
 from molecule.model.runtime.retention_classes import DOCUMENT_CLASSES, RetentionClass
 
-RULES: Final = 8
-"""First rules version with retention policies, legal holds and erasure."""
 POLICY_KIND: Final = "retention_policy"
 """Named `ENVIRONMENT/PROCESS`, with an empty process for a whole environment."""
 HOLD_KIND: Final = "legal_hold"

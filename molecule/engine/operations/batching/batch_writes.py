@@ -53,7 +53,7 @@ def is_supported(run: Run, node: StepNode) -> bool:
     if not (run.facts.batches and run.facts.batches_writes):
         return False
     has_results = node.capabilities.returns_results
-    if not (run.facts.batches_results if has_results else node.output.mode is OutputMode.KEEP):
+    if not (has_results or node.output.mode is OutputMode.KEEP):
         return False
     if not node.capabilities.writes_batches or node.undo or node.verify or node.once_per:
         return False

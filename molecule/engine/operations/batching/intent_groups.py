@@ -98,7 +98,7 @@ def _may_group(run: Run, frame: Effects) -> bool:
     if frame.removed + frame.sequence.documents.count <= run.limits.batch_size.short_list_max:
         return False
     node, facts = frame.node, run.facts
-    is_supported = facts.batches and facts.batches_in_blocks and facts.batches_writes
+    is_supported = facts.batches and facts.batches_writes
     is_recovering = facts.assume or frame.intended or frame.is_guarded
     is_recovering = is_recovering or restored_writes.may_have_lost_key(run, frame)
     is_first_try = not (frame.tries or frame.delays or frame.pages or frame.sequence.dropped)

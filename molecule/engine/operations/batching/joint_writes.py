@@ -44,7 +44,7 @@ def initial_state(run: Run, node: StepNode) -> Joint | None:
 def _is_supported(run: Run, node: StepNode) -> bool:
     facts = run.facts
     is_joint = node.capabilities.writes_jointly
-    has_batches = facts.batches and facts.batches_writes and facts.batches_in_blocks
+    has_batches = facts.batches and facts.batches_writes
     return is_joint and (has_batches or node.joins_rows)
 
 

@@ -27,8 +27,7 @@ def first_to_send_alone(run: Run, frame: Effects, refused: dict[int, Failure]) -
     node, allowed = frame.node, REFUSED_ROWS_MAX - 1
     if node.on_error in (OnError.DEAD_LETTER, OnError.FAIL_DOCUMENT):
         allowed = min(allowed, run.dead_letters_left)
-    # Workers of rules version 8 would ignore the refused rows of a checkpoint.
-    if not run.facts.batches_in_blocks or frame.sequence.dropped:
+    if frame.sequence.dropped:
         allowed = 0
     must_catch = node.on_error is OnError.FAIL
     ids = list(run.lists.ids(batch_writes.current(frame))) if must_catch else []

@@ -5,7 +5,7 @@ A worker derives it from the components' declarations, because the node loads no
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Final, NamedTuple
+from typing import Final
 
 from molecule.model.effect import Effect, WriteKind
 from molecule.model.runtime.versions.source_profile import SourceProfile
@@ -30,8 +30,6 @@ class StepProfile:
     """None if the step delivers nothing."""
     depends_on_order: bool = False
     """Whether sending an old document late can undo a newer one."""
-    names_records: bool = False
-    """Whether the records of its requests can be predicted."""
     logged_key: str = ""
     """The target and the key under which the write log lists its records, if it does."""
     logged_targets: tuple[str, ...] = ()
@@ -132,7 +130,6 @@ class RepairProfile:
     """Whether its trigger gets the input from a queue of the cluster, and not from the source."""
     has_watched_rows: bool = False
     """Whether its input is rows of a source, which may be deleted without a further input."""
-    batches_messages: bool = False
     orders_writes: bool = False
     """Whether a batch must leave the same data as its messages one at a time."""
     undoes: bool = False
@@ -140,11 +137,6 @@ class RepairProfile:
     """Whether a step outputs changes, which no later read returns again."""
     needs_file: tuple[str, ...] = ()
     """The steps that would take a record that the trigger set aside for its whole file."""
-
-    @property
-    def names_records(self) -> bool:
-        """Whether it is of use to predict the writes of an input."""
-        return any(step.names_records and step.depends_on_order for step in self.steps.values())
 
     @property
     def logged_keys(self) -> set[str]:
@@ -163,19 +155,6 @@ class RepairProfile:
     def saves_progress(self) -> bool:
         """Whether later executions skip the documents of one that has completed."""
         return any(step.saves_progress for step in self.steps.values())
-
-
-class PredictedWrite(NamedTuple):
-    """A record that a step overwrites or deletes for one document."""
-
-    step: str
-    document: str
-    record: str
-    """A digest of the connection, the table and the key."""
-    fields: tuple[str, ...] | None
-    """As in `WrittenRecord`."""
-    order: tuple[int, ...]
-    """The document's position in the input."""
 
 
 def start_problem(step: str, entry: str | None, *, fits_entry: bool = False) -> str:

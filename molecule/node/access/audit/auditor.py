@@ -187,7 +187,7 @@ class Auditor:
         # The residency filter removes these payloads before the response leaves the site.
         is_hub = request.actor.kind is ActorKind.HUB
         is_unshared = is_hub and not self._residency.shares_somewhere("payloads")
-        if is_unshared or self.writer.is_disabled:
+        if is_unshared:
             return
         await self._find_environment(request)
         # In the standard profile, the admin token must work without a majority.
@@ -228,8 +228,6 @@ class Auditor:
             )
 
     async def _find_keys(self, request: AuditedRequest) -> None:
-        if self.writer.is_disabled:
-            return
         try:
             keys = await keys_of(self._locator, request.call, request.revealed)
         except errors.MoleculeError:

@@ -16,10 +16,9 @@ from molecule.model.encoding.audit_chain import AuditChain, BrokenChain, ChainVe
 from molecule.model.errors import Conflict, Forbidden, InvalidInput, MoleculeError, Unavailable
 from molecule.model.operations.access import audit
 from molecule.node.access.audit.key_digests import KeyDigests, digests_in
-from molecule.node.access.audit.writer import AuditWriter, is_enabled
+from molecule.node.access.audit.writer import AuditWriter
 from molecule.node.access.request_guard import current_caller
 from molecule.node.operation_handlers import View, handles_read
-from molecule.node.replication import upgrade_guard
 from molecule.node.replication.read_barrier import ReadBarrier
 from molecule.storage.state_store import StateStore
 
@@ -124,8 +123,6 @@ class AuditQueries:
                 if "cursor" not in query:
                     await self.writer.flush(with_counts=True)
                     await self.barrier.catch_up()
-        if not is_enabled(self.state()):
-            raise upgrade_guard.needs_finalize_error("the audit log", ())
         return self.state().audit
 
     async def _read(self, chain: AuditChain, first: int, last: int) -> list[bytes]:

@@ -8,7 +8,6 @@ from typing import Final
 
 import structlog
 
-from molecule.cluster.commands import COMMANDS
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import MoleculeError
 from molecule.node.access.audit.event_buffer import WINDOW_MS, EventBuffer, Source
@@ -23,11 +22,6 @@ _EVENTS_PER_COMMAND_MAX: Final = 25
 _STOP_WAIT_S: Final = 1.0
 _PAUSE_S: Final = 0.25
 """The pause between background commits, which bounds the load that a flood causes."""
-
-
-def is_enabled(state: ClusterState) -> bool:
-    """Return whether the cluster's rules version has an audit log."""
-    return state.rules_version >= COMMANDS["append_audit"].since
 
 
 class AuditWriter:
@@ -51,23 +45,14 @@ class AuditWriter:
         self._flushed = 0
         """The number of events that have left the queue."""
 
-    @property
-    def is_disabled(self) -> bool:
-        """Whether the cluster is known to have no audit log yet."""
-        state = self._state()
-        return bool(state.epoch) and not is_enabled(state)
-
     async def commit(self, *events: c.AuditEvent) -> int:
-        """Commit events and return the last sequence number, or 0 if there is no audit log."""
-        if not is_enabled(self._state()):
-            # The upgrade may have just been finalized through another node.
+        """Commit events and return the last sequence number."""
+        if not self._state().epoch:
             await self._barrier.catch_up()
-        return await self._append(events) if is_enabled(self._state()) else 0
+        return await self._append(events)
 
     def add(self, event: c.AuditEvent, source: Source | None = None) -> None:
         """Record an event in the background. With a `source`, equal events are aggregated."""
-        if self.is_disabled:
-            return
         if source is None:
             self._buffer.add(event)
         else:
@@ -90,8 +75,7 @@ class AuditWriter:
                 events = list(islice(queue, _EVENTS_PER_COMMAND_MAX))
                 if not self._state().epoch:
                     await self._barrier.catch_up()
-                if is_enabled(self._state()):
-                    await self._append(events)
+                await self._append(events)
                 for _ in events:
                     queue.popleft()
                 self._flushed += len(events)

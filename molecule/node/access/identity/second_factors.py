@@ -11,7 +11,6 @@ from dataclasses import dataclass, replace
 from typing import Final, Literal, NamedTuple
 
 from molecule.access.policy import Actor
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import Overloaded, SecondFactorRequired, Unauthenticated
 from molecule.node.access.identity import totp
@@ -23,7 +22,6 @@ from molecule.node.access.identity.records import (
     SecondFactor,
 )
 from molecule.node.access.record_store import RecordStore
-from molecule.node.replication import upgrade_guard
 from molecule.vault.vault import Vault
 from molecule.wire.v1 import commands_pb2 as c
 
@@ -31,8 +29,6 @@ ENROLLMENT_LIFETIME_MS: Final = 900_000
 FAILURES_BEFORE_LOCK: Final = 5
 _LOCK_MS_MIN: Final = 30_000
 _LOCK_MS_MAX: Final = 3_600_000
-_RULES: Final = 8
-"""A node of an earlier release would accept the password alone."""
 _ENVIRONMENT: Final = "(totp)"
 """Not a valid name of an environment, so no credential can be mistaken for one of these keys."""
 _WRONG_CODE: Final = "the code is wrong; check the clock of the device with the authenticator app"
@@ -92,9 +88,6 @@ class SecondFactors:
 
     async def start_enrollment(self, account: Account, code: str, *, within_s: float) -> str:
         """Return a new key. Replacing a second factor needs one of its codes."""
-        if self.state().rules_version < _RULES:
-            old_nodes = feature_gates.old_nodes(self.state(), rules=_RULES)
-            raise upgrade_guard.needs_finalize_error("two-factor authentication", old_nodes)
         proof = await self.check(account, code, within_s=within_s)
         await self.vault.load()
         secret = totp.new_secret()

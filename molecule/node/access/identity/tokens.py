@@ -22,7 +22,6 @@ from molecule.wire.v1 import commands_pb2 as c
 
 TOKENS_PER_USER_MAX: Final = 1_000
 """Keeps one user from using up the token records, which the whole cluster shares."""
-_RATE_RULES: Final = 9
 _KEEP_EXPIRED_MS: Final = 30 * 86_400_000
 """How long an expired token stays listed, so that its users learn why it stopped working."""
 
@@ -47,8 +46,7 @@ class TokenApi:
             f"token:{name}", arguments["role"], arguments["environment"], arguments["process"]
         )
         check_delegation(actor, scope, self._rights.roles())
-        if rate := arguments.get("rate", 0):
-            self._records.require_rules(_RATE_RULES, "an API token's rate")
+        rate = arguments.get("rate", 0)
         existing, now_ms = self._records.get(TOKENS, name), self._now_ms()
         if existing is not None and now_ms < existing.expires_at_ms:
             raise AlreadyExists(

@@ -11,8 +11,6 @@ from molecule.model.errors import InvalidInput
 from molecule.model.naming.site_addresses import LABEL_PART
 from molecule.node.access.record_store import RecordKind, RecordStore
 
-_RULES: Final = 8
-"""An older node would ignore a grant's `site`, and so apply the grant everywhere."""
 _LABEL: Final = re.compile(f"{LABEL_PART.pattern}={LABEL_PART.pattern}")
 
 
@@ -32,11 +30,8 @@ def actor_at(records: RecordStore, actor: Actor, site: str) -> Actor:
 
 
 def check(records: RecordStore, grant: Grant) -> None:
-    """Raise `InvalidInput` or `NeedsFinalize` unless a new grant's `site` can be enforced."""
-    if not grant.site:
-        return
-    records.require_rules(_RULES, "a grant for a site")
-    if records.version(_SITES, grant.site):
+    """Raise `InvalidInput` unless a new grant's `site` can be enforced."""
+    if not grant.site or records.version(_SITES, grant.site):
         return
     terms = grant.site.split(",")
     keys = {term.partition("=")[0] for term in terms}

@@ -10,7 +10,6 @@ from typing import Any, Final
 import orjson
 import structlog
 
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.errors import AlreadyExists, Conflict, InvalidInput, OutcomeUnknown
 from molecule.model.operations.access import scim
@@ -30,13 +29,10 @@ from molecule.node.access.record_store import RecordKind, RecordStore
 from molecule.node.access.rights_directory import GRANTS, grant_name
 from molecule.node.access.scim.queries import members_by_group
 from molecule.node.operation_handlers import ActionCall, View, handles_action
-from molecule.node.replication import upgrade_guard
 from molecule.wire.v1 import commands_pb2 as c
 
 _log = structlog.get_logger(__name__)
 
-_RULES: Final = 8
-"""A node of an earlier release would let a deactivated user sign in."""
 _NAME_LENGTH_MAX: Final = 255
 _ATTRIBUTE_BYTES_MAX: Final = 8 * 1024
 _MEMBERS_MAX: Final = 20_000
@@ -56,9 +52,6 @@ class ScimActions:
     @handles_action(scim.STORE_RESOURCE)
     async def store(self, call: ActionCall[scim.StoreArguments]) -> View:
         """Create or replace a user or group."""
-        if self._state().rules_version < _RULES:
-            old_nodes = feature_gates.old_nodes(self._state(), rules=_RULES)
-            raise upgrade_guard.needs_finalize_error("SCIM", old_nodes)
         arguments = call.arguments
         kind, resource_id, old = self._target(call)
         new = ScimResource(

@@ -7,8 +7,7 @@ from typing import Final
 from zoneinfo import ZoneInfo
 
 from molecule.access.policy import Actor
-from molecule.cluster.rules import feature_gates, trigger_starts
-from molecule.cluster.rules.executions import data_loss_window
+from molecule.cluster.rules import trigger_starts
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
 from molecule.cluster.views import restore_views
 from molecule.config import Limits
@@ -28,7 +27,7 @@ from molecule.node.actions import change_reason
 from molecule.node.backup.runner import BackupRunner
 from molecule.node.moves import site_holds
 from molecule.node.operation_handlers import ActionCall, View, handles_action
-from molecule.node.replication import protobuf_conversion, rejections, upgrade_guard
+from molecule.node.replication import protobuf_conversion, rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.submitter import find_deployment
 from molecule.triggers.internal.schedule_times import Cron, NominalTimes, Periods, times_between
@@ -137,14 +136,8 @@ class BackupRestoreActions:
         if release.triggers and (refusal := start_refusal(state, name, release.assume)):
             raise WrongState(refusal)
         if (verify_for_ms := fields.get("verify_for_ms")) is not None:
-            if state.rules_version < data_loss_window.RULES:
-                old = feature_gates.old_nodes(state, rules=data_loss_window.RULES)
-                raise upgrade_guard.needs_finalize_error("verify_for_ms", old)
             release.verify_for_ms = verify_for_ms
         if fields.get("trust_keys"):
-            if state.rules_version < feature_gates.RELEASE_0_8:
-                old = feature_gates.old_nodes(state, rules=feature_gates.RELEASE_0_8)
-                raise upgrade_guard.needs_finalize_error("trust_keys", old)
             release.trusts_keys = True
         command = c.Command(version=1, release_process=release)
         result = await self._forwarder.propose_with_retry([command], within_s=within_s)

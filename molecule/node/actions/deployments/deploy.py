@@ -18,7 +18,7 @@ from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor, ActorKind
 from molecule.cluster.handlers.deployments.deployment_commands import lacks_traits
-from molecule.cluster.rules import feature_gates, listener_routes
+from molecule.cluster.rules import listener_routes
 from molecule.cluster.rules.data import version_numbers
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
@@ -33,7 +33,6 @@ from molecule.model.errors import (
     InvalidInput,
     InvalidProcess,
     LimitExceeded,
-    NeedsFinalize,
     OutcomeUnknown,
     Unavailable,
 )
@@ -75,7 +74,6 @@ from molecule.node.queries.deployed.source_files import SourceQueries
 from molecule.node.replication import command_ids, protobuf_conversion, rejections, upgrade_guard
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.replication.proposer import GroupResult
-from molecule.node.replication.upgrade_guard import FINALIZE_COMMAND
 from molecule.node.submission.submitter import AskWorker
 from molecule.node.tenants import (
     hub_source_files,
@@ -468,7 +466,6 @@ class Deployer:
             await self._check_software(local, reply.environment_settings)
             packages = (built.package for built in local)
             await check_shared_settings(self._sources, packages, reply.environment_settings)
-        self._check_rates(reply.versions)
         current = await self._sources.settings(environment)
         needed_connections.check_kept(
             self._state(), environment, current, reply.environment_settings
@@ -669,23 +666,6 @@ class Deployer:
                 raise rejections.rejection_error(
                     Rejected("path_taken", {"path": path, "process": holder})
                 )
-
-    def _check_rates(self, versions: Sequence[w.BuiltVersion]) -> None:
-        """Reject a listener's `rate` limit until the upgrade that introduced it is finalized.
-
-        Older nodes would store the version without the limit. Deploying it again would not repair
-        that, because each version is stored only once.
-        """
-        if self._state().rules_version >= feature_gates.FIELDS["Listener.rate_per_ms"]:
-            return
-        for built in versions:
-            if built.options.listener.rate_per_ms:
-                problem = (
-                    f"{built.process}: the `rate` of a listener is not available until the "
-                    "upgrade is finalized"
-                )
-                hint = f"upgrade all nodes and run `{FINALIZE_COMMAND}` first, or leave `rate` out"
-                raise NeedsFinalize(f"{problem}: {hint}", command=FINALIZE_COMMAND, field="rate")
 
     def _missing_connection_warnings(self, environment: str, reply: w.WorkerReply) -> list[str]:
         """Warn about other active processes whose connections the new settings omit."""

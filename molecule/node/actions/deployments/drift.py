@@ -1,7 +1,6 @@
 """Find the changes made in the console that applying a repository would replace."""
 
 import asyncio
-import contextlib
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Any, Final
 
@@ -11,7 +10,7 @@ from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.model.codec import lossless_json
 from molecule.model.encoding import unified_diff
-from molecule.model.errors import ApprovalRequired, Conflict, NeedsFinalize
+from molecule.model.errors import ApprovalRequired, Conflict
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations.connections import GET_CONNECTION_FILES
 from molecule.model.operations.deployments import GET_VERSION
@@ -32,10 +31,9 @@ _NAMED_MAX: Final = 10
 async def commit(
     records: RecordStore, actor: Actor, changes: Sequence[c.AccessChange], *, within_s: float
 ) -> None:
-    """Store marks, or their removal. Nothing is recorded until an upgrade is finalized."""
+    """Store marks, or their removal."""
     if changes:
-        with contextlib.suppress(NeedsFinalize):
-            await records.commit(actor, changes, within_s=within_s)
+        await records.commit(actor, changes, within_s=within_s)
 
 
 def mark_settings(
@@ -58,7 +56,7 @@ def mark_settings(
                 each: values.get(each, "") for each in (new, active) if each in (new, *values)
             }
             values = newest | values | {new: values.get(active, active)}
-            changes.append(setting_origin.put(state, environment, name, values))
+            changes.append(setting_origin.put(environment, name, values))
     return changes
 
 

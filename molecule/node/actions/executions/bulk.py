@@ -8,10 +8,9 @@ import orjson
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
-from molecule.cluster.rules.executions.repairs import RULES as REPAIR_RULES
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
-from molecule.model.errors import Conflict, InvalidInput, NotFound
+from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.operations.dead_letters import (
     GET_BULK_ACTION,
     START_BULK_ACTION,
@@ -82,11 +81,6 @@ class BulkActions:
         name = str(fields.get("id") or "") or f"bulk-{new_execution_id(self._now_ms())}"
         if name in self._state().controls.bulks:
             return name, {}
-        if action == bulk_actions.REPAIR and self._state().rules_version < REPAIR_RULES:
-            raise Conflict(
-                "repair needs the upgrade to be finalized: run `molecule upgrade finalize`, or use "
-                "`execution retry` and `deadletter redrive` until then"
-            )
         if action in WAYS:
             request_of(options)
         selection = await bulk_selection.select_items(

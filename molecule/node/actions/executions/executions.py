@@ -3,11 +3,10 @@
 from collections.abc import Callable, Sequence
 
 from molecule.access.policy import Actor
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
 from molecule.model.codec import payload
-from molecule.model.errors import Conflict, InvalidInput
+from molecule.model.errors import InvalidInput
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.operations.declaration.base import ReasonArguments
 from molecule.model.operations.executions import (
@@ -107,19 +106,11 @@ class ExecutionActions:
             actor=protobuf_conversion.actor_to_wire(actor),
             reason=change_reason.read(fields, self._limits),
         )
-        is_checked = self._state().rules_version >= feature_gates.FIELDS["Answer.occurrence"]
-        if not is_checked and any(answer.occurrence for answer in command.answers):
-            raise Conflict(
-                "the cluster cannot check a doubt's occurrence until its upgrade is finalized: "
-                "finalize it, or resolve the execution by its ID"
-            )
         if fields.get("result") is not None and command.answers:
             command.answers[0].result = self._encode_result(command, fields["result"])
         await self._propose(c.Command(version=1, resolve_effects=command), execution, within_s)
 
     def _encode_result(self, command: c.ResolveEffects, result: object) -> bytes:
-        if self._state().rules_version < feature_gates.FIELDS["Answer.result"]:
-            raise Conflict("the cluster cannot store a result until its upgrade is finalized")
         if [answer.answer for answer in command.answers] != ["done"]:
             raise InvalidInput(
                 "a result belongs to one effect with the answer `done`: resolve that effect alone"

@@ -46,8 +46,7 @@ class BulkItems:
         subject, plan = await self._plan(item)
         if plan.way is Way.WAIT and self._is_progressing(subject):
             return None
-        can_close = self._sources.state().rules_version >= repairs.RULES
-        if plan.way is Way.NOTHING and can_close:
+        if plan.way is Way.NOTHING:
             closing = await commands.closing(actor, item, covered_by=plan.execution, reason=reason)
             if (
                 subject

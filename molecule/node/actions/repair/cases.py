@@ -5,16 +5,15 @@ from dataclasses import dataclass, replace
 from typing import Final, Protocol, TypeVar
 
 from molecule.cluster.lifecycle import dedup_window
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import key_sets
 from molecule.cluster.state.cluster_state import Version
 from molecule.model.effect import ITEMS_REFUSED, LIST_REFUSED, Effect
 from molecule.model.records.write_claims import OUTDATED
 from molecule.model.runtime.execution_states import TERMINAL, ExecutionState
 from molecule.model.runtime.versions.repair_profile import RepairProfile
-from molecule.node.actions.repair import newer_work, pre_upgrade_writes
+from molecule.node.actions.repair import newer_work
 from molecule.node.actions.repair.neighbours import Neighbour, Neighbours
-from molecule.node.actions.repair.pre_upgrade_writes import PredictedNeighbours
 from molecule.node.actions.repair.run_history import Run, RunHistory
 from molecule.node.actions.repair.sources import Owner, RepairSources, letter_of, owner_of
 from molecule.node.operation_handlers import View
@@ -25,7 +24,6 @@ from molecule.repair.other_runs import has_performed
 from molecule.repair.past_effects import PastEffects
 from molecule.storage.row_types import DeadLetterRow
 from molecule.wire.v1 import commands_pb2 as c
-from molecule.wire.v1 import worker_pb2 as w
 
 _BAD_DATA_CODES: Final = ("data", "bad_record")
 _ATTEMPTS_MAX: Final = 1_000
@@ -114,7 +112,7 @@ class CaseReader:
             # A run that has only read the source again leaves the stored rows to the operator.
             is_reread = record.successor not in family.attempts and case.others.finished_read
             case = case if is_reread else replace(case, taken_over_by=record.successor)
-        own, newer = await self._compare(view, version, case.profile, content, view["begins_at"])
+        own, newer = await self._compare(view, version, case.profile)
         case = replace(
             case,
             is_closed=record is not None and record.is_closed,
@@ -131,13 +129,13 @@ class CaseReader:
         return Subject(case, owner_of(view), version, content or b"", view, own, point)
 
     async def of_letter(
-        self, row: DeadLetterRow, view: View | None, version: Version, content: bytes, start: str
+        self, row: DeadLetterRow, view: View | None, version: Version, content: bytes
     ) -> Subject:
         """Return the case of a dead letter, given its possibly edited document."""
         owner, letter = (row.environment, row.process), letter_of(row)
         if view is None:
             profile = await self._sources.profile(owner, version.id)
-            own, newer = await self._compare(row, version, profile, content, start)
+            own, newer = await self._compare(row, version, profile)
             case = Case(
                 execution="",
                 origin="",
@@ -157,7 +155,7 @@ class CaseReader:
         held = steps.get(letter.stood_at)
         passed = [path for path, one in steps.items() if held and one.index <= held.index]
         counts = [case.past.received[path] for path in passed]
-        own, newer = await self._compare(view, version, case.profile, content, start)
+        own, newer = await self._compare(view, version, case.profile)
         case = replace(
             case,
             letter=letter,
@@ -247,9 +245,7 @@ class CaseReader:
                 return frozenset()
             age_ms = self._sources.state().time_ms - view["accepted_at_ms"]
             # A `dispatch` has no intent that could show its key on the timeline.
-            is_new = feature_gates.has_record_guarantees(
-                self._sources.state(), view["accepted_at_ms"]
-            )
+            is_new = replay_table.has_logged_writes(self._sources.state(), view["accepted_at_ms"])
             may_be_lost = view.get("assume") or view.get("error_code") == "imported"
             keeps_keys = is_new and not may_be_lost
             guarded -= {
@@ -337,8 +333,6 @@ class CaseReader:
         item: View | DeadLetterRow,
         version: Version,
         profile: RepairProfile,
-        content: bytes | None,
-        start: str,
     ) -> tuple[Neighbour | None, NewerWork]:
         ordered = [one for one in profile.steps.values() if one.depends_on_order]
         if self._neighbours is None:
@@ -348,27 +342,15 @@ class CaseReader:
         )
         index = self._neighbours(Neighbours, owner)
         if isinstance(item, DeadLetterRow):
-            own, runs_alone = await index.describe_set_aside(item), False
+            own = await index.describe_set_aside(item)
         else:
             own = replace(await index.describe(item), is_repair=True)
-            runs_alone = item["runs_alone"]
         own.data_age = await index.data_age(item)
         if not (ordered or profile.passes_reserved_rows):
             return own, NewerWork()
-        if pre_upgrade_writes.applies_to(self._sources.state(), own):
-            predicting = self._neighbours(PredictedNeighbours, owner)
-            await predicting.load(own.age[0], self.seen_index)
-            run = w.RunExecution(
-                execution="repair",
-                origin=own.origin,
-                version=version.id,
-                begins_at=start,
-                submitted_at_ms=self._sources.state().time_ms,
-                input=content or b"",
-            )
-            newer = newer_work.find(predicting, own, self.planned[owner])
-            is_usable = content is not None and not runs_alone
-            return own, await predicting.compare(newer, own, profile, run if is_usable else None)
+        if own.age[0] > 0 and not replay_table.has_logged_writes(self._sources.state(), own.age[0]):
+            await index.load(own.age[0], self.seen_index)
+            return own, newer_work.without_log(index, own, self.planned[owner], profile)
         ran = version.id if isinstance(item, DeadLetterRow) else item["version"]
         former = await self._sources.former_profile(owner, ran) or profile
         return own, await self._beyond_log(index, owner, own, profile, former)

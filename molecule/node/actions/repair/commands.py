@@ -9,7 +9,6 @@ from contextlib import aclosing
 from typing import Final
 
 from molecule.access.policy import Actor
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.executions import dead_letter_resolution, event_reruns, repairs
 from molecule.cluster.rules.executions.data_loss_window import LONG_AGO_MS
 from molecule.model.errors import Conflict, InvalidInput
@@ -177,9 +176,8 @@ class RepairCommands:
         return reference
 
     def _set_flags(self, repair: c.Repair, subject: Subject, plan: Plan) -> None:
-        if self._sources.state().rules_version >= feature_gates.RECORD_GUARANTEES:
-            repair.repeats_records = plan.repeats_records
-            repair.runs_next = shared_source.must_run_next(subject.case)
+        repair.repeats_records = plan.repeats_records
+        repair.runs_next = shared_source.must_run_next(subject.case)
 
     def _held_key(self, execution: str) -> str:
         key = dead_letter_resolution.held_key(self._sources.state(), execution)

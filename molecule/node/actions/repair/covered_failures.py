@@ -8,7 +8,6 @@ import orjson
 import structlog
 
 from molecule.access.policy import Actor, ActorKind
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.rules.executions import repairs
 from molecule.model.errors import MoleculeError
 from molecule.model.runtime.execution_states import ExecutionState
@@ -60,8 +59,7 @@ class CoveredFailures:
     async def tick(self) -> None:
         """Make one pass over the processes in which a later run can deal with a failure's rows."""
         state = self._sources.state()
-        is_enabled = state.rules_version >= feature_gates.RECORD_GUARANTEES
-        if self._epoch() is None or not is_enabled or state.index == self._seen_index:
+        if self._epoch() is None or state.index == self._seen_index:
             return
         self._seen_index = state.index
         async for owner, deployment in in_slices(list(state.deployments.items())):

@@ -1,6 +1,7 @@
 """Find the executions that a repair could overwrite or race with, if the write log cannot."""
 
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.naming.ids import ProcessName
@@ -24,6 +25,19 @@ def find(index: Neighbours, own: Neighbour, planned: list[Neighbour]) -> NewerWo
         is_complete=index.is_complete(own.age[0]),
         running=next((one.id for one in racing if one.is_repair), ""),
         running_newer=next((one.id for one in racing if one.age > own.age), ""),
+    )
+
+
+def without_log(
+    index: Neighbours, own: Neighbour, planned: list[Neighbour], profile: RepairProfile
+) -> NewerWork:
+    """Compare a repair whose data is older than the write log, so that no record is known."""
+    newer = find(index, own, planned)
+    return replace(
+        newer,
+        unchecked=dict.fromkeys(profile.steps, newer.related),
+        unlisted_rows=frozenset(profile.steps),
+        must_rewrite=True,
     )
 
 

@@ -5,7 +5,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Final, cast
 
-from molecule.cluster.rules.executions import repairs
 from molecule.cluster.state.cluster_state import Version
 from molecule.model.errors import Conflict, InvalidInput, Purged, WrongState
 from molecule.model.naming import part_ids
@@ -164,17 +163,10 @@ class Planning:
                 f"process {row.process} is now {chosen.durability}, and a redrive needs a durable "
                 "version: specify the version that it originally ran on (version)"
             )
-        start = letter.stood_at if request.start is None else request.start
-        return await self._decide(
-            await self.cases.of_letter(row, view, chosen, content, start), request
-        )
+        return await self._decide(await self.cases.of_letter(row, view, chosen, content), request)
 
     async def _decide(self, subject: Subject, request: RepairRequest) -> tuple[Subject, Plan]:
         case, whole = subject.case, None
-        if request.skipped and self.sources.state().rules_version < repairs.RULES:
-            raise Conflict(
-                "skip needs the upgrade to be finalized: run `molecule upgrade finalize`"
-            )
         for path in request.skipped:
             if path not in case.profile.steps or not case.profile.steps[path].can_skip:
                 names = ", ".join(one.path for one in case.profile.steps.values() if one.can_skip)

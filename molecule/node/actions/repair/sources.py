@@ -2,13 +2,13 @@
 
 from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import cache
 from typing import Final
 
 from pydantic import TypeAdapter
 
-from molecule.cluster.rules.executions import repairs, resume_points
+from molecule.cluster.rules.executions import resume_points
 from molecule.cluster.state.cluster_state import ClusterState, Version
 from molecule.definition.resources import environment_codec
 from molecule.engine.protocol.failures import APPLIED_CODES, is_refusal
@@ -173,12 +173,7 @@ class RepairSources:
             if len(self._profiles) >= _PROFILES_MAX:
                 del self._profiles[next(iter(self._profiles))]
             self._profiles[key] = _adapter().validate_json(reply.description)
-        profile = self._profiles[key]
-        if self.state().rules_version >= repairs.RULES:
-            return profile
-        # Earlier rules drop the list of writes to leave out, and so would send them.
-        steps = {path: replace(one, can_skip=False) for path, one in profile.steps.items()}
-        return replace(profile, steps=steps)
+        return self._profiles[key]
 
     async def former_profile(self, owner: Owner, version: str) -> RepairProfile | None:
         """Return the profile of a version, or None if it is gone or no longer opens."""

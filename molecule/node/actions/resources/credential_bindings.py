@@ -3,20 +3,17 @@
 from collections.abc import Mapping
 from dataclasses import replace
 
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.records.credential import CredentialName
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.naming.credential_references import is_name, is_reference
 from molecule.model.operations import environments
 from molecule.model.settings.credential_bindings import (
-    RULES,
     BindingPolicy,
     Entries,
     normalize_reference,
     parse_entry,
 )
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
-from molecule.node.replication import upgrade_guard
 from molecule.node.tenants.binding_store import BindingChange, BindingStore
 
 
@@ -36,9 +33,6 @@ class BindingHandlers:
 
     @handles_action(environments.CHANGE_BINDING)
     async def _handle_change(self, call: ActionCall[environments.BindingArguments]) -> View:
-        if not self._store.is_available:
-            old = feature_gates.old_nodes(self._store.state(), rules=RULES)
-            raise upgrade_guard.needs_finalize_error("binding a credential", old)
         environment, mode = call.name, call.arguments.get("mode", "replace")
         reference = normalize_reference(call.arguments["credential"])
         if not is_reference(reference):

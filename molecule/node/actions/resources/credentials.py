@@ -12,7 +12,6 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
 from molecule.access.policy import Actor, ActorKind
-from molecule.cluster.handlers.connections import credential_commands
 from molecule.cluster.snapshot import credential_rows
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Outcome, Rejected
@@ -77,13 +76,11 @@ class CredentialActions:
 
     @handles_action(DELETE_CREDENTIAL)
     async def _handle_delete(self, call: ActionCall[NoArguments]) -> View:
-        self._check_rules()
         return await self._delete(call.actor, parse_name(call.name), within_s=call.within_s)
 
     @handles_action(REWRAP_CREDENTIALS)
     async def _handle_wrap(self, call: ActionCall[NoArguments]) -> View:
         """Rewrap the credentials of the named environment, or of all if the name is empty."""
-        self._check_rules()
         view = await self._wrap(call.actor, call.name, within_s=call.within_s)
         if self._backups is None or call.name:
             return view
@@ -99,11 +96,6 @@ class CredentialActions:
             ) from None
         return {**view, "backup_index": index}
 
-    def _check_rules(self) -> None:
-        if self._state().rules_version < credential_commands.RULES:
-            # A node running the previous version would halt on this command.
-            raise rejections.rejection_error(Rejected("older_rules"))
-
     async def store(
         self,
         actor: Actor,
@@ -113,7 +105,6 @@ class CredentialActions:
         within_s: float,
     ) -> View:
         """Encrypt and commit a value. The caller has checked the actor's permission."""
-        self._check_rules()
         value = read_value(fields, self._limits)
         await self._vault.load()
         if self._bindings is not None and actor.kind is not ActorKind.HUB:

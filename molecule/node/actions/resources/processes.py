@@ -3,15 +3,13 @@
 from collections.abc import Callable
 
 from molecule.access.policy import Actor
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.cluster.state.records.operator_controls import RULES
 from molecule.config import Limits
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations import processes
 from molecule.node.actions import change_reason
 from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
-from molecule.node.replication import protobuf_conversion, rejections, upgrade_guard
+from molecule.node.replication import protobuf_conversion, rejections
 from molecule.node.replication.forwarder import Forwarder
 from molecule.node.submission.submitter import find_deployment
 from molecule.wire.v1 import commands_pb2 as c
@@ -48,10 +46,6 @@ class ProcessActions:
         """
         process, fields, how = call.name, call.arguments, call.operation.name
         mode = how if how in ("freeze", "stop") else ""
-        if mode and self._state().rules_version < RULES:
-            # Under older rules the mode would be ignored, and running executions would continue.
-            old = feature_gates.old_nodes(self._state(), rules=RULES)
-            raise upgrade_guard.needs_finalize_error(how, old)
         command = c.PauseProcess(
             environment=self._environment(process, fields),
             process=process,

@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.model.codec import payload
 from molecule.model.document import Document
@@ -76,7 +75,7 @@ class SyncActions:
         selected = (one["record"] for one in arguments.get("selected", ()))
         sync = find_sync(state, call.name, *records, *selected)
         if action in _UNDOS:
-            _check_undo(state, arguments)
+            _check_undo(arguments)
         traits = state.versions[sync.process, sync.version].traits
         command = {name: one for name, one in arguments.items() if name not in ("key", "reason")}
         command["action"] = action.value
@@ -110,8 +109,6 @@ class SyncActions:
 
     async def _check_many(self, sync: Deployment, given: SyncArguments) -> None:
         state = self._state()
-        if state.rules_version < feature_gates.RELEASE_0_8:
-            raise Conflict("until the upgrade to 0.8.0 is finalized, answer one record at a time")
         if ("selected" in given) == ("state" in given):
             raise InvalidInput("state: give either `state` or `selected`", field="state")
         if "selected" in given:
@@ -158,10 +155,7 @@ class SyncActions:
         return {**view, **outcome(output, is_survey=stored["concurrency_key"] == SURVEY_KEY)}
 
 
-def _check_undo(state: ClusterState, given: SyncArguments) -> None:
-    if state.rules_version < feature_gates.RELEASE_0_8:
-        # A worker of an earlier release would take the unknown action for a poll.
-        raise Conflict("a sync keeps its history only after the upgrade to 0.8.0 is finalized")
+def _check_undo(given: SyncArguments) -> None:
     if "execution" not in given and "since_ms" not in given:
         raise InvalidInput("execution: give the run to undo, or `since_ms`", field="execution")
     if given.get("until_ms", 2**62) < given.get("since_ms", 0):

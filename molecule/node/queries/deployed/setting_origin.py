@@ -49,14 +49,12 @@ def marks(state: ClusterState, environment: str) -> dict[str, dict[str, str]]:
     }
 
 
-def put(
-    state: ClusterState, environment: str, name: str, values: Mapping[str, str]
-) -> c.AccessChange:
+def put(environment: str, name: str, values: Mapping[str, str]) -> c.AccessChange:
     """Return the change that replaces a setting's entry in `marks`."""
     key = digest([environment, name])
     if not values:
         return _CONSOLE_SETTINGS.delete(key)
-    bases = tuple(values.values()) if state.rules_version >= version_bases.RULES else ()
+    bases = tuple(values.values())
     record = _ConsoleSetting(environment, name, tuple(values)[:_VALUES_MAX], bases[:_VALUES_MAX])
     return _CONSOLE_SETTINGS.put(key, record)
 

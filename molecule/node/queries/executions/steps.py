@@ -6,7 +6,6 @@ from typing import Final
 
 import orjson
 
-from molecule.cluster.rules.executions import repairs
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.model.codec import lossless_json
 from molecule.model.encoding import quoted_secrets
@@ -151,7 +150,7 @@ class StepQueries:
             "steps": list(past.once),
             "compensated": list(past.undone),
             "should_resume": has_failed_midway and not is_load,
-            "is_planned": self._state().rules_version >= repairs.RULES,
+            "is_planned": True,
             "is_complete": past.is_complete,
         }
 

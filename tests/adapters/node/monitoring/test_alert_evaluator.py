@@ -9,7 +9,7 @@ import pytest
 
 from molecule.cluster.handlers.administration import alert_commands
 from molecule.cluster.handlers.administration.alert_commands import SILENCE_MS_MAX
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.config import Limits
 from molecule.model.alerting.notifications import Notification
 from molecule.model.errors import InvalidInput, NotFound, OutcomeUnknown, Unavailable, WrongState
@@ -156,7 +156,7 @@ async def test_an_alert_over_the_firing_limit_writes_nothing_to_the_log(
 
 
 async def test_an_older_cluster_keeps_no_alerts(node: OneNode) -> None:
-    node.state.rules_version = feature_gates.FIRST_RELEASE
+    node.state.rules_version = replay_table.FIRST_RELEASE
     leader = Voter(node, "n1", leads=True)
     leader.metrics.conservation_gap.set(2)
     await leader.look(times=20)

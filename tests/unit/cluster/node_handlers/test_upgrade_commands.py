@@ -3,7 +3,7 @@
 import pytest
 
 from molecule.cluster.apply import StateMachine
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import feature_gates, replay_table
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.cluster.state.command_outcome import Applied, Rejected, StopNode
 from molecule.model.errors import DamagedData
@@ -17,7 +17,7 @@ NEW = feature_gates.software_string("0.2.0")
 
 def mixed(**nodes: str) -> Replica:
     """A cluster that 0.1.0 began; `nodes` run this software now."""
-    replica = Replica(nodes=0, rules=feature_gates.FIRST_RELEASE)
+    replica = Replica(nodes=0, rules=replay_table.FIRST_RELEASE)
     for name, software in nodes.items():
         replica.register(name, software=software, voter=True)
     return replica
@@ -32,12 +32,12 @@ def finalize(replica: Replica, rules: int = RULES_VERSION) -> object:
 
 def test_the_rules_version_is_derived_from_the_software_of_a_node() -> None:
     assert feature_gates.rules_of(NEW) == RULES_VERSION
-    assert feature_gates.rules_of(OLD) == feature_gates.FIRST_RELEASE
+    assert feature_gates.rules_of(OLD) == replay_table.FIRST_RELEASE
     assert feature_gates.version_of(NEW) == "0.2.0"
 
 
 def test_a_new_leader_goes_on_with_the_rules_of_an_old_cluster() -> None:
-    assert feature_gates.rules_to_claim(mixed().state) == feature_gates.FIRST_RELEASE
+    assert feature_gates.rules_to_claim(mixed().state) == replay_table.FIRST_RELEASE
     assert feature_gates.rules_to_claim(StateMachine().state) == RULES_VERSION
 
 
@@ -45,7 +45,7 @@ def test_an_upgrade_is_not_finalized_while_an_old_node_is_a_member() -> None:
     replica = mixed(n1=NEW, n2=OLD, n3=NEW)
     before = replica.machine.state_hash()
     assert finalize(replica) == Rejected("old_nodes", {"nodes": "n2"})
-    assert replica.state.rules_version == feature_gates.FIRST_RELEASE
+    assert replica.state.rules_version == replay_table.FIRST_RELEASE
     replica.say(report_node_death=wire.ReportNodeDeath(node="n2", life="1"))
     assert finalize(replica) == Rejected("old_nodes", {"nodes": "n2"}), "it comes back to the log"
     assert before != replica.machine.state_hash()
@@ -67,7 +67,7 @@ def test_finalizing_twice_is_harmless_and_goes_neither_back_nor_beyond() -> None
     assert finalize(replica) == Applied(RULES_VERSION, {"repeated": True})
     with pytest.raises(StopNode, match="unsupported rules version"):
         finalize(replica, RULES_VERSION + 1)
-    assert finalize(replica, feature_gates.FIRST_RELEASE) == Rejected("invalid", {"field": "rules"})
+    assert finalize(replica, replay_table.FIRST_RELEASE) == Rejected("invalid", {"field": "rules"})
     upgrade = replica.state.upgrades[RULES_VERSION]
     assert (upgrade.actor, upgrade.reason) == ("user:ada", "all is well")
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from molecule.cluster.commands import COMMANDS
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import feature_gates, replay_table
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.component.registry import discover
 from molecule.config import Limits
@@ -30,7 +30,7 @@ def replica(monkeypatch: pytest.MonkeyPatch) -> Replica:
     monkeypatch.setitem(
         COMMANDS, "drain_node", replace(COMMANDS["drain_node"], since=RULES_VERSION)
     )
-    replica = Replica(nodes=0, rules=feature_gates.FIRST_RELEASE)
+    replica = Replica(nodes=0, rules=replay_table.FIRST_RELEASE)
     replica.register("n1", software=feature_gates.software_string("0.2.0"), voter=True)
     return replica
 

@@ -21,7 +21,6 @@ from molecule.model.operations.access import audit
 from molecule.node.access.audit.stream.otlp_sink import OtlpSink
 from molecule.node.access.audit.stream.sink import DeliveryFailed, Record, Sink
 from molecule.node.access.audit.stream.syslog_sink import SyslogSink
-from molecule.node.access.audit.writer import is_enabled
 from molecule.node.access.record_store import RecordKind, RecordStore
 from molecule.node.clocks import aligned_timers
 from molecule.node.operation_handlers import View, handles_read
@@ -165,7 +164,7 @@ class AuditStreamer:
         )
 
     def _is_due(self) -> bool:
-        if self._epoch() is None or not is_enabled(self._state()):
+        if self._epoch() is None:
             return False
         pause_ms = self._backoff_ms or (0 if self._pending() else _PROBE_EVERY_MS)
         # The difference is negative if the clock was set back.

@@ -11,7 +11,7 @@ from molecule.definition.resources import three_way_merge
 from molecule.definition.resources.three_way_merge import Contents
 from molecule.model.errors import ApprovalRequired, MoleculeError
 from molecule.model.operations.deployments import SAVED_TESTS_BYTES_MAX
-from molecule.node.access import promotion_records, saved_tests, version_bases
+from molecule.node.access import promotion_records, saved_tests
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
 from molecule.node.access.record_store import RecordStore
 from molecule.node.access.saved_tests import SavedTests
@@ -80,7 +80,7 @@ async def merge_delivered(merge: DeploymentMerge, process: str, mine: dict[str, 
 
 def are_changed(merge: DeploymentMerge) -> bool:
     """Return whether the deployment changes a saved test."""
-    return merge.state().rules_version >= version_bases.RULES and any(
+    return any(
         tests.files != saved_tests.read(merge.state(), merge.environment, process).files
         for process, tests in merge.tests.items()
     )
@@ -118,8 +118,6 @@ async def _save(
 ) -> None:
     """Store tests by process and version, and delete those of undeployed processes."""
     state = merge.state()
-    if state.rules_version < version_bases.RULES:
-        return
     stored = saved_tests.names_by_process(state, merge.environment)
     if undeployed := {each for each in stored.keys() - wanted.keys() if not merge.active(each)}:
         undeployed -= {process for process, _ in promotion_records.requested_versions(state)}

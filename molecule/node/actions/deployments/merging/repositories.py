@@ -165,7 +165,7 @@ def _update_marks(
         values = {value: base for value, base in former.items() if value not in (applied, active)}
         values = values if active == applied else {active: applied} | values
         if values != former:
-            merge.marks.append(setting_origin.put(merge.state(), merge.environment, name, values))
+            merge.marks.append(setting_origin.put(merge.environment, name, values))
 
 
 async def _merge_version(

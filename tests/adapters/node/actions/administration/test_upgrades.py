@@ -5,7 +5,7 @@ from itertools import count
 
 import pytest
 
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import feature_gates, replay_table
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.cluster.state.records.restore import Backup
 from molecule.model.errors import Conflict, InvalidProcess, NeedsFinalize
@@ -23,7 +23,7 @@ NEW = feature_gates.software_string("0.2.0")
 
 def begin_old(gateway: GatewayFixture) -> None:
     """As if 0.1.0 had begun this cluster."""
-    gateway.node.state.rules_version = feature_gates.FIRST_RELEASE
+    gateway.node.state.rules_version = replay_table.FIRST_RELEASE
     gateway.node.state.upgrades.clear()
 
 
@@ -52,7 +52,7 @@ async def test_an_upgrade_is_followed_and_made_final_when_the_last_node_is_new(
     result = await gateway.act("upgrade_status", "")
     assert [(node["id"], node["software"], node["rules"]) for node in result["nodes"]] == [
         ("n1", "0.2.0", RULES_VERSION),
-        ("n2", "0.1.0", feature_gates.FIRST_RELEASE),
+        ("n2", "0.1.0", replay_table.FIRST_RELEASE),
     ]
     assert (result["final"], result["can_finalize"], result["waits_for"]) == (False, False, ["n2"])
     index = gateway.node.state.index

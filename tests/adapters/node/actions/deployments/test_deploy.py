@@ -6,7 +6,7 @@ import orjson
 import pytest
 
 from molecule.access.policy import ADMIN
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import feature_gates, replay_table
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.config import Limits
 from molecule.model.errors import (
@@ -174,7 +174,7 @@ async def test_a_process_that_old_nodes_could_not_run_waits_for_the_end_of_the_u
     node: OneNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(feature_gates, "COMPONENTS", {"notify": RULES_VERSION})
-    node.state.rules_version = feature_gates.FIRST_RELEASE
+    node.state.rules_version = replay_table.FIRST_RELEASE
     reply = built()
     reply.versions[0].components.extend(["log", "notify"])
     node.replies = [reply, reply]

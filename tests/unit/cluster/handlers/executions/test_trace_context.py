@@ -3,7 +3,7 @@
 import pytest
 
 from molecule.cluster.lifecycle import execution_json
-from molecule.cluster.rules import feature_gates
+from molecule.cluster.rules import replay_table
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.model.encoding import trace_context
 from molecule.model.encoding.trace_context import Sampling, TraceContext
@@ -27,7 +27,7 @@ def test_trace_context_is_stored_shown_and_passed_to_parts() -> None:
 
 
 @pytest.mark.parametrize(
-    ("rules", "trace"), [(feature_gates.FIRST_RELEASE, CAME.packed), (RULES_VERSION, b"odd")]
+    ("rules", "trace"), [(replay_table.FIRST_RELEASE, CAME.packed), (RULES_VERSION, b"odd")]
 )
 def test_members_with_older_rules_and_nonsense_keep_nothing(rules: int, trace: bytes) -> None:
     replica = Replica(rules=rules)
