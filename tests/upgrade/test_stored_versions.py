@@ -59,16 +59,16 @@ def hold_and_release(folder, settings, count_rows):
         assert submit(api, "before")["state"] == "COMPLETED"
     with node_on_same_data(folder, "current") as api:
         waiting = submit(api, "held", wait="0s")["execution"]
-        reason = wait_for(lambda: api.get("processes")["items"][0]["pause"], "the pause")["reason"]
+        reason = wait_for(lambda: api.get("processes")["items"][0]["pause_reason"], "the pause")
         assert "`time_offsets: warn` in step keep" in reason
         check = version_check(api)
         assert check["check"] == f"readings {version[:12]} in dev"
         assert (check["ok"], "it is held" in check["told"]) == (False, True)
-        assert "processes/readings.yaml:5" in check["told"]
+        assert "processes/readings.yaml:6" in check["told"]
 
         # Neither an operator's resume nor an unchanged export lets it run.
         api.call("POST", "processes/readings/resume", {"environment": "dev"})
-        wait_for(lambda: api.get("processes")["items"][0]["pause"], "the pause to return")
+        wait_for(lambda: api.get("processes")["items"][0]["paused"], "the pause to return")
         files = api.get("environments/dev/files")["files"]
         assert "time_offsets was removed" in api.send("POST", APPLY, {"files": files}).text
         assert (
