@@ -28,15 +28,15 @@ _PATH_FIELDS: Final = (
     *("verify", "undo", "catch"),
 )
 _CONNECTION_NAMES: Final = {"refuses_by_503": "treat_503_as_definite", "written": "encoding"}
-_OLD_NAMES: Final = {
-    *(name for name, _ in RENAMED),
-    *_CONNECTION_NAMES,
-    *removed_settings.FIELDS,
-}
-_OLD_VALUES: Final = {value for setting in SETTINGS for value in setting.respelled} | {"auto"}
+_OLD_NAMES: Final = {*(name for name, _ in RENAMED), *_CONNECTION_NAMES, *removed_settings.FIELDS}
+_OLD_ENTRIES: Final = (
+    ("molecule", r"(?!\s*2\b)"),
+    ("types", r"""\s*["']?(values|source)\b"""),  # A `map` has a field of this name too.
+    *((name, "") for name in sorted(_OLD_NAMES - {"types"})),
+    *((one.name, rf"""\s*["']?{value}\b""") for one in SETTINGS for value in one.respelled),
+)
 _MAY_BE_OLD: Final = re.compile(
-    rf"""\b(molecule["']?\s*:(?!\s*2\b)|({"|".join(sorted(_OLD_NAMES))})["']?\s*:)"""
-    rf"""|:\s*["']?({"|".join(sorted(_OLD_VALUES))})\b"""
+    r"\b(" + "|".join(rf"""{name}["']?\s*:{value}""" for name, value in _OLD_ENTRIES) + ")"
 )
 _OTHER_DATABASES: Final = ("sqlite", "mysql", "mariadb", "sqlserver", "oracle")
 
@@ -123,6 +123,16 @@ def _as_json(node: YamlNode) -> str:
         return f"[{', '.join(map(_as_json, node.elements))}]"
     is_text = isinstance(node.value, str) and not node.is_large_integer
     return json.dumps(node.value, ensure_ascii=False) if is_text else node.text or "null"
+
+
+def migrate_all(folder: Mapping[str, str], *, has_defaults_of_0_5: bool = False) -> dict[str, str]:
+    """Return all files of a folder in today's language."""
+    return {
+        path: migrate(path, folder, has_defaults_of_0_5=has_defaults_of_0_5).text
+        if may_be_old(path, text)
+        else text
+        for path, text in folder.items()
+    }
 
 
 def _load(text: str) -> YamlNode | None:

@@ -149,12 +149,9 @@ def hold(content: Mapping[str, Any], urls: Mapping[str, str]) -> str:
 
 def migrate_folder(files: Mapping[str, bytes], *, is_pinned: bool) -> dict[str, bytes]:
     """Return the files of stored versions in today's language."""
-    texts = {path: content.decode(errors="replace") for path, content in files.items()}
-    return dict(files) | {
-        path: process_files.migrate(path, texts, has_defaults_of_0_5=is_pinned).text.encode()
-        for path, text in texts.items()
-        if process_files.may_be_old(path, text)
-    }
+    texts = {path: content.decode() for path, content in files.items()}
+    migrated = process_files.migrate_all(texts, has_defaults_of_0_5=is_pinned)
+    return {path: text.encode() for path, text in migrated.items()}
 
 
 def restore(

@@ -25,6 +25,7 @@ model.codec.payload
 model.codec.shared_values
 definition.resources.environment_codec
 engine.checkpoints.stream_codec
+node.design.draft_store
 node.documents.package_cache
 node.queries.deployed.source_files
 node.services.peer_service

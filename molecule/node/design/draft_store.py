@@ -14,6 +14,7 @@ from typing import Any, Final
 
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.migrations import process_files
 from molecule.model.codec import lossless_json
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.node.access import saved_tests
@@ -42,7 +43,10 @@ class StoredDraft:
 
     async def part(self, name: str) -> dict[str, Any]:
         """Return `files`, `sample_data` or `base_files`."""
-        return await unpack(self.chunks[name]) if self.chunks[name] else {}
+        content = await unpack(self.chunks[name]) if self.chunks[name] else {}
+        if name == "sample_data":
+            return content
+        return await asyncio.to_thread(process_files.migrate_all, content)
 
 
 class DraftStore:

@@ -196,5 +196,3 @@ def test_a_queue_that_is_empty_leaves_its_label_to_others() -> None:
     for name in ("ann", "bob"):
         metrics.cluster.update(ClusterGauges(queue_depth={("prod", name): 3}))
         assert figure(metrics.registry, "queue_depth", environment="prod", queue=name) == 3
-
-

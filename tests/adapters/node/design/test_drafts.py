@@ -52,6 +52,12 @@ async def test_a_save_can_change_some_files_and_keep_the_others(api):
     assert (await api(f"GET {url}"))["files"] == {PATH: "new"}
 
 
+async def test_a_stored_draft_in_language_version_1_is_migrated(api):
+    old = {PATH: GREET.replace("molecule: 2", "molecule: 1")}
+    url = f"drafts/{(await api('POST drafts', NEW | {'files': old}))['id']}"
+    assert (await api(f"GET {url}"))["files"] == {PATH: GREET}
+
+
 async def test_a_large_draft_is_kept_whole_and_deleted_whole(api, monkeypatch):
     large = {PATH: random.Random(1).randbytes(100_000).hex()}
     url = f"drafts/{(await api('POST drafts', NEW | {'files': large}))['id']}"

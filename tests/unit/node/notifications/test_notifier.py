@@ -182,7 +182,9 @@ async def test_messages_are_counted_by_route_and_outcome_from_nothing_on() -> No
     assert registry.get_sample_value("molecule_notifications_stored") == 1
     site.notifier._epoch = lambda: None
     await site.round()
-    assert registry.get_sample_value("molecule_notifications_stored") == 0, "another leader tells it"
+    assert registry.get_sample_value("molecule_notifications_stored") == 0, (
+        "another leader tells it"
+    )
 
 
 async def test_a_replaced_leader_refuses_notifications() -> None:
