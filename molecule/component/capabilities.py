@@ -344,11 +344,11 @@ class Transfers:
     """Declares `transfers` for an SDK class whose subclasses may use that name for other things."""
 
 
-_RELEASED_MARKERS: Final = frozenset(
+_MARKERS: Final = frozenset(
     {"joins_rows", "polls_outcome", "reads_ahead", "was_idempotent", "writes_ahead"}
 )
 """The attributes that count in a class without the base class whatever their value is."""
-_RELEASED: Final = _RELEASED_MARKERS | {
+_OF_ANY_CLASS: Final = _MARKERS | {
     *("extras", "overlap_hazard", "input_shape", "output_shape", "fails_alone", "uses_parts"),
     *("takes_long_lists", "takes_own_properties", "carries_state", "reads_batches", "is_paged"),
     *("looks_up_batches", "outputs_one_list", "writes_batches", "writes_jointly", "cursor"),
@@ -356,8 +356,8 @@ _RELEASED: Final = _RELEASED_MARKERS | {
     *("uses_only_http", "each", "at_once", "spread", "feeds_back", "into", "default_into"),
     *("ends_process", "copies", "sees_each", "hearing", "api", "trigger_shape", "response_shapes"),
 }
-"""The attributes that release 0.5.0 read from any class. Never add one, because an extension
-without the base class may use a newer name for something else.
+"""The attributes that are read from any class. Never add one, because an extension without the
+base class may use that name for something else.
 """
 _OPEN_PURPOSES: Final = (Purpose.CONVERT, Purpose.LOOK_UP, Purpose.REPORT, Purpose.HOUSEKEEPING)
 _DEFAULTS: Final = CoreCapabilities()
@@ -373,12 +373,12 @@ class _Adapter(CoreCapabilities):
 
 
 def _forwarded(name: str) -> property:
-    default, is_released = getattr(_DEFAULTS, name), name in _RELEASED
+    default, is_of_any_class = getattr(_DEFAULTS, name), name in _OF_ANY_CLASS
 
     def read(adapter: _Adapter) -> Any:
-        if not adapter.has_base_class and name in _RELEASED_MARKERS:
+        if not adapter.has_base_class and name in _MARKERS:
             return hasattr(adapter.component, name)
-        if adapter.has_base_class or is_released:
+        if adapter.has_base_class or is_of_any_class:
             value = getattr(adapter.component, name, default)
             if name == "purpose" and not any(value is one for one in _OPEN_PURPOSES):
                 return default
@@ -388,7 +388,7 @@ def _forwarded(name: str) -> property:
     return property(read, lambda adapter, value: setattr(adapter.component, name, value))
 
 
-for _name in _RELEASED.union(Capabilities.__annotations__):
+for _name in _OF_ANY_CLASS.union(Capabilities.__annotations__):
     setattr(_Adapter, _name, _forwarded(_name))
 
 

@@ -10,7 +10,6 @@ same operation for two connectors.
 
 import importlib
 import pkgutil
-import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cache
@@ -18,7 +17,6 @@ from importlib.metadata import EntryPoint, entry_points
 from types import ModuleType
 from typing import Any, Final, Literal
 
-from molecule.component.contract import HasDefaultOutput
 from molecule.component.imported_api import ApiProtocol, Profile, ProfileProtocol
 from molecule.component.spec import ConnectorSpec, Spec
 from molecule.config import Limits
@@ -66,7 +64,6 @@ class Component:
     build: Callable[..., Any]
     imported_for: str = ""
     """For an operation from a repository's `connectors/` folder: the connector that it uses."""
-    is_imported_write: bool = False
     connector_since: str = field(default="", kw_only=True)
     """The release that added its connector. The registry sets it."""
 
@@ -74,13 +71,6 @@ class Component:
     def since(self) -> str:
         """The release that added the component, or "" if it declares none."""
         return self.spec.since or self.connector_since
-
-    @property
-    def keeps_input(self) -> bool:
-        """Whether the operation declares that it discards its response unless `output` is set."""
-        declared: object = self.build
-        keeps = isinstance(declared, HasDefaultOutput) and declared.default_output == "keep"
-        return self.is_imported_write or keeps
 
     @property
     def connector(self) -> str:
@@ -147,12 +137,6 @@ def spec_of(cls: type[Any]) -> Spec:
     """Return the spec with which a step, operation or trigger class was declared."""
     spec: Spec = cls.__dict__[_MARK][0].spec
     return spec
-
-
-def is_release_from(release: str, first: str) -> bool:
-    """Return whether a release such as "0.8.0" is `first` or a later one. False for ""."""
-    given, wanted = ([*map(int, re.findall(r"\d+", one))] for one in (release, first))
-    return given >= wanted
 
 
 def _make_decorator[Class: type[Any]](

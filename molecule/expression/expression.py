@@ -143,7 +143,7 @@ class Expression:
         return value if value is result else names.exposed(value), declared
 
     def typed_whole(self, document: Document, names: Names) -> tuple[Any, str]:
-        """Like `typed`, for a result that becomes a document instead of a field."""
+        """Return the result of `typed`, which also holds for a result that becomes a document."""
         return self.typed(document, names)
 
     def of(

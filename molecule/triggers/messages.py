@@ -179,7 +179,7 @@ class Intake:
             record_bytes_max=_DECOMPRESSED_BYTES_MAX,
             layout=self._binary.layout if self._binary else read_layout(format_, layout, schema),
             schema=schema,
-            # An extension for release 0.2.0 may declare its own fields, without `members`.
+            # An extension may declare its own fields, without `members`.
             members=members_pattern(config) if "members" in config else "",
         )
         self._is_plain_json = (format_, self._compression) == ("json", "none") and (

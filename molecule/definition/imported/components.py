@@ -26,7 +26,6 @@ from molecule.definition.syntax.findings import OptionalAdvisory, did_you_mean
 from molecule.expression.backend import ExpressionError
 from molecule.expression.expression import compile_one
 from molecule.model import error_text
-from molecule.model.effect import Effect
 from molecule.model.errors import Finding, InvalidConfig
 
 
@@ -200,7 +199,6 @@ def _component(
         spec,
         build,
         imported_for=connector,
-        is_imported_write=operation.effect is not Effect.PURE,
     )
 
 
