@@ -16,7 +16,6 @@ CAPABILITIES = {name for name in dir(CoreCapabilities) if not name.startswith("_
 ADAPTER = "molecule/component/capabilities.py"
 CHECKS_OF_DECLARED_MEMBERS = {
     "molecule/component/registry.py: hasattr(instance, name)",
-    "molecule/connector_base/http/api_operations.py: getattr(step, 'config', None)",
 }
 
 
