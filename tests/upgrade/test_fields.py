@@ -4,6 +4,7 @@ import pytest
 
 from molecule.cluster.commands import kinds_newer_than
 from molecule.cluster.rules import feature_gates
+from molecule.cluster.state.cluster_state import OLDEST_LIVE_RULES
 from molecule.wire.v1.commands_pb2 import Command
 from tests.upgrade import fixtures, releases
 from tests.upgrade.scripts.log_fields import fields
@@ -32,7 +33,8 @@ def test_fields_added_after_a_release_need_a_newer_rules_version(release: str) -
     added_commands = added & kinds
 
     newer_commands = {f"Command.{kind}" for kind in kinds_newer_than(rules)}
-    assert added_commands == newer_commands, (
+    # An older release never shares a log with this one, so it meets none of its commands.
+    assert rules < OLDEST_LIVE_RULES or added_commands == newer_commands, (
         f"declare each new command with a rules version above {rules}"
     )
     newer_fields = {

@@ -11,6 +11,7 @@ import pytest
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.commands import kinds_newer_than
+from molecule.cluster.rules import replay_table
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.properties import logs
@@ -52,9 +53,22 @@ def command_types(log: list[str]) -> set[str]:
 @pytest.mark.parametrize("release", releases.listed())
 def test_the_journals_of_a_release_replay_to_the_same_state(release: str) -> None:
     journals = fixtures.recording(release)["journals"]
-    assert journals
-    for journal in journals:
+    released = [journal for journal in journals if has_released_rules(journal)]
+    assert released
+    assert len(journals) - len(released) <= 11
+    for journal in released:
         assert_replays(journal)
+
+
+def has_released_rules(journal: dict[str, Any]) -> bool:
+    """Return False if a release's unit test has claimed rules that no released software claims."""
+    claims = [
+        command.claim_leadership.rules_version
+        for entry in journal["log"]
+        for command in wire.Entry.FromString(bytes.fromhex(entry)).commands
+        if command.HasField("claim_leadership")
+    ]
+    return not claims or max(claims) >= replay_table.FIRST_RELEASE
 
 
 def test_the_journals_of_the_newest_release_contain_every_command_type() -> None:

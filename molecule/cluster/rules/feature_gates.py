@@ -21,9 +21,6 @@ from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.model.settings import declared_components
 from molecule.wire.v1 import commands_pb2 as wire
 
-FINALIZING_COMMANDS: Final = frozenset({"activate_rules"})
-"""The commands that may enter the log before their rules version is active, to activate it."""
-
 FIELDS: Final[dict[str, int]] = {**replay_table.FIELDS}
 """The rules version that added each field to an existing protobuf message, keyed by
 `Message.field`. Add the fields that the last release lacks here. A test detects omissions.
@@ -91,7 +88,7 @@ def rules_to_claim(state: ClusterState) -> int:
 
 def clear_newer_fields(command: wire.Command, *, rules: int) -> None:
     """Clear all fields of a command that were introduced after rules version `rules`."""
-    if rules < FIELDS["Command.id"]:
+    if rules < FIELDS.get("Command.id", 0):
         command.ClearField("id")
     kind = command.WhichOneof("kind")
     if kind is not None and _may_have_newer(getattr(command, kind).DESCRIPTOR, rules):

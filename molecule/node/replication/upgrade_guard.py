@@ -26,13 +26,9 @@ def check_commands(state: ClusterState, commands: Sequence[c.Command]) -> None:
     if state.rules_version >= RULES_VERSION or not state.epoch:
         return
     for command in commands:
-        needed = required_rules(command)
-        if needed <= state.rules_version:
-            continue
-        kind = command.WhichOneof("kind") or ""
-        old = feature_gates.old_nodes(state, rules=needed)
-        if old or kind not in feature_gates.FINALIZING_COMMANDS:
-            raise needs_finalize_error(kind, old)
+        if (needed := required_rules(command)) > state.rules_version:
+            kind = command.WhichOneof("kind") or ""
+            raise needs_finalize_error(kind, feature_gates.old_nodes(state, rules=needed))
 
 
 def check_components(state: ClusterState, versions: Sequence[w.BuiltVersion]) -> None:
@@ -58,14 +54,19 @@ async def check_fields(state: ClusterState, files: Mapping[str, bytes], limits: 
 def needs_finalize_error(kind: str, old: Sequence[str]) -> NeedsFinalize:
     """Return an error that names the feature, the nodes to upgrade and the command to run."""
     instruction = f"upgrade {', '.join(old)} first, then run" if old else "run"
-    if kind in feature_gates.FINALIZING_COMMANDS:
-        message = f"not all nodes run the new version: upgrade {', '.join(old)} first"
-    else:
-        message = (
-            f"{kind} is available only after the upgrade is finalized: "
-            f"{instruction} `{FINALIZE_COMMAND}`"
-        )
+    message = (
+        f"{kind} is available only after the upgrade is finalized: "
+        f"{instruction} `{FINALIZE_COMMAND}`"
+    )
     return NeedsFinalize(message, command=FINALIZE_COMMAND, kind=kind, old_nodes=list(old))
+
+
+def old_nodes_error(old: Sequence[str]) -> NeedsFinalize:
+    """Return the error that refuses to finalize an upgrade which these nodes still lack."""
+    message = f"not all nodes run the new version: upgrade {', '.join(old)} first"
+    return NeedsFinalize(
+        message, command=FINALIZE_COMMAND, kind="activate_rules", old_nodes=list(old)
+    )
 
 
 def newest_command_kind(commands: Sequence[c.Command]) -> str:

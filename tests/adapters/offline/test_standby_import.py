@@ -5,7 +5,6 @@ import pytest
 from molecule.cluster.invariants import state_checks
 from molecule.model.errors import Conflict, NotFound
 from molecule.model.operations.erasure import ERASE
-from molecule.node.actions.repair.pre_upgrade_writes import PredictedNeighbours
 from molecule.node.clocks.cluster_clock import wall_ms
 from molecule.node.standby.import_receiver import ImportReceiver
 from molecule.offline.standby_import.importer import Importer, PromotedCluster
@@ -102,7 +101,6 @@ class Locations:
 
 @pytest.fixture
 async def both(tmp_path, monkeypatch):
-    monkeypatch.delattr(PredictedNeighbours, "compare")  # The write log must be enough.
     for name in ("old", "new"):
         (tmp_path / name).mkdir()
     async with (

@@ -126,7 +126,7 @@ class UpgradeActions:
             "can_finalize": state.rules_version < RULES_VERSION and not waiting,
             "waits_for": list(waiting),
             "switches_on": sorted(
-                (kinds_newer_than(state.rules_version) - feature_gates.FINALIZING_COMMANDS)
+                kinds_newer_than(state.rules_version)
                 | {
                     name
                     for name, rules in feature_gates.FIELDS.items()
@@ -342,7 +342,7 @@ class UpgradeActions:
         newest = max([RULES_VERSION, *(feature_gates.rules_of(node.software) for node in nodes)])
         waiting = self._blocking_nodes(newest)
         if waiting:
-            raise upgrade_guard.needs_finalize_error("activate_rules", waiting)
+            raise upgrade_guard.old_nodes_error(waiting)
         command = c.FinalizeUpgrade(
             rules=RULES_VERSION,
             actor=protobuf_conversion.actor_to_wire(call.actor),

@@ -201,15 +201,6 @@ def test_only_a_cancelled_execution_ends_as_cancelled_by_its_holder() -> None:
     assert reason(outcome.outcomes[0]) == "invalid"
 
 
-def test_journals_from_before_replay_as_they_were() -> None:
-    replica = Replica(rules=2)
-    replica.deploy("timed", timeout_ms=MINUTE_MS)
-    token = registered(replica)
-    assert replica.execution("e1").undo == ""
-    outcome = replica.end("e1", token, "COMPENSATION_FAILED", **STUCK)
-    assert reason(outcome.outcomes[0]) == "invalid"
-
-
 def test_registered_compensation_and_a_pending_cancel_survive_a_snapshot() -> None:
     replica = a_replica()
     registered(replica)

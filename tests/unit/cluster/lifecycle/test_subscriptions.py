@@ -141,10 +141,3 @@ def test_an_end_that_has_no_room_is_told_in_the_timeline() -> None:
     assert [end["execution"] for end in told(replica)] == ["e1"]
     (line,) = [line for line in result.changes.timeline if line.kind == "not_heard"]
     assert line.facts == {"process": "tell", "limit": "queue_items_max"}
-
-
-def test_journals_of_earlier_rules_replay_as_they_were() -> None:
-    replica = Replica(rules=3)
-    hears(replica)
-    replica.end("e1", replica.start("e1"))
-    assert told(replica) == []

@@ -5,11 +5,11 @@ import sqlite3
 
 import pytest
 
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.write_order import pages
-from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.config import Limits
 from molecule.model.errors import Conflict
-from molecule.node.actions.repair import neighbours, pre_upgrade_writes
+from molecule.node.actions.repair import neighbours
 from tests.fakes.working_node import working_node
 from tests.generated.operator.targets import repository
 
@@ -234,22 +234,21 @@ async def test_a_search_continues_over_several_commands(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("command", ["repair", "retry"])
-async def test_a_failure_from_before_the_upgrade_is_compared_by_its_input(
+async def test_a_failure_from_before_the_upgrade_asks_about_newer_data(
     tmp_path, monkeypatch, command
 ):
-    monkeypatch.setattr(pre_upgrade_writes, "applies_to", lambda *_: True)
+    monkeypatch.setattr(replay_table, "has_logged_writes", lambda *_: False)
     monkeypatch.setattr(pages, "append", lambda *_: None)
     async with shop_with(tmp_path, SPLIT, SET_ASIDE) as shop:
         name = await shop.run(listed((1, 1), (2, 1), (3, 1), (3, 2)), refusing=[1])
         await shop.run(listed((1, 3)))
-        await (shop.node.retry(name) if command == "retry" else shop.node.bulk("repair"))
+        if command == "retry":
+            with pytest.raises(Conflict, match="had newer data"):
+                await shop.node.retry(name)
+        else:
+            assert "had newer data" in str(await shop.node.bulk("repair"))
         await shop.node.settle()
         assert shop.rows() == [(1, 3), (2, 1), (3, 2)]
-
-
-@pytest.fixture
-def without_prediction(monkeypatch):
-    monkeypatch.delattr(pre_upgrade_writes.PredictedNeighbours, "compare")
 
 
 async def test_the_repair_of_a_keyed_write_reads_no_other_execution(tmp_path, monkeypatch):
@@ -261,26 +260,6 @@ async def test_the_repair_of_a_keyed_write_reads_no_other_execution(tmp_path, mo
         assert shop.rows() == [(1, 2), (2, 1)]
 
 
-async def test_only_an_input_from_before_the_upgrade_is_predicted(tmp_path, monkeypatch):
-    compare, predicted = pre_upgrade_writes.PredictedNeighbours.compare, []
-
-    async def record(self, newer, own, *rest):
-        predicted.append(own.id)
-        return await compare(self, newer, own, *rest)
-
-    monkeypatch.setattr(pre_upgrade_writes.PredictedNeighbours, "compare", record)
-    async with shop_with(tmp_path, UPSERT) as shop:
-        node, names = shop.node.node, []
-        for id_ in (1, 2):
-            node.at_ms += 10
-            names.append(await shop.run({"id": id_, "n": 1}, refusing=[1]))
-        upgrades, at_ms = node.state.upgrades, node.state.time_ms
-        upgrades[RULES_VERSION] = upgrades[RULES_VERSION]._replace(at_ms=at_ms - 5)
-        await shop.node.bulk("repair")
-        assert (shop.rows(), set(predicted)) == ([(1, 1), (2, 1)], {names[0]})
-
-
-@pytest.mark.usefixtures("without_prediction")
 @pytest.mark.parametrize("mistake", [{"table": "missing"}, {"match": ["missing"]}])
 async def test_the_log_checks_a_write_whose_key_was_corrected(tmp_path, mistake):
     async with shop_with(tmp_path, UPSERT | mistake) as shop:
@@ -292,7 +271,6 @@ async def test_the_log_checks_a_write_whose_key_was_corrected(tmp_path, mistake)
         assert (shop.rows(), await shop.open_failures()) == ([(1, 3), (2, 2)], [])
 
 
-@pytest.mark.usefixtures("without_prediction")
 @pytest.mark.parametrize(
     "former", [UPSERT | {"match": ["id", "s"]}, STATEMENT | {"record_key": None}]
 )
@@ -306,7 +284,6 @@ async def test_a_repair_asks_about_a_newer_write_under_another_key(tmp_path, for
         assert shop.rows() == [(1, 2)]
 
 
-@pytest.mark.usefixtures("without_prediction")
 async def test_completed_inputs_are_resent_to_another_table_without_a_question(tmp_path):
     async with shop_with(tmp_path, UPSERT | {"table": "former"}) as shop:
         shop.sql("CREATE TABLE former (id INTEGER PRIMARY KEY, n INTEGER)")
@@ -317,7 +294,6 @@ async def test_completed_inputs_are_resent_to_another_table_without_a_question(t
         assert ([one["outcome"] for one in items], shop.rows()) == (["done"] * 2, [(1, 2)])
 
 
-@pytest.mark.usefixtures("without_prediction")
 async def test_a_retry_asks_about_a_newer_load_whose_records_were_not_listed(tmp_path):
     async with shop_with(tmp_path, SPLIT, UPSERT) as shop:
         first = await shop.run(listed((1100, 1)))
@@ -352,7 +328,7 @@ async def test_a_failure_stays_open_while_it_owes_a_later_step(tmp_path):
 async def test_the_retry_of_a_large_input_from_before_the_upgrade_keeps_its_order(
     tmp_path, monkeypatch
 ):
-    monkeypatch.setattr(pre_upgrade_writes, "applies_to", lambda *_: True)
+    monkeypatch.setattr(replay_table, "has_logged_writes", lambda *_: False)
     monkeypatch.setattr(pages, "append", lambda *_: None)
     async with shop_with(tmp_path, SPLIT, SET_ASIDE) as shop:
         name = await shop.run(listed((1, 1), (2, 1), (1, 2)) | {"pad": "x" * 300_000}, refusing=[1])

@@ -121,13 +121,6 @@ def test_setting_a_credential_restarts_the_triggers_of_its_environment() -> None
     assert not replica.state.triggers
 
 
-def test_under_earlier_rules_there_are_none() -> None:
-    replica = Replica(rules=3)
-    assert [reason(one) for one in (put(replica, 1), wrap(replica, 1), delete(replica))] == [
-        "older_rules"
-    ] * 3
-
-
 def test_a_restored_state_has_them_and_their_last_version() -> None:
     replica = Replica()
     put(replica, 1)

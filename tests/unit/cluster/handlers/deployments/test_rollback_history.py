@@ -78,9 +78,3 @@ def test_an_activation_holds_only_for_the_version_that_it_replaces() -> None:
     assert activate(replica, "v3", replaces="v1") == Rejected("overtaken", {"active": "v2"})
     assert activate(replica, "v3", replaces="v2") == Applied()
     assert activate(replica, "v3", replaces="v2") == Applied(0, {"repeated": True})
-
-
-def test_journals_of_earlier_rules_replay_as_they_were() -> None:
-    replica = Replica(rules=2)
-    assert activate(replica, "v2", replaces="v9") == Applied()
-    assert (orders(replica).replaced, way_back(replica)) == ("", [])

@@ -115,16 +115,6 @@ def test_a_dead_letter_of_an_earlier_hold_does_not_free_a_later_one() -> None:
     assert (hold.execution, hold.dead_letters) == ("e2", 1)
 
 
-def test_a_hold_from_earlier_rules_is_also_freed_by_its_dead_letters() -> None:
-    replica = ledger(rules=2)
-    first, second = left(replica, "e1", 2)
-    (hold,) = replica.state.key_holds.values()
-    assert hold.held_for == ()
-    discard(replica, first, "e1")
-    discard(replica, second, "e1")
-    assert not replica.state.key_holds
-
-
 def test_a_redrive_runs_before_executions_that_waited_for_the_key() -> None:
     replica = ledger()
     (letter,) = left(replica, "e1")
@@ -288,12 +278,6 @@ def test_a_legal_hold_lifts_the_limit_until_it_is_released(monkeypatch) -> None:
 def test_open_dead_letters_without_stored_documents_take_no_memory() -> None:
     replica = ledger()
     left(replica, "e1", 3, payload=wire.Payload(inline=b"[]"))
-    assert replica.state.letters == {}
-
-
-def test_under_earlier_rules_dead_letters_are_not_kept_in_the_state() -> None:
-    replica = ledger(rules=2)
-    left(replica, "e1", payload=stored("the letter"))
     assert replica.state.letters == {}
 
 

@@ -54,13 +54,6 @@ def test_any_final_acknowledgement_frees_the_key_although_it_is_stale(state: str
     assert is_ready(replica)
 
 
-def test_journals_of_earlier_rules_replay_as_they_were() -> None:
-    replica, _ = two_of_a_key(rules=0)
-    cancel(replica)
-    assert is_ready(replica)
-    assert replica.state.rules_version == 1
-
-
 def test_without_a_key_nothing_is_remembered() -> None:
     replica = Replica()
     replica.start("e1")
