@@ -1,7 +1,7 @@
 """`python -m molecule.forkserver`: run a node's fork server.
 
-The implementation is in `molecule.supervisor`. This path is stable, because a running process of an
-earlier release starts it by name.
+The implementation is in `molecule.supervisor`. This path is stable, because it names the process,
+and a supervisor that was started before an upgrade still uses it.
 """
 
 import sys

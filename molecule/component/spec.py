@@ -437,7 +437,7 @@ class Spec:
     and folds the others away. By default, it shows the first five.
     """
     since: str = field(default="", kw_only=True)
-    """The release that added the component, such as "0.8.0". It defaults to the connector's."""
+    """The release that added the component, such as "0.9.0". It defaults to the connector's."""
     messaging_system: str = field(default="", kw_only=True)
     """For an operation that publishes a message: OpenTelemetry's name for the messaging system."""
     api_category: str = field(default="", kw_only=True)
@@ -492,7 +492,7 @@ class ConnectorSpec:
     connections with that address then share `server_sessions_max`. An empty string opts out.
     """
     since: str = field(default="", kw_only=True)
-    """The release that added the connector, such as "0.8.0". A cluster refuses the steps and
+    """The release that added the connector, such as "0.9.0". A cluster refuses the steps and
     triggers of a built-in connector until its upgrade to that release is finalized.
     """
     extra: str = field(default="", kw_only=True)

@@ -201,7 +201,7 @@ def _load_machine(state_file: Path, cipher: StorageCipher, keyed: KeyedReader) -
             term=meta["term"],
             rolling_hash=meta["hash"],
         )
-    if machine.state.keyed.total:  # The file of an earlier release lacks the table.
+    if machine.state.keyed.total:  # A file without keys may lack the table.
         machine.state.keyed.disk = keyed
     return machine
 

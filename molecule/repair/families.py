@@ -13,7 +13,7 @@ class Attempt(NamedTuple):
 
     execution: str
     repair_of: str
-    """The execution that it repairs; empty if an earlier release or a trigger started it."""
+    """The execution that it repairs; empty if that is unknown, or if a trigger started it."""
     is_redrive: bool
     is_resumed: bool
     begins_at: str

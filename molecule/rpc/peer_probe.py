@@ -20,7 +20,7 @@ _CALLS: Final = 3
 
 @dataclass(frozen=True, slots=True)
 class PeerReport:
-    """A voter's answer. Release 0.2.0 reports neither its HTTPS address nor its clock."""
+    """A voter's answer. During an upgrade of its data, it reports no addresses and no clock."""
 
     http_address: str
     voters: Mapping[str, str]

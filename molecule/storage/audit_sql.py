@@ -1,7 +1,6 @@
 """The SQL for the records of the audit log.
 
-The records are rows of the `snapshot` table that are never loaded into memory. A table of their own
-would change the schema, and the previous release could then not open the file after a rollback.
+The records are rows of the `snapshot` table that are never loaded into memory.
 """
 
 from typing import Final

@@ -165,7 +165,7 @@ class ErasureQueries:
     async def unlinked_successors(self, environment: str, until_ms: int) -> Rows:
         """Return the id, origin and actor of the retries and children that finished by `until_ms`.
 
-        This reads every row of that time, because earlier releases stored no links.
+        This reads every row of that time, because those rows are stored without links.
         """
         origin, actor = (sql_queries.body_field(name, self._cipher) for name in ("origin", "actor"))
         return await self._scan(

@@ -135,7 +135,7 @@ class Batch:
     audit_expired: int = 0
     """The sequence number up to which audit records are deleted, or 0."""
     events: Sequence[TimelineEvent] = ()
-    """Timeline events to store in packs, which release 0.2.0 cannot read."""
+    """Timeline events to store in packs."""
     rewritten: Sequence[RewrittenRow] = ()
     """New forms of stored rows. The old forms stay readable until the flush."""
     erased: Sequence[str] = ()

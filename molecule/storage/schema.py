@@ -67,7 +67,7 @@ TABLES: Final[dict[str, tuple[str, ...]]] = {
 """Every table that a snapshot contains, with its columns in the order that rows are written."""
 
 ADDED_TABLES: Final = frozenset({*record_tables.TABLES, daily_balances.TABLE, "keyed"})
-"""The tables that release 0.4.0 lacks. A snapshot does not mention them while they are empty."""
+"""The tables that a stored file may lack. A snapshot does not mention them while they are empty."""
 _ADDED_SCHEMA: Final = (
     *search_index.SCHEMA,
     *record_tables.SCHEMA,

@@ -348,7 +348,7 @@ class SnapshotSink:
 
 
 def _listed(counts: dict[str, int]) -> dict[str, int]:
-    """Return the row counts for a trailer, which a node of an earlier release must accept."""
+    """Return the row counts for a trailer, without the optional tables that are empty."""
     return {name: rows for name, rows in counts.items() if rows or name not in schema.ADDED_TABLES}
 
 

@@ -57,7 +57,7 @@ def claimed(data: str) -> Iterator[Path]:
 def remove_abandoned(environ: Mapping[str, str] = os.environ) -> None:
     """Delete this user's node folders whose supervisors have ended.
 
-    A folder without a lock file is kept, because a running node of release 0.2.0 may be using it.
+    A folder without a lock file is kept, because its supervisor may be about to lock it.
     """
     for folder in _parent(environ).glob(f"{_prefix()}*"):
         with contextlib.suppress(OSError):

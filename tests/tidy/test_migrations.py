@@ -17,6 +17,7 @@ RESTORE = """
 node.backup.settings_file
 """
 DECODERS = """
+chaos.history.files
 cli.authoring.language_upgrade
 connectors.sql.polling.incremental
 definition.package

@@ -2,7 +2,7 @@
 
 A document's id counts only the rows that its reader could parse, because effect keys derive from
 it. A row's `unread_rows` property shows how many rows to add. If it does not, because the file had
-too many bad rows or an earlier release read it, the reader's own dead letters do.
+too many bad rows, the reader's own dead letters do.
 """
 
 import re

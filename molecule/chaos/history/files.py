@@ -7,11 +7,11 @@ from typing import Final
 from pydantic import ValidationError
 
 from molecule.chaos.history.header import HARNESS_FIELDS, Header
-from molecule.chaos.history.old_formats import converter_for
 from molecule.chaos.history.queries import History
 from molecule.chaos.history.record_base import Record
 from molecule.chaos.history.records import RECORD
 from molecule.chaos.history.validation import BrokenHistory
+from molecule.migrations.chaos_history import converter_for
 
 FILE: Final = "history.jsonl"
 LINE_CHARACTERS_MAX: Final = 4 * 2**20

@@ -14,7 +14,7 @@ from molecule.chaos.history.record_base import Record, Value
 from molecule.model.effect import Effect
 
 FORMAT: Final = 3
-"""Version of the history format. `old_formats.py` converts versions 1 and 2."""
+"""Version of the history format. `migrations/chaos_history.py` converts versions 1 and 2."""
 
 HARNESS_FIELDS: Final = frozenset(
     ("commit", "workload", "processes", "bounds", "demands", "names_senders", "parked_may_remain")

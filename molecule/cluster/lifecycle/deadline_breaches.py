@@ -197,8 +197,7 @@ def judge_deadline(state: ClusterState, command: wire.JudgeDeadline, changes: Ch
 def is_new_due_time(state: ClusterState, deployment: Deployment, *, due_ms: int) -> bool:
     """Return whether `due_ms` should replace the deployment's next time-of-day deadline.
 
-    An earlier time counts too, because a new process version may move the deadline. Older rules
-    versions accept only a later time.
+    An earlier time counts too, because a new process version may move the deadline.
     """
     if state.rules_version < replay_table.EARLIER_DEADLINE:
         return due_ms > deployment.due_ms

@@ -190,7 +190,7 @@ def expire(state: ClusterState, dirty: DirtyMarks, *, commands_now: int) -> None
 def _try_remove(state: ClusterState, dirty: DirtyMarks, oldest: EndedExecution) -> bool:
     created_ms = key_created_ms(state, oldest.idempotency_key) or 0
     if created_ms > state.time_ms + KEY_AHEAD_MS_MAX and batch_item(oldest.idempotency_key):
-        created_ms = 0  # older rules versions accepted any timestamp in the key of a batch
+        created_ms = 0  # a stored key of a batch may have any timestamp
     # Removing a future-dated key would make all keys created before then count as too old.
     if created_ms > state.time_ms:
         return False

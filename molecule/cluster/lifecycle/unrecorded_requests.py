@@ -19,7 +19,7 @@ _MOVE_REASONS: Final = scheduling_reasons.OWNER_LOST | {
     *("drained", "handed_back"),  # possibly in the middle of a request
 }
 """Values of `Execution.reason` which imply that the previous attempt may have sent requests after
-its last checkpoint. They also cover executions that changed owner before an upgrade was finalized.
+its last checkpoint. They also cover executions that were stored without `is_unheard`.
 """
 
 

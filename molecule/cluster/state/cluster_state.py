@@ -238,7 +238,7 @@ class Version:
     is_pure: bool = False  # its steps only compute
     fast_failover: bool = False  # executions leave an unreachable node before its lease expires
     traits: tuple[str, ...] = ()  # see `version_traits.py`
-    number: int = 0  # 0 if an earlier release stored the version; see `version_numbers.py`
+    number: int = 0  # 0 if the version is stored without one; see `version_numbers.py`
 
 
 @dataclass(frozen=True, slots=True)

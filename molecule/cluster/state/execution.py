@@ -231,7 +231,7 @@ class SetComparison(NamedTuple):
     sent: str = ""
     """The changes that `once` steps have sent; see `model/encoding/sent_changes.py`."""
     read_index: int = 0
-    """The log index of the comparison, from rules version 11 on."""
+    """The log index of the comparison, or 0 if it is unknown."""
 
     @property
     def sets(self) -> list[StoredSet]:

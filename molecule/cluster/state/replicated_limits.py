@@ -75,7 +75,7 @@ def to_row(bounds: Bounds) -> wire.Bounds:
     """Encode the limits for a snapshot."""
     row = wire.Bounds(**{name: getattr(bounds, name) for name in NAMES})
     if bounds.stored_keys_max == _limits.stored_keys_max:
-        row.ClearField("stored_keys_max")  # Replicas of earlier releases must write the same row.
+        row.ClearField("stored_keys_max")  # A replay must write the same row.
     return row
 
 

@@ -16,10 +16,8 @@ from molecule.node.access.master_key_check import VoterKeys
 from molecule.node.access.record_store import RecordKind, RecordStore
 from molecule.node.clocks import aligned_timers
 from molecule.node.operation_handlers import ActionCall, View, handles_action, handles_read
-from molecule.node.replication import upgrade_guard
 from molecule.vault.storage_key import StorageKey
 from molecule.vault.vault import Vault
-from molecule.wire.v1 import commands_pb2 as c
 
 _log = structlog.get_logger(__name__)
 
@@ -55,9 +53,6 @@ class EncryptionHandlers:
         self._require_environment(call.name)
         if self.records.get(ENCRYPTION, call.name) is None:
             change = ENCRYPTION.put(call.name, Encryption())
-            # A voter of an earlier release cannot report its keys, so report the upgrade first.
-            command = c.Command(version=1, change_access=c.ChangeAccess(changes=[change]))
-            upgrade_guard.check_commands(self.state(), [command])
             await self.voter_keys.require_on_all()
             await self.records.commit(call.actor, [change], within_s=call.within_s)
             await self.catch_up()

@@ -1,7 +1,6 @@
 """Decide which triggers a heartbeat lists: those that changed since the leader last confirmed.
 
-The leader answers only the newest heartbeat, so a change is listed until it is confirmed. A leader
-of release 0.5.0 or earlier never confirms, and therefore always receives the whole list.
+The leader answers only the newest heartbeat, so a change is listed until it is confirmed.
 """
 
 from molecule.wire.v1 import peer_pb2 as p

@@ -30,7 +30,7 @@ class FileOrigin:
     made_at_ms: int = 0
     """The creation time of a backup; 0 for a log segment."""
     missing_key: str = ""
-    """The ID of the key without which an earlier release's file does not reveal its cluster."""
+    """The ID of the key without which the file does not reveal its cluster."""
 
     @classmethod
     def of(
@@ -115,7 +115,7 @@ def _parse_origin(file: IO[bytes], keys: Sequence[MasterKey]) -> FileOrigin:
     try:
         fields = backup_encryption.read_header(head)
         if "members" not in fields:
-            # Releases up to 0.6.0 list the members only in the encrypted manifest.
+            # The encrypted manifest always lists the members.
             fields = file_format.read_manifest(head, file, keys)
         return FileOrigin.of(fields["members"], fields["generation"], fields.get("made_at_ms", 0))
     except CredentialUnavailable:

@@ -48,7 +48,7 @@ async def is_alive(exchange: Callable[[], Exchange | None], *, within_s: float) 
 async def record(
     propose: Callable[[Sequence[c.Command]], Awaitable[object]], node: str, location: str
 ) -> None:
-    """Log a refused duplicate, and replicate the fact unless an upgrade is unfinished."""
+    """Log a refused duplicate, and replicate the fact if possible."""
     _log.warning("duplicate_node_refused", duplicate_of=node, location=location)
     note = c.NoteDuplicateNode(node=node, location=location)
     with contextlib.suppress(MoleculeError):

@@ -75,7 +75,7 @@ async def _find_leader(stubs: dict[str, Any], *, within_s: float) -> str:
 
 
 async def _ask(stub: Any, location: str, *, within_s: float) -> bool:
-    # A leader of an older release does not know the call, which counts as no evidence.
+    # A failed call is no evidence.
     with contextlib.suppress(MoleculeError), errors.translate_errors():
         reply = await stub.CheckDuplicate(p.DuplicateRequest(location=location), timeout=within_s)
         return bool(reply.is_running)

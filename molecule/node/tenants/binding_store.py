@@ -108,7 +108,7 @@ class BindingStore:
         return BindingChange(environment, policy.stored, after)
 
     async def follow_hub(self, actor: Actor, environment: str, from_hub: Entries) -> None:
-        """Store the hub's bindings, and bind the secrets that an earlier release left unbound."""
+        """Store the hub's bindings, and bind the secrets that are in use but still unbound."""
         policy = self.policy(environment)
         after = replace(policy.stored, from_hub=from_hub)
         if after.in_use is None and not self._is_empty(environment):

@@ -32,7 +32,7 @@ _STATEMENTS: Final = (
 _REFERENCE_TIMES: Final = """CREATE TABLE IF NOT EXISTS reference_times (
     digest TEXT PRIMARY KEY, at_ms INTEGER NOT NULL) WITHOUT ROWID"""
 """When the state was last seen to refer to a document, or to accept the execution of an upload.
-`digest` holds the execution's id in that case. Earlier releases ignore this table and the next.
+`digest` holds the execution's id in that case.
 """
 _UPLOADS: Final = """CREATE TABLE IF NOT EXISTS uploads (
     digest TEXT, execution TEXT, at_ms INTEGER NOT NULL,

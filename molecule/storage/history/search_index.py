@@ -5,8 +5,8 @@ Instead, the history is divided into blocks of consecutive row IDs, and each ful
 summarized once. A summary covers the rows of a block that share an environment, process and state.
 It holds their row IDs, the range of each sort field, and one line of searchable text per row.
 
-The index is local and derived: snapshots omit it, and older releases ignore it. A trigger drops the
-summaries of a block when one of its rows is deleted, whichever release deletes it. The business
+The index is local and derived: snapshots omit it. A trigger drops the
+summaries of a block when one of its rows is deleted. The business
 keys and errors of a purged execution therefore never outlive it.
 
 Without a full-text index, the time of a search that finds nothing grows with the history.

@@ -1,4 +1,4 @@
-"""The tables of record journals. They stay empty until the cluster has rules version 9."""
+"""The tables of record journals."""
 
 from typing import Final
 

@@ -96,8 +96,6 @@ class WorkerMetrics:
         for series in measured.series:
             family = _BY_NAME.get(series.metric)
             labels = tuple(series.labels)
-            if family and family.labels[:2] == PROCESS and len(labels) == len(family.labels) - 1:
-                labels = ("", *labels)  # Release 0.4.0 does not report the environment.
             if family is None or len(labels) != len(family.labels):
                 continue  # Reported by a node with a different software version.
             if family is families.SCHEDULE_MISSED:

@@ -411,12 +411,12 @@ class Command(_message.Message):
     @_builtins.property
     def finalize_upgrade(self) -> Global___FinalizeUpgrade:
         """Upgrades
-        To rules version 6.
+        Only replayed.
         """
 
     @_builtins.property
     def activate_rules(self) -> Global___FinalizeUpgrade:
-        """To any later rules version."""
+        """Finalizes an upgrade."""
 
     @_builtins.property
     def change_access(self) -> Global___ChangeAccess:

@@ -399,9 +399,7 @@ Global___VerifyPeriodRow: _TypeAlias = VerifyPeriodRow  # noqa: Y015
 
 @_typing.final
 class UpgradeRow(_message.Message):
-    """A finalized upgrade, keyed by the rules version that it enabled. Version 0.1.0 does not know
-    these rows and stops if it finds one.
-    """
+    """A finalized upgrade, keyed by the rules version that it enabled."""
 
     DESCRIPTOR: _descriptor.Descriptor
 

@@ -1814,7 +1814,7 @@ class RunExecution(_message.Message):
     """Changes with each erasure; the worker then empties its caches."""
     has_counted_writes: _builtins.bool
     workload: _builtins.str
-    """A value of `Workload`; empty from an earlier leader."""
+    """A value of `Workload`."""
     writes_exclusively: _builtins.bool
     """Its writes need no claims; see `ClaimWrites`."""
     may_overwrite: _builtins.bool
@@ -2421,9 +2421,7 @@ Global___RunVolatile: _TypeAlias = RunVolatile  # noqa: Y015
 
 @_typing.final
 class DryRun(_message.Message):
-    """Runs a process in memory without sending any effect. This is a separate request type so that an
-    older worker rejects it instead of running the process for real.
-    """
+    """Runs a process in memory without sending any effect."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -3248,7 +3246,6 @@ class BuiltVersion(_message.Message):
     TRIGGER_ON_FIELD_NUMBER: _builtins.int
     COMPONENTS_FIELD_NUMBER: _builtins.int
     GUARANTEES_FIELD_NUMBER: _builtins.int
-    REFUSALS_FIELD_NUMBER: _builtins.int
     process: _builtins.str
     version: _builtins.str
     package: _builtins.bytes
@@ -3261,10 +3258,6 @@ class BuiltVersion(_message.Message):
     def components(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """Component types of its trigger and steps."""
 
-    @_builtins.property
-    def refusals(self) -> _containers.RepeatedCompositeFieldContainer[Global___FoundFault]:
-        """Only release 0.7.0 sets it."""
-
     def __init__(
         self,
         *,
@@ -3275,11 +3268,10 @@ class BuiltVersion(_message.Message):
         trigger_on: _builtins.bool = ...,
         components: _abc.Iterable[_builtins.str] | None = ...,
         guarantees: _builtins.bytes = ...,
-        refusals: _abc.Iterable[Global___FoundFault] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["options", b"options"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["components", b"components", "guarantees", b"guarantees", "options", b"options", "package", b"package", "process", b"process", "refusals", b"refusals", "trigger_on", b"trigger_on", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["components", b"components", "guarantees", b"guarantees", "options", b"options", "package", b"package", "process", b"process", "trigger_on", b"trigger_on", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -85,7 +85,7 @@ class CommitReceipt:
     sent_us: int
     """The CLOCK_BOOTTIME at which it was first sent."""
     signals: int | None
-    """The answer to its `SignalCheck`. None without a check, or before an upgrade is finalized."""
+    """The answer to its `SignalCheck`. None without a check."""
     refusals: dict[EffectKey, Refusal] | None = None
 
 

@@ -181,7 +181,7 @@ def _adopt(
 ) -> Baseline:
     """Return a step's baseline, after taking it over from the step's former name if necessary."""
     name, former = command.name or command.step, command.step
-    baseline = _get(state, execution, former)  # Before rules version 10, the path was the name.
+    baseline = _get(state, execution, former)  # It may be stored under the path.
     if not baseline.sets:
         former, baseline = name, _get(state, execution, name)
     if not baseline.sets and command.names_in_use:

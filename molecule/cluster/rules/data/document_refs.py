@@ -50,7 +50,7 @@ def replace_payload(
     """Replace a stored payload and return the summary of the new one.
 
     The new references are added before the old ones are released, so a document that both payloads
-    use is never unreferenced. Older rules versions release first.
+    use is never unreferenced.
     """
     if state.rules_version < replay_table.REFERENCE_INDEX:
         release(state, changes, previous.digests)

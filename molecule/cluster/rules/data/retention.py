@@ -46,7 +46,7 @@ def cutoff_ms(state: ClusterState, name: RetentionClass) -> int:
 def cutoff_for(state: ClusterState, name: RetentionClass, environment: str, process: str) -> int:
     """Return the cutoff of a class for one process, given retention policies and legal holds.
 
-    If an older rules version did not record the process, the earliest possible cutoff applies.
+    If the record does not name its process, the earliest possible cutoff applies.
     """
     if process:
         own = retention_policy.own_cutoffs(state.access, environment, process)

@@ -1,6 +1,6 @@
 """Number the versions of each process from 1, in the order in which they were stored.
 
-Versions that earlier releases stored have no number, so they are counted. Their numbers are stored
+Versions that are stored without a number are counted. Their numbers are stored
 before a version of the process is added or deleted. Retention keeps the newest version, so no
 number is used twice.
 """

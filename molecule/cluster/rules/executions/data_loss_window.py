@@ -157,7 +157,7 @@ def _is_verifying(
         return True
     period = deployment.verify_period
     if period is None:
-        # The process was not in the backup, or was released under an older rules version.
+        # The process was not in the backup, or its release recorded no window.
         return state.time_ms < _default_period_end_ms(state, version)
     until_ms = period.trigger_until_ms if is_trigger else period.callers_until_ms
     return state.time_ms < until_ms if until_ms else period.duration_ms > 0

@@ -182,7 +182,7 @@ def _purge_excess(state: ClusterState, changes: Changes) -> None:
             if retention_policy.hold_on(state.access, record.environment, record.process):
                 return
         elif state.access.kinds.get(retention_policy.HOLD_KIND):
-            return  # Older rules did not record the environment, so any hold may cover it.
+            return  # The record has no environment, so any hold may cover it.
         _purge(state, oldest, changes)
 
 
@@ -299,7 +299,7 @@ def _update_key_hold(state: ClusterState, key: KeyName, execution: str, changes:
 def _blockers(hold: KeyHold) -> tuple[HeldFor, ...]:
     """Return the executions whose dead letters block a concurrency key.
 
-    Older rules versions recorded only the first of them.
+    A hold that has no such list names only the first of them.
     """
     if hold.held_for or not hold.dead_letters:
         return hold.held_for

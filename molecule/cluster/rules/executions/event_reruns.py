@@ -29,7 +29,7 @@ BLOCKED: Final = "blocked"
 COMPLETED: Final = "completed"
 RESUMED: Final = "resumed"
 """The values of `EndedExecution.rerun`. It is empty unless the submission set
-`rerun_failed_before_ms`, which older rules versions ignore. `RESUMED` is `BLOCKED` after a resume
+`rerun_failed_before_ms`. `RESUMED` is `BLOCKED` after a resume
 has completed, which is then the successor.
 """
 ONLY_TRACKED: Final = 1

@@ -67,7 +67,7 @@ def keeps_position(state: ClusterState, version: Version) -> bool:
         return False
     if version_traits.KEEPS_POSITION in traits:
         return True
-    # Release 0.7.0 stored one trait for all kinds of progress, which every listener has too.
+    # A stored version may have one trait for all kinds of progress, which every listener has too.
     is_unclassified = version_traits.KEEPS_PROGRESS in traits and not any(
         one == version_traits.HAS_ONCE_PER or one.startswith(version_traits.SYNCS) for one in traits
     )

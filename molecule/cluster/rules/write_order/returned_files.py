@@ -77,5 +77,5 @@ def _get(state: ClusterState, group: str) -> _File | None:
 
 def _put(state: ClusterState, group: str, file: _File) -> None:
     until_ms = file.accepted_ms + pages.KEPT_MS
-    fields = tuple(file) if file.name_key else file[:-1]  # As rules version 11 stores it.
+    fields = tuple(file) if file.name_key else file[:-1]  # A replay must write the same row.
     state.keyed.put(_SPACE, group.encode(), orjson.dumps(fields), expires_at_ms=until_ms)

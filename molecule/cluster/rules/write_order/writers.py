@@ -148,7 +148,7 @@ def writer_of(
 ) -> tuple[WriteLog, Writer]:
     """Return the records of a running attempt, in order to change them.
 
-    A version of an earlier release has no trait that announces its writes, so they may be new.
+    A stored version may have no trait that announces its writes, so they may be new.
     """
     name = (execution.environment, execution.process)
     touch(name, changes)

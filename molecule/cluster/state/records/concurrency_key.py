@@ -40,7 +40,7 @@ class KeyHold:
     dead_letters: int
     held_at_ms: int
     held_for: tuple[HeldFor, ...] = ()
-    """The blocking executions in the order they finished; empty under older rules versions."""
+    """The blocking executions in the order they finished; empty if only the first is known."""
 
     @property
     def key_serial(self) -> int:

@@ -32,7 +32,7 @@ class DeadLetterRecord:
     """The edited document used for the redrive, if it differs from the one that failed."""
     environment: str = ""
     process: str = ""
-    """The process of a resolved dead letter; empty under older rules versions."""
+    """The process of a resolved dead letter; empty if it is unknown."""
     members: int = 0
     """For a batch of dead letters, a bit for the offset of each member that is not purged."""
 

@@ -76,4 +76,4 @@ class KeySet:
     released: tuple[bytes, ...] = ()
     """The fingerprints of the effects whose entries no longer count."""
     environment: str = ""
-    """The environment whose workers may read a claim set. Empty before rules version 10."""
+    """The environment whose workers may read a claim set. Empty if it is unknown."""

@@ -99,7 +99,7 @@ class Backup:
     made_at_ms: int = 0
     verified_at_ms: int = 0
     key_id: str = ""
-    """The key that encrypts the backup; empty if an earlier release recorded it."""
+    """The key that encrypts the backup; empty if it is unknown."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,10 +121,7 @@ NOT_ARCHIVED: Final = ArchivedRange()
 
 
 def generation_row(generation: Generation) -> state_pb2.GenerationRow | None:
-    """Encode a generation; return None if the cluster was never restored.
-
-    The rows of such a cluster are then identical to those of earlier releases.
-    """
+    """Encode a generation; return None if the cluster was never restored."""
     return state_pb2.GenerationRow(**asdict(generation)) if generation.number else None
 
 

@@ -66,7 +66,7 @@ class Neighbour:
         """Return whether one was set aside from the other's file, so neither is the newer one."""
         if not (self.is_set_aside or other.is_set_aside) or self.origin == other.origin:
             return False
-        # A dead letter of an earlier release does not name its group.
+        # A stored dead letter may not name its group.
         is_named = self.group and other.group
         return self.group == other.group if is_named else self.age[0] == other.age[0]
 

@@ -84,7 +84,7 @@ class TableActions:
     def _expected(self, environment: str, change: c.TableChange, value: Any) -> str:
         """Return the JSON string that a row must hold for a conditional write to succeed.
 
-        Version 0.1.0 stored numbers differently (2.0 for 2), so if the row holds an equal value,
+        A stored number may have another form (2.0 for 2), so if the row holds an equal value,
         return its stored form.
         """
         text = lossless_json.canonical_json(value)

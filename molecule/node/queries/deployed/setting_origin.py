@@ -39,7 +39,7 @@ _CONSOLE_SETTINGS: Final = RecordKind("console_setting", _ConsoleSetting)
 def marks(state: ClusterState, environment: str) -> dict[str, dict[str, str]]:
     """Map each marked setting's console values to the repository's value, all as digests.
 
-    The repository's value is empty if an earlier release wrote the mark.
+    The repository's value is empty if the mark does not have it.
     """
     records = state.access.kinds.get(_CONSOLE_SETTINGS.name, {}).values()
     return {
