@@ -371,13 +371,13 @@ async def test_a_statement_runs_once_with_its_key(client: Sql, path: Path) -> No
         await perform(client, once, {"flight": "A"})
 
 
-async def test_a_missing_library_is_told_with_its_extra(monkeypatch: pytest.MonkeyPatch) -> None:
-    for scheme, library, extra in (
-        ("mariadb", "aiomysql", "mysql"),
-        ("postgresql", "asyncpg", "postgres"),
+async def test_a_missing_library_is_reported_with_its_fix(monkeypatch: pytest.MonkeyPatch) -> None:
+    for scheme, library, fix in (
+        ("mariadb", "aiomysql", "with the `mysql` extra"),
+        ("postgresql", "asyncpg", "install Molecule again"),
     ):
         monkeypatch.setitem(sys.modules, library, None)
         client: Sql = a_client("sql", f'{{url: "{scheme}://me@127.0.0.1/late"}}')
-        with pytest.raises(StepError, match=rf"{library}.*with the `{extra}` extra") as raised:
+        with pytest.raises(StepError, match=f"{library}.*{fix}") as raised:
             await client.open()
         assert raised.value.error_code == "missing_library"

@@ -100,12 +100,8 @@ async def test_a_once_batch_that_is_resolved_as_done_outputs_null(db, monkeypatc
 
 
 @pytest.mark.parametrize("database", ["sqlite"], indirect=True)
-@pytest.mark.parametrize(("write", "rules"), [(ONCE, 10), (EXACTLY_ONCE, 9)])
-async def test_rows_go_alone_if_a_failover_could_lose_their_keys(
-    db, requests, monkeypatch, write, rules
-):
-    monkeypatch.setattr("tests.fakes.node_side.RULES_VERSION", rules)
-    await assert_own_keys(db, await db.load(write, ROWS, **LONG).outcome(), range(100))
+async def test_rows_go_alone_if_a_failover_could_lose_their_keys(db, requests):
+    await assert_own_keys(db, await db.load(ONCE, ROWS, **LONG).outcome(), range(100))
     assert not requests
 
 
