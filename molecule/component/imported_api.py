@@ -15,10 +15,6 @@ from molecule.component.contract import Operation
 from molecule.component.spec import Field, Spec
 from molecule.model.effect import Effect
 
-IMPORTED_CONNECTORS: Final = "an imported connector"
-"""Listed among the components of a version that has a connector file, for the upgrade check."""
-PROFILES: Final = "an application profile"
-"""Listed in the same way if such a file is a profile."""
 WEBHOOK: Final = Field.text(
     "Webhook of an [application](../applications/README.md), such as `shopify.orders`, whose "
     "settings apply unless the trigger has its own.",

@@ -62,12 +62,11 @@ from molecule.definition.resources.user_functions import by_precedence, files_of
 from molecule.definition.syntax import ignored_files
 from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode, as_node
-from molecule.expression.custom_function import NEWER_FUNCTIONS, Function
+from molecule.expression.custom_function import Function
 from molecule.expression.script_function import JAVASCRIPT
-from molecule.expression.state.shared_state import VARIABLES_FEATURE
-from molecule.expression.table_function import TABLE_FUNCTION, TableFunction
+from molecule.expression.table_function import TableFunction
 from molecule.formats import records_function
-from molecule.formats.schemas.json_schema import NAMED_SCHEMAS, Schema
+from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.xml.schema import XmlSchema
 from molecule.formats.xml.stylesheet import Stylesheet
 from molecule.migrations import process_packages
@@ -531,7 +530,6 @@ class _Builder:
             self.warnings += self._unaccepted(parsed.warnings, file, root)
             return None
         if lookups.used:
-            engine.called.add(TABLE_FUNCTION)
             tables = tuple(sorted({*definition.tables, *lookups.used}))
             definition = replace(definition, tables=tables)
         if schemas:
@@ -665,19 +663,9 @@ class _Builder:
                     "(package_bytes_max)",
                 )
             )
-        built_in = self.parsed[file].called_functions - self.functions.keys()
-        types = (*types, *(f"${name}" for name in NEWER_FUNCTIONS if name in built_in))
-        if "records" in built_in:
-            types = (*types, records_function.RECORDS_FUNCTION)
-        if TABLE_FUNCTION in self.parsed[file].called_functions:
-            types = (*types, TABLE_FUNCTION)
         software = definition.required_software(self.registry.extension_modules)
         if any(path.endswith(".js") for path in self.files_used(definition)):
-            types, software = (*types, JAVASCRIPT), tuple(sorted({*software, JAVASCRIPT}))
-        if definition.schemas:
-            types = (*types, NAMED_SCHEMAS)
-        if definition.state is not None:
-            types = (*types, VARIABLES_FEATURE)
+            software = tuple(sorted({*software, JAVASCRIPT}))
         trigger = definition.trigger
         switched_on = environment.triggers.get(definition.name, False)
         if not self.is_stored:
@@ -694,7 +682,7 @@ class _Builder:
             ),
             package,
             trigger_on=switched_on and (trigger.consumes or trigger.listening is not None),
-            components=(*types, *self.imported.features(types, definition.profiles)),
+            components=types,
             guarantees=guarantees.describe(definition),
         )
 

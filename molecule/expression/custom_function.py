@@ -15,14 +15,11 @@ import orjson
 
 from molecule.expression.backend import ExpressionError
 
-STRICT_NUMBERS: Final = "parse_decimal with strict"
-"""Counts as a function of its own, because the option is newer than `$parse_decimal`."""
-NEWER_FUNCTIONS: Final = {
-    STRICT_NUMBERS: 12,
-    **dict.fromkeys(("format_decimal", "parse_decimal", "running_total"), 8),
-    **dict.fromkeys(("add_days", "add_months", "days_between", "format_date", "parse_date"), 12),
-}
-"""The rules version that added each function. A repository's own of that name comes first."""
+REPLACEABLE_FUNCTIONS: Final = (
+    *("format_decimal", "parse_decimal", "running_total"),
+    *("add_days", "add_months", "days_between", "format_date", "parse_date"),
+)
+"""The built-in functions that yield to a repository's own function of the same name."""
 _PREVIEW_LENGTH: Final = 60
 
 

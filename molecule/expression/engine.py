@@ -19,8 +19,7 @@ from molecule.expression import tokenizer
 from molecule.expression.backend import Compiler, ExpressionError, Program
 from molecule.expression.compiled.program import CompiledProgram, PythonCompiler
 from molecule.expression.custom_function import (
-    NEWER_FUNCTIONS,
-    STRICT_NUMBERS,
+    REPLACEABLE_FUNCTIONS,
     Function,
     describe_arity,
 )
@@ -75,7 +74,7 @@ class Engine:
 
     def is_defined(self, name: str) -> bool:
         """Return True if `$name` is already a function or a built-in variable."""
-        if name in ("variables", "records", CACHED.name, *NEWER_FUNCTIONS):
+        if name in ("variables", "records", CACHED.name, *REPLACEABLE_FUNCTIONS):
             return False  # Repositories may have older functions of their own with these names.
         return name == "eval" or any(
             name in names for names in (self.functions, ARGUMENTS_MAX, BOUND)
@@ -114,8 +113,6 @@ class Engine:
             self._check(source_tokens, names)
         used = self._resolve_functions((*names, *_standard_functions_used(source_tokens)))
         self.called.update(used)
-        if _parses_numbers_strictly(source, used):
-            self.called.add(STRICT_NUMBERS)
         linked = _link(self.compiler, source, used) if used or forward else plain
         self.read.update(linked.names)
         is_checked = precision_checks.may_lose_digits(source_tokens) or any(

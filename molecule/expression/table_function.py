@@ -5,8 +5,6 @@ from typing import Any, Final, Protocol
 
 from molecule.expression.custom_function import Function, function_error, reject_argument
 
-TABLE_FUNCTION: Final = "$table"
-"""The name under which a version that calls the function requires it of the cluster."""
 _KEY_LENGTH_SHOWN: Final = 80
 
 

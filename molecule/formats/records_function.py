@@ -15,8 +15,6 @@ from molecule.expression.precision import long_numbers
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.errors import InvalidConfig
 
-RECORDS_FUNCTION: Final = "$records"
-"""Listed among a version's components if the process calls the function."""
 _FORMATS: Final = ("csv", "fixed_width", "xml", "x12", "edifact", "hl7", "json_lines")
 _SCHEMA_NAME: Final = "the name of a schema, in quotes"
 _EXPECTED: Final = f"one of {', '.join(_FORMATS)}"

@@ -5,7 +5,7 @@ from hypothesis import strategies as st
 
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants import state_checks
-from molecule.cluster.lifecycle import compensation
+from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.reporting import failover_tracking
 from molecule.cluster.state.command_outcome import Applied
 from molecule.cluster.state.execution import Execution
@@ -17,8 +17,6 @@ from tests.properties.model_records import Run
 _KINDS = st.sampled_from(
     [kind for kind in range(logs.KINDS_OF_THE_MODEL) for _ in range(logs.WEIGHTS[kind])]
 )
-_RULES = compensation.RULES - 1
-"""The model knows nothing of what is undone."""
 _NUMBER = st.integers(0, 11)
 CHOICES = st.tuples(_KINDS, _NUMBER, _NUMBER, _NUMBER, _NUMBER)
 STEPS = st.lists(st.tuples(st.sampled_from([0, 10, 1_000, 5_000]), CHOICES), max_size=60)
@@ -26,7 +24,9 @@ STEPS = st.lists(st.tuples(st.sampled_from([0, 10, 1_000, 5_000]), CHOICES), max
 
 def a_machine() -> tuple[StateMachine, Model]:
     machine, model = StateMachine(), Model(hold_ms=2_750)
-    machine.apply_entry(1, 1, logs.entry(logs.START_MS, *setup_commands.setting_up(_RULES)))
+    machine.apply_entry(
+        1, 1, logs.entry(logs.START_MS, *setup_commands.setting_up(replay_table.FIRST_RELEASE))
+    )
     model.time, model.epoch = logs.START_MS, 1
     return machine, model
 

@@ -8,8 +8,6 @@ from typing import Any
 
 from molecule.component.config import Config
 from molecule.component.imported_api import (
-    IMPORTED_CONNECTORS,
-    PROFILES,
     RECORD,
     STEP_FIELDS,
     Api,
@@ -86,17 +84,6 @@ class ImportedConnectors:
     def paths(self, types: Iterable[str], profiles: Iterable[str]) -> list[str]:
         """Return the paths of these profiles, and of the files that define these step types."""
         return sorted(self.files[name][0] for name in self._names(types, profiles))
-
-    def features(self, types: Iterable[str], profiles: Iterable[str]) -> tuple[str, ...]:
-        """Return what the upgrade check must know about the files that `paths` names."""
-        files = [self.files[name][1] for name in self._names(types, profiles)]
-        has_profile = any(
-            one.profile or any("paging" in override for override in one.overrides.values())
-            for one in files
-        )
-        return (
-            (IMPORTED_CONNECTORS, PROFILES) if has_profile else (IMPORTED_CONNECTORS,) * bool(files)
-        )
 
     def _names(self, types: Iterable[str], profiles: Iterable[str]) -> set[str]:
         return {*profiles, *(one.partition(".")[0] for one in types if one in self.steps)}

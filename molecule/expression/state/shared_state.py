@@ -19,8 +19,6 @@ from molecule.model.errors import StepError
 from molecule.model.types import typed_objects
 from molecule.model.types.field_types import NO_TYPES, FieldTypes
 
-VARIABLES_FEATURE: Final = "$variables"
-"""The name under which a version with variables or caches requires them of the cluster."""
 UNKNOWN: Final = object()
 """The value of a variable that was set before the step at which this execution started."""
 

@@ -26,8 +26,6 @@ if TYPE_CHECKING:
     from molecule.formats.schemas.conforming import Conformer
     from molecule.model.types.shapes import Shape
 
-NAMED_SCHEMAS: Final = "a named schema"
-"""The feature that a version lists if it contains a schema file."""
 REASONS_MAX: Final = 20
 """The maximum number of validation errors reported for one document."""
 _REASON_LENGTH_MAX: Final = 300

@@ -26,7 +26,11 @@ def check_commands(state: ClusterState, commands: Sequence[c.Command]) -> None:
     if state.rules_version >= RULES_VERSION or not state.epoch:
         return
     for command in commands:
-        if (needed := required_rules(command)) > state.rules_version:
+        # An old node would stop at this command, even if the others rejected it.
+        if rules := command.activate_rules.rules:
+            if old := feature_gates.old_nodes(state, rules=rules):
+                raise old_nodes_error(old)
+        elif (needed := required_rules(command)) > state.rules_version:
             kind = command.WhichOneof("kind") or ""
             raise needs_finalize_error(kind, feature_gates.old_nodes(state, rules=needed))
 

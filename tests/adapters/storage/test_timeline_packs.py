@@ -5,14 +5,12 @@ import pytest
 from molecule.config import Limits
 from molecule.model.errors import DamagedData
 from molecule.model.runtime.retention_classes import RetentionClass
-from molecule.node.replication import storage_rows
 from molecule.storage import row_checksums
 from molecule.storage.row_types import Batch
 from molecule.storage.state_store import StateStore
 from molecule.storage.timeline_packs import event_row
 from tests.adapters.storage.builders import a_payload, an_end, an_event, marked
 from tests.adapters.storage.test_checksums import flip
-from tests.unit.cluster.builders import Replica
 
 
 def event(index, *, execution="e1", kind="step", detail=""):
@@ -65,15 +63,6 @@ async def test_a_flipped_bit_in_a_pack_is_detected(tmp_path):
     with pytest.raises(DamagedData, match="'timeline' does not match its checksum"):
         await store.timeline("e1", limit=9)
     await store.close()
-
-
-def test_events_are_packed_only_when_no_rollback_is_possible():
-    replica = Replica()
-    changes = replica.result(submit_execution=replica.submission("e1")).changes
-    old, new = (storage_rows.entry_batch(changes, rules_version=rules) for rules in (6, 7))
-    assert (old.events, new.timeline) == ((), ())
-    assert [row.event for row in old.timeline] == ["accepted"]
-    assert old.timeline == tuple(map(event_row, new.events))
 
 
 @pytest.mark.parametrize("name", ["e1", "it's \"\u00e9\\\0%r"])

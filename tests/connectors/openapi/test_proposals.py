@@ -7,7 +7,6 @@ import pytest
 import yaml
 
 from molecule.cli import main
-from molecule.component.imported_api import PROFILES
 from molecule.config import Limits
 from molecule.definition.authoring.lint import lint
 from molecule.definition.imported import confirmations, connector_file, file_writer
@@ -277,12 +276,6 @@ def test_only_a_confirmation_changes_a_version():
     def package(file):
         return shop.build("type: shop.listOrders, X-Tenant: a", file).versions[0].package
 
-    def features(file):
-        files = {"connectors/shop.yaml": file_writer.write(file).encode()}
-        return ImportedConnectors.of(files, installed_components()).features(
-            ["shop.listOrders"], ()
-        )
-
     new = imported().file
     data = {name: one for name, one in new.plain().items() if name != "connection"}
     old = connector_file.read(file_writer.to_yaml(data).encode())
@@ -290,8 +283,6 @@ def test_only_a_confirmation_changes_a_version():
     assert file_writer.write(imported(previous=old).file) == file_writer.write(old)
     assert package(new) == package(old) == package(imported("searchOrders").file)
     assert package(imported("listOrders").file) != package(old)
-    assert PROFILES not in features(new)
-    assert PROFILES in features(imported("listOrders").file)
 
 
 def test_the_command_keeps_confirmations_and_names_the_steps_that_change(run):

@@ -4,7 +4,6 @@ from dataclasses import replace
 
 import pytest
 
-from molecule.component.imported_api import PROFILES
 from molecule.component.sync.sides import SyncWrite
 from molecule.definition.imported import connector_file, file_writer, packaging
 from molecule.definition.package import contents
@@ -113,11 +112,9 @@ def test_lint_reports(target, fields, message):
     assert message in str(finding)
 
 
-def test_a_version_holds_the_whole_profile_and_needs_new_nodes():
+def test_a_version_holds_the_whole_profile():
     (version,) = build("{record: app.tickets}").versions
     assert contents(version.package)["files"]["connectors/app.yaml"] == DESK
-    assert PROFILES in version.components
-    assert PROFILES not in shop.build("type: shop.refund").versions[0].components
 
 
 def test_merging_profiles_keeps_the_last_and_reports_a_difference():

@@ -90,12 +90,11 @@ def test_an_environment_may_still_set_a_field_that_another_connector_had_before(
     [
         ({"since": NEXT}, []),
         ({"since": NEXT, "libraries": ("aiohttp", "smtplib")}, []),
-        ({"since": NEXT, "libraries": ("lxml.etree",), "extra": "xml"}, []),
+        ({"since": NEXT, "libraries": ("aiokafka",), "extra": "kafka"}, []),
         ({}, [f'connector acme: no release has it yet, so set since="{NEXT}"']),
         ({"since": "0.8.0"}, ['"0.8.0" is not the next release'] * 2),
         ({"since": NEXT, "fields": {"a": TEXT.added_in("8")}}, ['"8" is not the next release']),
         ({"since": NEXT, "libraries": ("acme.api",)}, ['no extra installs acme; set extra="']),
-        ({"since": NEXT, "libraries": ("acme",), "extra": "http"}, ["no extra installs acme"]),
         (
             {"since": NEXT, "libraries": ("acme.api",), "extra": "acme"},
             ['pyproject.toml: add `acme = ["PACKAGE>=VERSION"]`'],

@@ -9,7 +9,6 @@ from molecule.component.contract import StepContext
 from molecule.definition import package
 from molecule.definition.resources.build_results import BuildResult
 from molecule.expression.names import Names
-from molecule.expression.table_function import TABLE_FUNCTION
 from molecule.model.document import Document
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId
@@ -89,10 +88,8 @@ def test_a_version_contains_only_the_tables_that_it_reads() -> None:
         "processes/p.yaml",
         "tables/countries.csv",
     ]
-    assert TABLE_FUNCTION in version.components
 
 
 def test_a_repository_keeps_its_own_function_of_that_name() -> None:
     built = build("$table(key)", {"functions/table.jsonata": b"function($x) { $x * 2 }"})
     assert run(built, {"key": 2}) == 4
-    assert TABLE_FUNCTION not in built.versions[0].components

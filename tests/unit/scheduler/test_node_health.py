@@ -211,14 +211,6 @@ def test_a_wrong_clock_raises_one_alarm_and_only_the_leader_reports_it():
     assert "molecule_node_unhealthy{" not in cluster.exported()
 
 
-def test_before_the_upgrade_is_finalized_no_verdict_enters_the_log():
-    cluster = Cluster()
-    cluster.state.rules_version = 7
-    cluster.run(n2=FULL)
-    assert cluster.out_of_service() == {}
-    assert cluster.replies["n1"].headroom_level == DiskPressure.ROOMY
-
-
 def test_every_node_learns_of_a_slow_disk_and_of_its_recovery():
     cluster = Cluster()
     cluster.run(2, n3={"slow_sync_ms": 5_020})

@@ -16,7 +16,6 @@ from molecule.model.errors import (
     Denied,
     Forbidden,
     InvalidInput,
-    NeedsFinalize,
     NoLeader,
     OutcomeUnknown,
     Overloaded,
@@ -327,15 +326,6 @@ async def test_the_list_is_filtered_paged_and_limited_to_the_callers_environment
     assert await sequences(until="1") == await sequences(environment="other") == []
     with pytest.raises(Forbidden, match=r"audit\.export"):
         await site.call(audit.EXPORT_AUDIT, bearer="ben")
-
-
-async def test_nothing_is_written_before_the_upgrade_is_finalized(site):
-    site.node.state.rules_version = 6
-    index = site.node.state.index
-    await site.pause()
-    assert site.node.state.index == index
-    with pytest.raises(NeedsFinalize, match="the audit log is available only after"):
-        await site.records()
 
 
 @pytest.mark.parametrize(

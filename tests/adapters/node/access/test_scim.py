@@ -255,9 +255,6 @@ async def test_invalid_requests_are_refused_and_change_nothing(node, provider):
     await Provider(node, "wrong").send("GET", "Schemas", status=401)
     await viewer.send("GET", "Users", status=403)
     await auditor.send("DELETE", f"Users/{user}", status=403)
-    node.replica.state.rules_version = 7
-    refused = await provider.patch(f"Users/{user}", op("replace", "active", False), status=409)
-    assert "upgrade finalize" in refused["detail"]
     assert repr(node.replica.state.access) == before
 
 

@@ -15,7 +15,6 @@ from molecule.node.access.identity.totp import STEP_MS
 from tests.adapters.node.access import test_identity
 from tests.adapters.node.access.test_identity import MASTER_KEY, PASSWORD
 from tests.fakes.authenticator_app import code_at
-from tests.unit.cluster.builders import Replica
 
 gateway, node = test_identity.gateway, test_identity.node
 MINUTE_MS = 60_000
@@ -126,12 +125,6 @@ async def test_a_second_factor_survives_a_rotation_of_the_master_key(node, monke
     assert await SecondFactors(node.records, node.vault, None, None).rewrap(policy.ADMIN, 60) == 1
     monkeypatch.setenv("TEST_MASTER_KEY", new)
     await node.sign_in("anna", code=next_code(node, secret))
-
-
-async def test_enrollment_waits_for_the_upgrade_to_be_finalized(node):
-    node.replica = Replica(rules=7)
-    await node.user("anna")
-    assert (await new_key(node, status=409))["code"] == "needs_finalize"
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,6 @@ from molecule.access.grants import Right
 from molecule.access.policy import ADMIN
 from molecule.cluster.state.records.credential import CredentialName
 from molecule.cluster.views import credential_views
-from molecule.definition.resources import stored_connections
 from molecule.design import tasks
 from molecule.design.live.connections import LiveServices
 from molecule.model.operations.declaration.base import ActionOperation, ReadOperation
@@ -355,9 +354,3 @@ async def test_replacing_a_stored_file_needs_the_permission_to_use_its_connectio
 
     files["connections/shop.yaml"] = files["connections/shop.yaml"].replace("api_key", "bearer")
     await api("POST apply?environment=dev", {"files": files}, actor=caller, status=403)
-
-
-async def test_a_connection_is_not_stored_before_the_upgrade_is_finalized(api, monkeypatch):
-    monkeypatch.setattr(stored_connections, "RULES", stored_connections.RULES + 100)
-    body = {"files": keyed("https://shop.invalid")}
-    assert (await api("PUT connections/dev/shop", body, status=409))["code"] == "needs_finalize"

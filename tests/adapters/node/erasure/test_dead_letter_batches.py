@@ -43,7 +43,7 @@ def person(number):
     return {"key_name": "patient", "key_value": row(number)["patient"]}
 
 
-async def reject(node, count, name="load", *, rules=9, codes=("even", "odd"), **fields):
+async def reject(node, count, name="load", *, codes=("even", "odd"), **fields):
     """End an execution through the worker's client, with this many rejected rows."""
 
     async def call(message):
@@ -63,7 +63,7 @@ async def reject(node, count, name="load", *, rules=9, codes=("even", "odd"), **
         for n in range(count)
     )
     token = await node.start(name, **fields)
-    client = AssignmentClient(SimpleNamespace(call=call), name, token, node.limits, rules=rules)
+    client = AssignmentClient(SimpleNamespace(call=call), name, token, node.limits)
     await client.finish(Finish(ExecutionState.COMPLETED, (), None, (), (), failed))
 
 
@@ -98,11 +98,6 @@ async def test_the_state_has_one_entry_per_batch(gateway, node):
     assert (await gateway.read("execution", "load"))["dead_letters"] == 2_100
     exported = await listed(gateway, "documents", "rejected_rows", "load")
     assert [document["value"] for (document,) in exported] == list(map(row, range(2_100)))
-
-
-async def test_there_are_no_batches_before_the_upgrade_is_finalized(node):
-    await reject(node, 25, rules=8)
-    assert (await stored_rows(node), node.state.letters) == (25, {})
 
 
 @pytest.mark.usefixtures("small_batches")

@@ -85,7 +85,7 @@ async def run(site, *steps, given=({},), is_journaled=True, name="load", **field
         dead_letters=tuple(load.letters),
         journal=tuple(part for _, part in load.kept.journal if is_journaled),
     )
-    client = AssignmentClient(SimpleNamespace(call=call), name, token, node.limits, rules=9)
+    client = AssignmentClient(SimpleNamespace(call=call), name, token, node.limits)
     await client.finish(finish)
     await site.flush()
 

@@ -9,7 +9,6 @@ import pytest
 
 from molecule.cluster.handlers.administration import alert_commands
 from molecule.cluster.handlers.administration.alert_commands import SILENCE_MS_MAX
-from molecule.cluster.rules import replay_table
 from molecule.config import Limits
 from molecule.model.alerting.notifications import Notification
 from molecule.model.errors import InvalidInput, NotFound, OutcomeUnknown, Unavailable, WrongState
@@ -153,14 +152,6 @@ async def test_an_alert_over_the_firing_limit_writes_nothing_to_the_log(
     monkeypatch.undo()
     await leader.look()
     assert leader.heard("ConservationGap") == [("firing", "page")]
-
-
-async def test_an_older_cluster_keeps_no_alerts(node: OneNode) -> None:
-    node.state.rules_version = replay_table.FIRST_RELEASE
-    leader = Voter(node, "n1", leads=True)
-    leader.metrics.conservation_gap.set(2)
-    await leader.look(times=20)
-    assert node.state.alerts.fired == {}
 
 
 async def test_a_silenced_or_acknowledged_alert_is_listed_but_not_sent(

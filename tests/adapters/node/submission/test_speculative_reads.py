@@ -194,13 +194,6 @@ async def test_writes_and_limited_reads_never_run_first(started, text, gate, cha
     assert (node.runs, node.reads) == ([], 0)
 
 
-async def test_reads_do_not_run_first_until_the_upgrade_is_finalized(started):
-    async with started() as node:
-        node.node.state.rules_version = 8
-        assert (await node.submit()).state == "COMPLETED"
-    assert not node.runs
-
-
 def test_an_execution_goes_to_the_worker_that_already_runs_it():
     pool = new_pool()
     for worker in ("w1", "w2"):

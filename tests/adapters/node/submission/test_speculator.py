@@ -329,14 +329,6 @@ async def test_a_change_during_the_run_discards_the_result(
         assert not node.node.state.ended
 
 
-async def test_purity_is_ignored_until_the_upgrade_is_finalized(tmp_path: Path) -> None:
-    async with started(tmp_path, FAILS_ON_ZERO) as node:
-        node.node.state.rules_version = 6
-        await node.deploy(MAP)
-        assert (await node.submit()).state == "COMPLETED"
-        assert not node.runs
-
-
 async def test_a_result_counts_against_the_rate_quota(tmp_path: Path) -> None:
     async with started(tmp_path, MAP) as node:
         await node.node.commit_command(change_access=c.ChangeAccess(changes=[_QUOTA]))

@@ -24,9 +24,9 @@ BULK = """steps:
 class Transfer:
     """One execution, with the times until which the cluster expects its request."""
 
-    def __init__(self, monkeypatch, *, is_granted=True, rules=12, is_protected=False):
+    def __init__(self, monkeypatch, *, is_granted=True, is_protected=False):
         self.loop, self.covered_until_s = asyncio.get_running_loop(), []
-        self.is_granted, self.rules, self.is_protected = is_granted, rules, is_protected
+        self.is_granted, self.is_protected = is_granted, is_protected
         monkeypatch.setattr(kernel_lease, "boottime_us", lambda: int(self.loop.time() * 1e6))
 
     async def run(self, steps, answer):
@@ -44,7 +44,7 @@ class Transfer:
                 return w.WordOutcome(applied=True) if body.extends else apply(command)
 
             def own_order():
-                (given := order()).rules, given.protected = self.rules, self.is_protected
+                (given := order()).protected = self.is_protected
                 return given
 
             load.order, load.node._apply = own_order, apply_intents
@@ -58,7 +58,6 @@ class Transfer:
     [
         ({}, "COMPLETED"),
         ({"is_granted": False}, "IN_DOUBT"),
-        ({"rules": 11}, "IN_DOUBT"),
         ({"is_protected": True}, "IN_DOUBT"),
     ],
 )

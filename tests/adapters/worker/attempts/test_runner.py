@@ -234,9 +234,7 @@ async def test_failed_documents_are_committed_as_dead_letters() -> None:
     ]
 
 
-@pytest.mark.parametrize("rules", [8, 9])
-async def test_dead_letters_that_are_too_much_for_an_entry_are_stored(monkeypatch, rules) -> None:
-    monkeypatch.setattr("tests.fakes.node_side.RULES_VERSION", rules)
+async def test_dead_letters_that_are_too_much_for_an_entry_are_stored() -> None:
     values = [{"text": "x" * 10_000} for _ in range(500)]
     steps = "steps: [{id: bad, type: raise, code: X, on_error: dead_letter}]"
     found = owners(steps, *values)
@@ -245,8 +243,6 @@ async def test_dead_letters_that_are_too_much_for_an_entry_are_stored(monkeypatc
     await found.run()
     kinds = [one.payload.WhichOneof("body") for one in found.node.dead_letters]
     assert len(kinds) == 500
-    if rules == 8:  # Later versions store them as one batch, which the fake node expands.
-        assert set(kinds) == {"inline", "stored"}
     assert max(recorded) < Limits().entry_bytes_max
 
 

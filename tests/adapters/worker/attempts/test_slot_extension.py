@@ -20,11 +20,11 @@ LIMITED = {"connections/far.yaml": "connection: far\nconnector: http\nconcurrenc
 
 
 @pytest.mark.parametrize(
-    ("rules", "is_granted", "state"),
-    [(11, True, "COMPLETED"), (11, False, "FAILED"), (10, True, "FAILED")],
+    ("is_granted", "state"),
+    [(True, "COMPLETED"), (False, "FAILED")],
 )
 async def test_a_download_of_80_seconds_needs_its_slot_extended(
-    rules, is_granted, state, tmp_path, monkeypatch
+    is_granted, state, tmp_path, monkeypatch
 ):
     loop = asyncio.get_running_loop()
     monkeypatch.setattr(kernel_lease, "boottime_us", lambda: int(loop.time() * 1e6))
@@ -54,7 +54,7 @@ async def test_a_download_of_80_seconds_needs_its_slot_extended(
             "far": ("http", f"{{base_url: 'http://127.0.0.1:{server.port}'}}"),
         }
         load = loads.Load(STEPS, connections, files=LIMITED)
-        order, apply = load.order, load.node._apply
+        apply = load.node._apply
 
         def apply_slots(command):
             if command.HasField("take_place"):
@@ -63,11 +63,7 @@ async def test_a_download_of_80_seconds_needs_its_slot_extended(
                 held_until_s.append(loop.time() + command.take_place.under_way_ms / 1000)
             return apply(command)
 
-        def order_with_rules():
-            (given := order()).rules = rules
-            return given
-
-        load.order, load.node._apply = order_with_rules, apply_slots
+        load.node._apply = apply_slots
         running = asyncio.create_task(load.outcome())
         outcome = await running
     assert outcome.state == state, outcome.error

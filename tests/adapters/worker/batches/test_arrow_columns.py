@@ -9,7 +9,6 @@ from molecule.component.batches import external_sort
 from molecule.config import Limits
 from molecule.data.rows import row_batches
 from molecule.formats.delimited import columnar_reading
-from molecule.worker.attempts import runner
 from tests.fakes.loads import Load
 
 READ = "file.read, connection: files, path: rows.csv, format: csv, layout: {nulls: [NA]}"
@@ -65,9 +64,7 @@ async def test_arrow_columns_give_the_same_documents(files, monkeypatch, steps, 
     assert await load(files, steps).outcome() == expected
 
 
-async def test_arrow_is_stored_only_once_all_nodes_can_read_it(files, monkeypatch):
-    current, earlier = load(files, PAIRS), load(files, PAIRS)
-    expected = await current.outcome()
-    monkeypatch.setattr(runner, "ARROW_RULES", 10**6)
-    assert await earlier.outcome() == expected
-    assert (stores_arrow(current), stores_arrow(earlier)) == (True, False)
+async def test_a_long_list_is_stored_with_arrow_columns(files):
+    loaded = load(files, PAIRS)
+    await loaded.outcome()
+    assert stores_arrow(loaded)

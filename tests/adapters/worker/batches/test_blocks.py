@@ -1,11 +1,8 @@
 """Blocks, loops and requests take a long list without holding it in memory."""
 
-from dataclasses import replace
-
 import pytest
 
 from molecule.config import Limits
-from molecule.engine.protocol.instructions import Commit
 from molecule.model.effect import ErrorClass
 from tests.fakes.batched_execution import BatchedExecution
 from tests.fakes.executions import a_process, at_points, documents
@@ -44,21 +41,6 @@ def test_a_list_that_does_not_fit_in_memory_is_delivered_and_keeps_its_order(ste
     execution = load(step, limits=SMALL)
     assert [one.value for one in execution.run().documents] == ROWS
     assert delivered(execution) == list(range(130))
-
-
-@pytest.mark.parametrize("step", STEPS)
-def test_during_an_upgrade_no_block_or_request_is_checkpointed_with_batches(step):
-    class Upgrading(BatchedExecution):
-        def facts(self):
-            return replace(super().facts(), batches_in_blocks=False)
-
-        def _issued(self, item):
-            if isinstance(item, Commit):
-                stored = [item.checkpoint.position, *(one.content for one in item.checkpoint.blobs)]
-                assert b'"batch"' not in b"".join(stored)
-            super()._issued(item)
-
-    assert [one.value for one in load(step, kind=Upgrading).run().documents] == ROWS
 
 
 def test_only_the_rows_that_wait_are_loaded():

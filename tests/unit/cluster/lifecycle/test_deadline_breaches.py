@@ -143,8 +143,7 @@ def test_all_of_it_outlives_a_restore_and_the_next_version() -> None:
     assert violations(replica.state) == []
 
 
-def test_an_old_leader_and_earlier_rules_judge_nothing() -> None:
+def test_an_old_leader_judges_nothing() -> None:
     replica = a_replica(within_ms=MINUTE_MS)
     old = wire.JudgeDeadline(epoch=99, environment=ENVIRONMENT, process=PROCESS)
     assert reason(replica.say(judge_deadline=old)) == "stale_epoch"
-    assert reason(judge(a_replica(rules=4, within_ms=1))) == "unknown_deployment"

@@ -2,14 +2,9 @@
 
 import pytest
 
-from molecule.cluster.state.cluster_state import ClusterState
 from molecule.component.registry import discover
 from molecule.config import Limits
-from molecule.definition import package
 from molecule.definition.authoring.lint import LintResult, lint
-from molecule.model.errors import NeedsFinalize
-from molecule.node.replication import upgrade_guard
-from molecule.worker.services import node_requests
 
 REGISTRY = discover(extensions=False)
 FAST = "fast_failover: true"
@@ -79,15 +74,3 @@ def test_process_that_calls_nothing_gets_no_suggestion() -> None:
 def test_option_must_be_a_boolean() -> None:
     (error,) = linted("fast_failover: soon").faults
     assert "must be true or false" in error.what
-
-
-def test_option_needs_a_finalized_upgrade() -> None:
-    files = {**repository(FAST, MAP), "environments/dev.yaml": b"environment: dev\n"}
-    del files["processes/q.yaml"]
-    versions = node_requests._build_reply(package.build(files, "dev", REGISTRY)).versions
-    state = ClusterState()
-    state.rules_version = 7
-    upgrade_guard.check_components(state, versions)
-    state.rules_version = 6
-    with pytest.raises(NeedsFinalize, match="fast_failover in p"):
-        upgrade_guard.check_components(state, versions)

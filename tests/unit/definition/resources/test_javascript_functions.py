@@ -25,7 +25,6 @@ def test_a_function_is_packaged_with_its_caller():
     assert mapped(result, {"a": "hi"}) == "HI!"
     (version,) = result.versions
     assert list(contents(version.package)["files"]) == ["functions/shout.js", "processes/p.yaml"]
-    assert "javascript" in version.components
     assert version.options.requires == ("javascript",)
     with pytest.raises(StepError, match=r"TypeError.* \(functions/shout.js:3\)"):
         mapped(result, {})

@@ -24,10 +24,10 @@ def run(process, rows, batch_rows=100):
 
 
 @pytest.mark.parametrize("batch_rows", [4, 100])
-def test_a_mistake_is_in_the_view_once_all_nodes_know_it(batch_rows):
+def test_a_mistake_is_in_the_view_unless_it_is_left_out(batch_rows):
     packed, details = run(a_process(STEPS), [{"qty": "1"}] * 70, batch_rows)
     assert field_counts.view(packed) == {"source_warnings": [WARNING]}
-    assert field_counts.view(packed, field_counts.MISTAKE_RULES - 1) == {}
+    assert field_counts.view(packed, with_mistakes=False) == {}
     assert sum("write $number(qty)" in detail for detail in details) == 1
 
 

@@ -9,7 +9,7 @@ from molecule.component.registry import discover
 from molecule.definition import package
 from molecule.definition.authoring import schema_file_schema
 from molecule.formats.schemas import field_lists
-from molecule.formats.schemas.json_schema import NAMED_SCHEMAS, Schema
+from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.schema_files import load_named
 from molecule.formats.schemas.shape_view import view
 from molecule.model.errors import InvalidConfig
@@ -89,7 +89,6 @@ def test_a_version_contains_only_the_schemas_that_it_or_its_called_processes_nam
 
     assert built.findings == ()
     caller, plain = built.versions
-    assert [NAMED_SCHEMAS in each.components for each in built.versions] == [True, False]
     assert list(package.contents(plain.package)["files"]) == ["processes/b.yaml"]
     opened = package.open_package(caller.package, built.environment_settings, discover())
     assert [schema.files for schema in opened.definition.schemas] == [{"schemas/tree.yaml": TREE}]

@@ -3,7 +3,7 @@
 import pytest
 
 from molecule.component.clients.queue_clients import QueuedItem
-from molecule.model.codec import lossless_json, shared_values
+from molecule.model.codec import shared_values
 from molecule.model.errors import InvalidInput
 from molecule.model.hybrid.events import EventBatch
 from molecule.triggers.internal.site import Site
@@ -35,14 +35,6 @@ def test_types_arrive_and_do_not_count_against_the_size_limit(batch):
     limit = max(len(event.value) for event in batch.events)
     for one, row in zip(received(batch, queue_item_bytes_max=limit), ROWS, strict=True):
         assert described(one.value, one.declared) == described(row.value, row.declared)
-
-
-def test_a_site_with_earlier_rules_gets_the_plain_values(batch):
-    for one, row in zip(received(batch, rules=9), ROWS, strict=True):
-        assert (one.value, one.types) == (
-            lossless_json.loads(lossless_json.dumps_outgoing(row.value)),
-            {},
-        )
 
 
 @pytest.mark.parametrize(

@@ -7,10 +7,9 @@ from molecule.access.grants import Grant, Right
 from molecule.access.policy import Actor, ActorKind
 from molecule.hybrid.monitoring.leader_queries import LeaderRead
 from molecule.hybrid.relay import callers
-from molecule.model.errors import NeedsFinalize, WrongState
+from molecule.model.errors import WrongState
 from molecule.node.access.last_admin import keep_an_admin
 from molecule.node.access.rights_directory import GRANTS
-from molecule.node.access.roles import site_grants
 from molecule.wire.v1 import door_pb2 as d
 from tests.unit.hybrid.monitoring.hub import Hub
 
@@ -36,13 +35,6 @@ def test_a_right_does_not_lose_its_site_between_nodes():
     read = LeaderRead(operation="", name="", query={}, caller=admin_at("east"), permission="p")
     received = LeaderRead.model_validate_json(read.model_dump_json())
     assert [received.may_see(site, {}) for site in ("east", "west")] == [True, False]
-
-
-def test_it_is_refused_while_an_older_node_could_read_it():
-    hub = Hub("east")
-    hub.replica.state.rules_version = 7
-    with pytest.raises(NeedsFinalize):
-        site_grants.check(hub, Grant("user:anna", "viewer", site="east"))
 
 
 def test_an_admin_of_a_site_does_not_replace_the_last_admin():

@@ -152,12 +152,11 @@ async def test_tests_and_deliveries_get_only_the_credentials_of_their_connection
     assert with_values(delivered) == {"hook-token", "hook-path"}
 
 
-async def test_a_node_of_the_previous_release_gets_all_credentials_until_finalization():
-    voter = Voter(rules=6)
+async def test_a_worker_node_never_gets_all_credentials():
+    voter = Voter()
+    voter.replica.start("own", "w1")
     with pytest.raises(Forbidden):
         await voter.access.require_package("w1", OWNER, "sealed")
-    voter.replica.start("own", "w1")
-    await voter.access.require_package("w1", OWNER, "sealed")
 
 
 async def test_credentials_are_not_chosen_by_other_settings_than_the_orders(voter):

@@ -127,7 +127,3 @@ def test_the_last_of_only_witnesses_stops():
     assert "every voter would be a witness" in policy(replica).refusal()
     assert policy(replica, node="n2").refusal() == ""
     assert policy(cluster()).refusal() == ""
-
-
-def test_a_witness_stops_until_the_upgrade_is_finalized():
-    assert "upgrade to be finalized" in policy(cluster(rules=6)).refusal()

@@ -77,13 +77,6 @@ async def test_without_a_commit_nothing_is_done() -> None:
     assert leading.handed_to == []
 
 
-async def test_a_handover_under_earlier_rules_proposes_no_newer_command() -> None:
-    leading = Leading(rules=5)
-    leading.sync_us = {"n1": 300_000, "n2": 2_000}
-    await leading.look()
-    assert (leading.handed_to, leading.lines()) == (["n2"], [])
-
-
 async def test_a_node_that_stands_still_is_emptied_with_the_evidence_before_it() -> None:
     leading = Leading()
     for name in ("a", "b", "c"):

@@ -29,9 +29,11 @@ async def test_a_large_batch_is_divided_and_applied_once(cluster):
 
 
 @pytest.mark.parametrize("keys", ["k", list("wxyz")])
-async def test_a_batch_continues_after_the_upgrade_is_finalized(cluster, keys):
+async def test_a_batch_continues_after_rows_that_were_written_singly(cluster, keys):
     writes = list(map(put, "abcd"))
-    await TableBatches(cluster.calls._apply, rules=8).write(writes[:2], keys[:2])
+    singly = TableBatches(cluster.calls._apply)
+    singly._rows_max = 1
+    await singly.write(writes[:2], keys[:2])
     written = await cluster.next_owner().write_rows(writes, effect_key=keys)
     assert (written.count, written.failure) == (4, None)
 

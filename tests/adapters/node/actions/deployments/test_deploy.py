@@ -6,7 +6,7 @@ import orjson
 import pytest
 
 from molecule.access.policy import ADMIN
-from molecule.cluster.rules import feature_gates, replay_table
+from molecule.cluster.rules import feature_gates
 from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.config import Limits
 from molecule.model.errors import (
@@ -159,22 +159,11 @@ async def test_apply_needs_an_environment_and_files_within_the_limit(
     assert node.worker_requests == []
 
 
-async def test_a_rate_waits_until_every_node_can_see_it(node: OneNode) -> None:
-    listener = c.Listener(
-        method="POST", path="/a", reply="result", auth="token", rate_per_ms=1_000, rate_limit=5
-    )
-    node.state.rules_version = 5
-    node.replies = [built(listener=listener)]
-    with pytest.raises(NeedsFinalize, match="late: the `rate` of a listener"):
-        await make_deployer(node).apply(ADMIN, ENVIRONMENT, FILES, within_s=WITHIN_S)
-    assert (ENVIRONMENT, LATE) not in node.state.deployments
-
-
 async def test_a_process_that_old_nodes_could_not_run_waits_for_the_end_of_the_upgrade(
     node: OneNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(feature_gates, "COMPONENTS", {"notify": RULES_VERSION})
-    node.state.rules_version = replay_table.FIRST_RELEASE
+    node.state.rules_version = RULES_VERSION - 1
     reply = built()
     reply.versions[0].components.extend(["log", "notify"])
     node.replies = [reply, reply]

@@ -99,18 +99,16 @@ async def running(node):
 
 
 @pytest.mark.parametrize(
-    ("files", "rules", "kept"),
+    ("files", "kept"),
     [
-        (repository(5), 10, "p0 p1 p2 p3"),
-        (repository(5), 9, ""),
-        (edited(FOUR, "processes/p1.yaml", "/rates", "/prices"), 10, "p0 p2 p3"),
-        (MOVED, 10, "p0 p2"),
-        (edited(FOUR, SETTINGS, "region: 1", "region: true"), 10, ""),
+        (repository(5), "p0 p1 p2 p3"),
+        (edited(FOUR, "processes/p1.yaml", "/rates", "/prices"), "p0 p2 p3"),
+        (MOVED, "p0 p2"),
+        (edited(FOUR, SETTINGS, "region: 1", "region: true"), ""),
     ],
 )
-async def test_only_affected_triggers_restart(node, files, rules, kept):
+async def test_only_affected_triggers_restart(node, files, kept):
     site = await running(node)
-    node.state.rules_version = rules
     await site.apply_files(files)
     assert sorted(name for _, name in node.state.triggers) == kept.split()
 

@@ -2,7 +2,6 @@
 
 import pytest
 
-from molecule.cluster.rules.feature_gates import RECORD_GUARANTEES
 from molecule.model.records import due_times
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.actions.executions.test_write_order import (
@@ -198,16 +197,3 @@ async def test_a_due_time_in_the_future_keeps_out_no_later_write(tmp_path):
         await pass_time(shop, 1)
         await shop.run(price(shop, 2, 0))
         assert seen(shop) == [1, 2]
-
-
-async def test_the_rule_starts_with_the_finalization(tmp_path):
-    async with shop_with(tmp_path, UNTIL, WRITE) as shop:
-        state = shop.node.node.state
-        newest, state.rules_version = state.rules_version, RECORD_GUARANTEES
-        for id_ in (1, 2):
-            await start(shop, price(shop, 100, 10 * id_, id_))
-            await start(shop, price(shop, 50, 5, id_))
-        await pass_time(shop, 15)
-        state.rules_version = newest
-        await pass_time(shop)
-        assert shop.rows() == [(1, 50), (2, 100)]

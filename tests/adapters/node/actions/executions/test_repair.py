@@ -255,16 +255,6 @@ async def test_a_file_that_is_put_back_closes_its_failure():
         assert (await player.node.read("execution", failed))["repaired"]
 
 
-async def test_no_payment_is_repeated_before_the_upgrade_is_finalized():
-    async with player_of(Plan("batches", ("pay",), "fail_document")) as player:
-        player.node.node.state.rules_version = 9
-        failed = await fail(player, "pay", (0, 4), (1, 5))
-        with pytest.raises(Conflict, match="must not happen twice"):
-            await player.node.retry(failed)
-        await player.node.bulk("redrive")
-        assert player.targets.rows("pay") == [(0, 4, 0), (1, 5, 1)]
-
-
 @pytest.mark.parametrize("source", ["deduplicated batches", "dedup"])
 async def test_a_dead_letter_behind_dedup_is_not_paid_again_after_a_retry(source):
     async with player_of(Plan(source, ("pay",), "dead_letter")) as player:

@@ -106,16 +106,6 @@ async def test_a_node_without_the_master_key_says_what_to_do(gateway: GatewayFix
     assert not gateway.node.state.credentials
 
 
-async def test_under_a_leader_of_an_earlier_version_nothing_is_proposed(
-    gateway: GatewayFixture,
-) -> None:
-    gateway.node.state.rules_version = 3
-    index = gateway.node.state.index
-    with pytest.raises(Conflict, match="upgrade all nodes first"):
-        await put(gateway)
-    assert gateway.node.state.index == index
-
-
 async def test_workers_get_them_before_an_order_and_never_older_ones(
     gateway: GatewayFixture,
 ) -> None:

@@ -309,7 +309,7 @@ def test_listener_that_no_gateway_could_keep_is_refused(fields: dict[str, str]) 
     assert Replica().say(put_version=put) == Rejected("invalid", {"field": "listener"})
 
 
-@pytest.mark.parametrize(("auth", "old"), [("hmac", 3), ("basic", 3), ("oidc", 6), ("mtls", 6)])
+@pytest.mark.parametrize(("auth", "old"), [("oidc", 6), ("mtls", 6)])
 def test_listener_authentication_needs_the_rules_that_introduced_it(auth: str, old: int) -> None:
     put = wire.PutVersion(
         process="p", version="v1", options=wire.VersionOptions(listener=a_listener(auth=auth))

@@ -97,12 +97,3 @@ def test_a_restored_replica_goes_on_alike() -> None:
     assert again.state.retained_of == replica.state.retained_of
     assert purge(again, NOW_MS + 1) == purge(replica, NOW_MS + 1) == Applied(2, {"left": False})
     assert again.machine.state_hash() == machine.state_hash()
-
-
-def test_earlier_rules_know_no_such_horizon() -> None:
-    replica = a_replica(rules=4)
-    end(replica, "e1")
-    replica.at_ms = NOW_MS + 10
-    assert purge(replica, NOW_MS + 10) == Applied(0, {"left": False})
-    assert replica.state.deployments[BRIEF].purged_before_ms == 0
-    assert {version.retain_ms for version in replica.state.versions.values()} == {0}
