@@ -7,8 +7,7 @@ cluster: molecule
 fullnameOverride: ""
 # DNS domain of the Kubernetes cluster.
 clusterDomain: cluster.local
-# Listen on IPv6 as well as IPv4. Set it on IPv6 and dual-stack clusters. Requires an image of
-# version 0.3.0 or newer.
+# Listen on IPv6 as well as IPv4. Set it on IPv6 and dual-stack clusters.
 ipv6: false
 # Kubernetes labels for all resources and pods, except the volume claims.
 commonLabels: {}
@@ -107,7 +106,7 @@ workers:
   # Number of worker processes per worker node; 0 starts them on demand.
   workers: 0
   # Port of the worker nodes' [probes and metrics](../../docs/reference/metrics.md#worker-nodes).
-  # Set it to 0, which turns both off, for an image before 0.4.0 whose tag is not its version.
+  # Set it to 0 to turn both off.
   healthPort: 7480
   # Node labels of the worker nodes, which a process's `placement` can select.
   labels: {}

@@ -29,7 +29,7 @@ _FAILOVER_CODES: Final = frozenset(
     {"no_leader", "unavailable", "draining", "witness_node", "outcome_unknown"}
 )
 _NOT_SERVED: Final = "nothing is served at "
-"""Prefix of the problem detail that nodes return for an unknown path, stable since 0.1.0."""
+"""Prefix of the problem detail that nodes return for an unknown path."""
 _NEVER_SENT: Final = (httpx2.ConnectError, httpx2.ConnectTimeout, httpx2.PoolTimeout)
 
 

@@ -218,7 +218,7 @@ def main() -> int:
         wall=skewed_wall_clock(int(os.environ.get("MOLECULE_CLOCK_OFF_BY_MS", "0"))),
     )
     # Millions of small objects live as long as their executions. Scanning them all for cycles would
-    # stall the event loop that runs Raft.
+    # stall the event loop that runs Raft. Python honours the third threshold from 3.14.5 on.
     gc.set_threshold(10_000, 5, 2_000)
     upkeep = heap_upkeep.HeapUpkeep()
     try:

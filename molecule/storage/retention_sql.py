@@ -93,9 +93,9 @@ _PUT_CURSOR: Final = "INSERT OR REPLACE INTO meta VALUES (?, ?)"
 
 
 def parse_cursor(stored: str) -> tuple[str, int | None]:
-    """Split a stored cursor into the cursor and its checksum, which is None in the old format."""
+    """Split a stored cursor into the cursor and its checksum, which is None if it has none."""
     cursor, _, checksum_hex = stored.rpartition("/")
-    # An execution ID contains no slash, so the old format has one slash and the new one has two.
+    # An execution ID contains no slash, so only a cursor with a checksum has two slashes.
     return (cursor, int(checksum_hex, 16)) if "/" in cursor else (stored, None)
 
 

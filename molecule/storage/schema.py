@@ -6,13 +6,13 @@ file is therefore corrupt, and stops the node. All functions block, so run them 
 
 import errno
 import os
-import shutil
 import sqlite3
 from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any, Final
 
+from molecule.migrations import state_database
 from molecule.model.errors import DamagedData, DiskFailed, MoleculeError, StorageFull
 from molecule.storage import daily_balances, row_checksums
 from molecule.storage.history import search_index
@@ -20,10 +20,7 @@ from molecule.storage.keyed import table as keyed_table
 from molecule.storage.records import key_index
 from molecule.storage.records import tables as record_tables
 
-CHECKSUMS_VERSION: Final = 2
-"""The schema version that added checksums to timelines, history, dead letters and sweep cursors."""
-
-VERSION: Final = CHECKSUMS_VERSION
+VERSION: Final = 2
 INCREMENTAL: Final = 2
 """The auto-vacuum mode that lets `StateStore.shrink` return pages to the file system."""
 
@@ -76,8 +73,6 @@ _ADDED_SCHEMA: Final = (
     *keyed_table.SCHEMA,
 )
 
-TABLES_WITH_ADDED_CHECKSUM: Final = ("timeline", "history", "dead_letters")
-"""The tables that gained a checksum column in `CHECKSUMS_VERSION`. It is NULL in older rows."""
 
 # A table of large rows must not be WITHOUT ROWID. There, a row over 1 kB takes a whole overflow
 # page, and SQLite reads that page for every comparison on the way down the tree.
@@ -85,8 +80,6 @@ _PAYLOADS: Final = """CREATE TABLE payloads (
         execution TEXT NOT NULL, slot TEXT NOT NULL, inline BLOB, digest TEXT,
         size_bytes INTEGER NOT NULL, sum INTEGER NOT NULL,
         PRIMARY KEY (execution, slot))"""
-_REBUILT_BYTES_MAX: Final = 1024**3
-"""The largest database in which a table is rebuilt at startup. A larger one would delay it."""
 
 _STATEMENTS: Final = (
     """CREATE TABLE meta (
@@ -208,36 +201,11 @@ def check(path: Path) -> None:
         connection.execute("BEGIN IMMEDIATE")
         # BEGIN alone writes nothing, so a read-only file would go unnoticed until the first flush.
         connection.execute("UPDATE meta SET value = ? WHERE name = 'schema'", (VERSION,))
-        for table in TABLES_WITH_ADDED_CHECKSUM if version < CHECKSUMS_VERSION else ():
-            connection.execute(f"ALTER TABLE {table} ADD COLUMN sum INTEGER")
+        state_database.add_checksum_columns(connection, version)
         for statement in _ADDED_SCHEMA:
             connection.execute(statement)
         connection.execute("COMMIT")
-        rebuild_with_rowid(connection, path, "payloads", [_PAYLOADS])
-
-
-def rebuild_with_rowid(
-    connection: sqlite3.Connection, path: Path, table: str, statements: Sequence[str]
-) -> None:
-    """Atomically replace a WITHOUT ROWID table by the one that `statements` create.
-
-    Every release reads both layouts, so the table stays as it is if time or space is short.
-    """
-    query = "SELECT sql FROM sqlite_master WHERE name = ?"
-    (sql,) = connection.execute(query, (table,)).fetchone()
-    size = path.stat().st_size + wal_bytes(path)
-    has_room = size <= _REBUILT_BYTES_MAX and shutil.disk_usage(path).free > 4 * size
-    if not sql.endswith("WITHOUT ROWID") or not has_room:
-        return
-    create_table, *create_indexes = statements
-    with suppress(StorageFull), storage_errors(path), connection:
-        connection.execute("BEGIN IMMEDIATE")
-        connection.execute(f"ALTER TABLE {table} RENAME TO replaced")
-        connection.execute(create_table)
-        connection.execute(f"INSERT INTO {table} SELECT * FROM replaced")  # noqa: S608
-        connection.execute("DROP TABLE replaced")
-        for statement in create_indexes:
-            connection.execute(statement)
+        state_database.rebuild_with_rowid(connection, path, "payloads", [_PAYLOADS])
 
 
 def verify_row(path: Path, table: str, row: Sequence[Any]) -> Sequence[Any]:

@@ -19,6 +19,7 @@ from typing import Any, Final, Self
 import aiosqlite
 
 from molecule.config import Limits
+from molecule.migrations import state_database
 from molecule.model.errors import DamagedData, Unavailable
 from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage import row_checksums, schema
@@ -277,10 +278,7 @@ class SnapshotSink:
     def _insert(self, rows: snapshot_pb2.SnapshotRows) -> None:
         columns = schema.TABLES.get(rows.table)
         values = [_decode_column(column, rows.count) for column in rows.columns]
-        if (
-            rows.table in schema.TABLES_WITH_ADDED_CHECKSUM
-            and self._schema < schema.CHECKSUMS_VERSION
-        ):
+        if state_database.lacks_checksum(rows.table, self._schema):
             values.append([None] * rows.count)
         fits = columns is not None and len(values) == len(columns)
         if (

@@ -98,7 +98,7 @@ class UnusedSpace:
         connection.execute("PRAGMA synchronous=FULL")
         if connection.execute("PRAGMA auto_vacuum").fetchone()[0] != schema.INCREMENTAL:
             raise DamagedData(
-                f"{self._path} was created before version 0.2 and cannot be scrubbed: "
+                f"{self._path} was created without incremental vacuum and cannot be scrubbed: "
                 "replace this node"
             )
         (self._page_bytes,) = connection.execute("PRAGMA page_size").fetchone()

@@ -117,6 +117,18 @@ def test_the_installer_refuses_the_wrong_machine_or_folder(tmp_path, target, mes
     assert not (tmp_path / "bin").exists()
 
 
+def test_the_installer_refuses_an_early_patch_release(tmp_path):
+    installer, folder = unpack_bundle(tmp_path) / "install.py", tmp_path / "env"
+    program = (
+        "import runpy, sys; sys.version_info = (*sys.version_info[:2], 4); del sys.argv[0]; "
+        "runpy.run_path(sys.argv[0], run_name='__main__')"
+    )
+    command = [sys.executable, "-c", program, str(installer), str(folder)]
+    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert "needs Python 3.14.5 or newer" in result.stderr
+    assert not folder.exists()
+
+
 @pytest.mark.server
 def test_the_packaged_chart_renders_like_its_sources(tmp_path):
     values = {"monitoring": {"rules": True, "dashboards": True}}

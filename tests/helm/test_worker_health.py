@@ -32,7 +32,6 @@ def test_prometheus_finds_and_may_reach_the_port():
 @pytest.mark.parametrize(
     ("values", "is_probed"),
     [
-        ({"image": {"tag": "0.3.0"}}, False),
         ({"workers": {"replicas": 1, "healthPort": 0}}, False),
         ({"settings": {"metrics_require_token": True}}, True),
     ],

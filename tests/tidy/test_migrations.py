@@ -7,25 +7,28 @@ PACKAGE = "molecule.migrations"
 
 # Each module that may import a migration, by its reason, in alphabetical order.
 START_UP = """
-node.__main__
-node.worker_runtime
 cli.server.commands
 config
+node.__main__
 node.agent.registration
+node.worker_runtime
+storage.documents.disk_layout
+storage.schema
 """
 RESTORE = """
 node.backup.settings_file
+storage.snapshot_stream
 """
 DECODERS = """
 chaos.history.files
 cli.authoring.language_upgrade
 connectors.sql.polling.incremental
 definition.package
+definition.resources.environment_codec
 engine.checkpoints.positions
+engine.checkpoints.stream_codec
 model.codec.payload
 model.codec.shared_values
-definition.resources.environment_codec
-engine.checkpoints.stream_codec
 node.design.draft_store
 node.documents.package_cache
 node.queries.deployed.source_files

@@ -16,6 +16,7 @@ from pathlib import Path
 
 BUNDLE = Path(__file__).resolve().parent
 PYTHON = f"{sys.version_info[0]}.{sys.version_info[1]}"
+MIN_PYTHON = (3, 14, 5)
 SERVER_FOLDER = Path("/opt/molecule")
 INSTALLED = "bundle-requirements.txt"
 SIGNATURE = "bundle-signature.json"
@@ -70,6 +71,11 @@ def _platform_problem() -> str:
         return (
             f"this bundle needs Python {target['python']}, but {sys.executable} is {PYTHON}. "
             f"Run it with python{target['python']}, or build a bundle with Python {PYTHON}."
+        )
+    if sys.version_info[:3] < MIN_PYTHON:
+        return (
+            f"Molecule needs Python {'.'.join(map(str, MIN_PYTHON))} or newer, but "
+            f"{sys.executable} is {platform.python_version()}. Upgrade Python first."
         )
     library, version = platform.libc_ver()
     glibc = [int(part) for part in version.split(".")[:2]] if library == "glibc" else []

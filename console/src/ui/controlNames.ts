@@ -1,7 +1,7 @@
 /**
  * Reword the server's messages, which name the CLI's commands and flags, for the console's controls.
  *
- * This happens here because errors are stored with their text, and a site may run an older release.
+ * This happens here because errors are stored with their text, and a site may run the last release.
  * A command that has no control in the console stays as it is.
  */
 

@@ -151,7 +151,7 @@ class Kubernetes:
         self._account = account
         self._namespace = namespace
         context = ssl.create_default_context(cafile=account / "ca.crt")
-        # The CAs of older clusters lack the key identifiers that Python 3.13 demands.
+        # The CAs of some Kubernetes clusters lack the key identifiers that Python 3.13 demands.
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         self._opener = urllib.request.build_opener(
             urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)

@@ -264,10 +264,10 @@ peers:
 {{- end }}
 
 {{/* The port of the worker nodes' probes and metrics. Empty if there are no worker nodes, or if
-their image's tag names a version that has no such port. */}}
+the port is 0. */}}
 {{- define "molecule.healthPort" -}}
 {{- $exist := or (ne .Values.workers.autoscaling.by "none") (gt (int .Values.workers.replicas) 0) -}}
-{{- if and $exist (int .Values.workers.healthPort) (not (regexMatch "^v?0[.][1-3]([.-]|$)" (toString .Values.image.tag))) -}}
+{{- if and $exist (int .Values.workers.healthPort) -}}
 {{ int .Values.workers.healthPort }}
 {{- end -}}
 {{- end }}

@@ -7,7 +7,7 @@ listen: "{{ ternary "[::]" "0.0.0.0" (.root.Values.ipv6 | default false) }}:7444
 public: {{ $hub.public | default (list $service) | toJson }}
 {{- end }}
 
-{{/* The next two templates omit default values, because version 0.2.0 rejects these settings. */}}
+{{/* The next two templates omit default values. */}}
 
 {{/* The `site` settings. Argument: the `site` values. */}}
 {{- define "molecule.settings.site" -}}

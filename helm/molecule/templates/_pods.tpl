@@ -229,8 +229,7 @@ node hides from its processes because it is stored beside the digest. */}}
 {{- end }}
 {{- end }}
 
-{{/* The environment of a voter. Images before 0.5.0 ignore these variables, whereas they would
-reject the same settings in a file. */}}
+{{/* The environment of a voter. */}}
 {{- define "molecule.environment.voter" -}}
 {{- $name := include "molecule.name" . -}}
 env:

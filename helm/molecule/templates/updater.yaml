@@ -1,5 +1,5 @@
 {{- $name := include "molecule.name" . }}
-{{- /* The value is missing after `helm upgrade --reuse-values` from an older chart. */}}
+{{- /* The value may be missing after `helm upgrade --reuse-values`. */}}
 {{- if ne (toString .Values.voters.updater) "false" }}
 # The updater adds the key `formed` once a voter is ready. From then on, no pod founds or restores a
 # cluster. The chart sets no keys, so that upgrades and rollbacks keep that one.

@@ -6,18 +6,17 @@ between copies. A file with different content is overwritten only with `--overwr
 
 from dataclasses import replace
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated
 
 from cyclopts import Parameter
 
 from molecule.cli.authoring.apply import collect_files
 from molecule.cli.client import file_names, output
-from molecule.cli.client.api_client import ApiRequest, ClusterClient
 from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty
 from molecule.client import routes
 from molecule.definition.resources.environment_export import without_included_changes
-from molecule.model.errors import Conflict, InvalidInput
+from molecule.model.errors import Conflict
 
 
 def export(
@@ -48,7 +47,8 @@ def export(
     )
     with shared.cluster() as cluster:
         try:
-            exported = _request_with_tests(cluster, export_request)
+            query = {**export_request.query, "tests": "true"}
+            exported = cluster.request(replace(export_request, query=query)).value
         except Failure as failure:
             if failure.problem == Conflict.code:
                 failure.then = "to export the newest copy of each file, add --newest"
@@ -92,15 +92,6 @@ def export(
         _write(destination, content)
         print(destination)
     _warn_extra_files(file, environment, files)
-
-
-def _request_with_tests(cluster: ClusterClient, request: ApiRequest) -> Any:
-    try:
-        return cluster.request(replace(request, query={**request.query, "tests": "true"})).value
-    except Failure as failure:
-        if failure.problem != InvalidInput.code:
-            raise
-    return cluster.request(request).value  # A node of an earlier release saves no tests.
 
 
 def _check_no_overwrite(written: dict[Path, bytes], *, overwrite: bool) -> None:

@@ -132,11 +132,9 @@ class ClusterClient:
                 code=ExitCode.WRONG_USAGE,
             )
         timeout = httpx2.Timeout(within_s, connect=min(within_s, CONNECT_TIMEOUT_S))
-        if self.is_hub and path.startswith(routes.PREFIX):
-            own = self._http.get(f"{url}{path}", timeout=timeout, headers={site_header.NAME: "hub"})
-            if not own.is_client_error:  # Release 0.6 refuses the name, but never adds sites.
-                return own.status_code, own.content
-        response = self._http.get(f"{url}{path}", timeout=timeout)
+        is_own = self.is_hub and path.startswith(routes.PREFIX)
+        headers = {site_header.NAME: "hub"} if is_own else None
+        response = self._http.get(f"{url}{path}", timeout=timeout, headers=headers)
         return response.status_code, response.content
 
     def _require_relay(self, url: str, call: ApiRequest) -> None:
@@ -147,7 +145,7 @@ class ClusterClient:
         if probe.headers.get(site_header.NAME) != self.site:
             raise Failure(
                 f"{call.action}: {url} cannot relay requests to a site",
-                why="it runs an older version, or a proxy removes the header Molecule-Site",
+                why="a proxy removes the header Molecule-Site",
                 hint="use the context of a hub, and let proxies pass the header",
             )
         self._relaying_urls.add(url)

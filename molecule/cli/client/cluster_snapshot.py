@@ -161,7 +161,7 @@ def _current_urls(nodes: Sequence[NodeSnapshot]) -> list[str]:
 
 
 def _is_current(readiness: View) -> bool:
-    # Older nodes do not report `current`, and neither does a gateway without its node process.
+    # A gateway without its node process does not report `current`.
     return bool(readiness.get("current", readiness.get("started", True)))
 
 

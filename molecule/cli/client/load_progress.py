@@ -19,7 +19,7 @@ def fetch(cluster: ClusterClient, execution: str) -> "RowCounts | None":
     try:
         response = cluster.request(routes.GET_PROGRESS.request(f"show {execution}", execution))
     except Failure:
-        return None  # An older node lacks the route, and the command's own result matters more.
+        return None  # The command's own result matters more.
     return response.value.get("progress")
 
 

@@ -110,7 +110,7 @@ PAGE = PageOptions()
 
 
 def consent(**flags: bool) -> dict[str, bool]:
-    """Return the flags that are set. A node of an earlier release rejects unknown fields."""
+    """Return the flags that are set, because a site needs an opt-in for each one that is sent."""
     return {name: True for name, is_set in flags.items() if is_set}
 
 

@@ -182,7 +182,6 @@ def _links(cluster: ClusterClient, view: "ClusterShape") -> dict[str, str]:
 
 def _summary(view: "ClusterShape") -> dict[str, Any]:
     voters = view["may_lose_voters"]
-    # Nodes of older versions report neither the reason nor the maintenance mode.
     because = f": {view['may_lose_because']}" if view.get("may_lose_because") else ""
     counts = {state: count for state, count in view["counts"].items() if count}
     witnesses = {node["id"] for node in view.get("nodes", ()) if node.get("witness")}

@@ -79,7 +79,7 @@ def finalize(
 
 
 def _require_newest_rules(shared: CommonOptions, rules: int) -> None:
-    """Fail if a node of an earlier release answered, which reports its own version as final."""
+    """Fail if a node of the last release answered, which reports its own version as final."""
     view = shared.request(routes.GET_UPGRADE.request("show the upgrade status"))
     nodes = [node for node in view["nodes"] if node["up"] or node["voter"]]
     if any(node["rules"] > rules for node in nodes):

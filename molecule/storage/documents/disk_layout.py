@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from molecule.migrations import state_database
 from molecule.model.errors import DamagedData
 from molecule.model.runtime.storage_cipher import PLAINTEXT, StorageCipher
 from molecule.storage import schema, unused_space
@@ -262,7 +263,7 @@ class DocumentDisk:
     def shrink(self) -> bool:
         """Return some free database pages to the file system. Return True to be called again.
 
-        A tenth of the file is kept for new documents. A database created before version 0.2 never
+        A tenth of the file is kept for new documents. A database without incremental vacuum never
         shrinks.
         """
         with schema.storage_errors(self._path):
@@ -478,7 +479,7 @@ class DocumentDisk:
                     path=str(self._path),
                 )
             connection.execute("UPDATE meta SET value = value WHERE name = 'schema'")
-            schema.rebuild_with_rowid(connection, self._path, "documents", _STATEMENTS[1:])
+            state_database.rebuild_with_rowid(connection, self._path, "documents", _STATEMENTS[1:])
         except BaseException:
             connection.close()
             raise

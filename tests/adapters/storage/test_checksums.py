@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from molecule.config import Limits
+from molecule.migrations import state_database
 from molecule.model.errors import DamagedData
 from molecule.model.runtime.retention_classes import RetentionClass
 from molecule.storage import schema
@@ -49,7 +50,7 @@ async def as_before_sums(path: Path) -> Path:
     """The same file as version 1 wrote it, a sweep begun."""
     await with_ends(path)
     with closing(sqlite3.connect(path)) as connection:
-        for table in schema.TABLES_WITH_ADDED_CHECKSUM:
+        for table in state_database.TABLES_WITH_ADDED_CHECKSUM:
             connection.execute(f"ALTER TABLE {table} DROP COLUMN sum")
         connection.execute("UPDATE meta SET value = 1 WHERE name='schema'")
         connection.execute("INSERT INTO meta VALUES ('swept/timelines/', '1000/e0')")
@@ -139,7 +140,7 @@ async def test_a_snapshot_of_a_node_from_before_there_were_sums_is_taken(
     path = await with_ends(tmp_path / "state.db")
     store = await StateStore.open(path, limits=LIMITS)
     tables = {
-        table: columns[:-1] if table in schema.TABLES_WITH_ADDED_CHECKSUM else columns
+        table: columns[:-1] if table in state_database.TABLES_WITH_ADDED_CHECKSUM else columns
         for table, columns in schema.TABLES.items()
     }
     with monkeypatch.context() as older:

@@ -107,7 +107,7 @@ test("types of fields that the tree does not show are kept", () => {
   expect(JSON.stringify(writeStep(step, readStep(step), true))).toBe(JSON.stringify(step));
 });
 
-test("unapplied changes that release 0.4.0 saved still open", () => {
+test("unapplied changes that were saved in the first stored format still open", () => {
   const field = {
     name: "a",
     type: "number",

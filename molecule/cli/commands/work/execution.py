@@ -318,7 +318,7 @@ def _describe_balance(cluster: ClusterClient, execution: str) -> str:
     try:
         response = cluster.request(routes.GET_BALANCE.request(f"show {execution}", execution))
     except Failure:
-        return ""  # An older node lacks the route.
+        return ""  # The execution itself matters more than its balance.
     totals: Mapping[str, Any] = response.value.get("totals", {})
     names = (name for name in totals if name not in ("executions", "uncounted"))
     counts = ", ".join(f"{totals[name]:,} {name}" for name in names if totals[name])

@@ -10,7 +10,7 @@ export interface NumberConversion {
   to: string;
   /** Undefined keeps all decimals of a number. */
   decimals?: number;
-  /** Whether the expression only replaces separators, as earlier releases wrote it. */
+  /** Whether the expression only replaces separators. Only a parsed expression has this. */
   isUnchecked?: true;
 }
 

@@ -38,7 +38,7 @@ export interface Recipe {
   fallback?: string;
   /** Whether a missing value becomes null if there is no `fallback`. An empty string stays. */
   clears?: boolean;
-  /** Whether a number or date of only spaces is converted, as earlier releases wrote it. */
+  /** Whether a number or date of only spaces is converted. Only a parsed expression has this. */
   convertsBlank?: true;
 }
 
