@@ -81,7 +81,7 @@ def test_tests_use_the_ram_disk_only_if_it_runs_programs(monkeypatch, tmp_path, 
 def test_an_environment_of_an_older_python_is_reported_and_kept(tmp_path: Path) -> None:
     settings = tmp_path / "old" / "pyvenv.cfg"
     settings.parent.mkdir()
-    settings.write_text("home = /usr/bin\nversion = 3.11.2\n")
+    settings.write_text("home = /usr/bin\nversion = 3.14.4\n")
     result = install(tmp_path, "old")
     assert (result.returncode, settings.exists()) == (2, True)
     assert f"Delete {settings.parent}" in result.stderr

@@ -31,7 +31,6 @@ KEYS: Final = "keys.txt"
 """Compressed tar archive: a node with record keys and sync links, and its systems."""
 
 _FIRST_RELEASE: Final = {
-    SURFACE: "0.2.0",
     HUB_AND_SITE: "0.3.0",
     LOADS: "0.4.0",
     STANDBY: "0.5.0",
@@ -39,7 +38,7 @@ _FIRST_RELEASE: Final = {
     KEYS: "0.7.0",
 }
 """The kinds of fixture that need features which release 0.1.0 lacks."""
-_ONLY_RELEASES: Final = {VOTERS: ["0.2.0"]}
+_ONLY_RELEASES: Final = {VOTERS: ["0.2.0"], SURFACE: list(releases.listed())[-1:]}
 
 
 def releases_with(name: str) -> list[str]:

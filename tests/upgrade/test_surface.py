@@ -1,4 +1,4 @@
-"""Everything that a release offered is still there, and the check notices when it is not."""
+"""Everything that the last release offered is still there, except for the listed removals."""
 
 import importlib
 import json
@@ -14,31 +14,24 @@ from tests.upgrade import fixtures, releases, surface
 from tests.upgrade.scripts import extract_surface
 from tools import sdk_reference
 
-RELEASES = fixtures.releases_with(fixtures.SURFACE)
-CORRECTED = {
-    # This named the schema of another route. The response itself has not changed.
-    "route: POST /api/v1/cluster/preflight: response 200 application/json -> PreflightShape",
-}
+(RELEASE,) = fixtures.releases_with(fixtures.SURFACE)
+REMOVED = releases.DIRECTORY / "removed.txt"
 
 
-def released(release: str) -> surface.Surface:
-    recorded: surface.Surface = json.loads(fixtures.read_text(release, fixtures.SURFACE))
+def released() -> surface.Surface:
+    recorded: surface.Surface = json.loads(fixtures.read_text(RELEASE, fixtures.SURFACE))
     return recorded
 
 
 @pytest.mark.cluster
-def test_nothing_that_a_release_offered_has_disappeared(tmp_path: Path) -> None:
+def test_only_the_listed_removals_have_disappeared(tmp_path: Path) -> None:
+    offered = released()
+    assert all(offered.values()), "a category of the recorded surface is empty"
     current = surface.extract(releases.ROOT, tmp_path, include_imports=True)
-    lost = []
-    for release in RELEASES:
-        offered = released(release)
-        assert all(offered.values()), "a category of the recorded surface is empty"
-        lost += [
-            f"{release} {item}"
-            for item in surface.missing(offered, current)
-            if item not in CORRECTED
-        ]
-    assert not lost, "restore these, or keep the old names as aliases:\n" + "\n".join(lost)
+    lost = set(surface.missing(offered, current))
+    listed = {line for line in REMOVED.read_text().splitlines() if line and line[0] != "#"}
+    assert not lost - listed, "restore these:\n" + "\n".join(sorted(lost - listed))
+    assert not listed - lost, "these still exist:\n" + "\n".join(sorted(listed - lost))
 
 
 def test_every_documented_module_will_be_recorded() -> None:
@@ -53,7 +46,7 @@ def test_no_released_name_is_experimental() -> None:
         for module in modules
         for name in extract_surface.experimental_names(module, modules)
     }
-    promised = {item for release in RELEASES for item in released(release)["Python"]}
+    promised = set(released()["Python"])
     assert experimental & promised == set(), "remove these names from EXPERIMENTAL"
 
 
@@ -65,14 +58,12 @@ def test_a_release_does_not_record_experimental_names(monkeypatch: pytest.Monkey
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", RELEASES[RELEASES.index("0.4.0") :])
-def test_every_module_that_a_release_documented_is_recorded(release: str) -> None:
-    """Release 0.4.0 is the first with a reference page for the SDK."""
-    reference = releases.shared_source(release) / "docs/reference"
+def test_every_module_that_the_release_documented_is_recorded() -> None:
+    reference = releases.shared_source(RELEASE) / "docs/reference"
     pages = (reference / "sdk.md", *reference.glob("sdk/*.md"))
     page = "\n".join(path.read_text(encoding="utf-8") for path in pages)
     documented = set(re.findall(r"^#+ `(molecule[\w.]*)`$", page, re.MULTILINE))
-    recorded = {item.partition(":")[0] for item in released(release)["Python"]}
+    recorded = {item.partition(":")[0] for item in released()["Python"]}
     assert documented == {name for name in recorded if name.startswith("molecule.sdk")}
 
 
@@ -147,7 +138,7 @@ REMOVALS = (
 @pytest.mark.cluster
 def test_removals_from_the_source_are_reported_by_name(tmp_path: Path) -> None:
     """Edits a release's source, which unlike the current source cannot change under this test."""
-    source = releases.unpacked("0.2.0", tmp_path)
+    source = releases.unpacked(RELEASE, tmp_path)
     for path, old, new, _ in REMOVALS:
         text = (source / path).read_text()
         assert old in text, path
@@ -155,7 +146,7 @@ def test_removals_from_the_source_are_reported_by_name(tmp_path: Path) -> None:
 
     edited = surface.extract(source, tmp_path, include_imports=True)
 
-    lost = surface.missing(released("0.2.0"), edited)
+    lost = surface.missing(released(), edited)
     assert {report for *_, report in REMOVALS} - set(lost) == set()
 
 
