@@ -401,6 +401,6 @@ def sync_side_of(connector_class: object) -> "type[SyncSide] | None":
     """Return the class with which a connector is a side of a sync, if it declares one."""
     from molecule.component.sync.sides import SyncSide
 
-    # An older extension may use the name for something else.
+    # An extension may use the name for something else.
     side = getattr(connector_class, "sync_side", None)
     return side if isinstance(side, type) and issubclass(side, SyncSide) else None
