@@ -226,16 +226,6 @@ class Engine:
         )
 
 
-def _parses_numbers_strictly(source: str, used: Mapping[str, Function]) -> bool:
-    if "parse_decimal" not in used or used["parse_decimal"].file:
-        return False
-    return any(
-        call.name == "parse_decimal" and "strict" in call.options
-        for text in (source, *(function.source for function in used.values()))
-        for call in tokenizer.find_calls(list(tokenizer.tokenize(text)))
-    )
-
-
 def _standard_functions_used(source_tokens: Iterable[tokenizer.Token]) -> Iterable[str]:
     """Return the names of the standard JSONata functions that an expression uses.
 

@@ -37,10 +37,10 @@ class VersionedLocalCluster(LocalCluster):
 
 
 class MixedVersionCluster(Cluster):
-    """Three nodes that initially run a release."""
+    """Three voters, and optionally worker nodes, that initially run a release."""
 
-    def __init__(self, folder: Path, release: str) -> None:
-        super().__init__(folder)
+    def __init__(self, folder: Path, release: str, *, worker_nodes: int = 0) -> None:
+        super().__init__(folder, worker_nodes=worker_nodes)
         self._release = release
 
     def opened(self, place: ClusterFolder) -> LocalCluster:
