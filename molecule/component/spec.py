@@ -5,7 +5,7 @@ component never reads another component's spec. Any field that a spec does not d
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import KW_ONLY, dataclass, field, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -84,6 +84,7 @@ class Field:
     """For an expression field: True if it is evaluated against the target system's response or the
     output of the nested steps, instead of the input document.
     """
+    _: KW_ONLY
     value_schema: ValueSchema | None = None
     """For a template field: the schema that its literal parts must match."""
     is_xsd: bool = False
@@ -346,6 +347,7 @@ class Spec:
     """True if a list step only filters or reorders its input documents. Other list steps may merge
     documents, so a later error cannot be attributed to one input.
     """
+    _: KW_ONLY
     per: Per = "document"
     effect: Effect | None = Effect.PURE
     connection: bool = False

@@ -1,5 +1,6 @@
 """Everything that the last release offered is still there, except for the listed removals."""
 
+import fnmatch
 import importlib
 import json
 import re
@@ -29,9 +30,11 @@ def test_only_the_listed_removals_have_disappeared(tmp_path: Path) -> None:
     assert all(offered.values()), "a category of the recorded surface is empty"
     current = surface.extract(releases.ROOT, tmp_path, include_imports=True)
     lost = set(surface.missing(offered, current))
-    listed = {line for line in REMOVED.read_text().splitlines() if line and line[0] != "#"}
-    assert not lost - listed, "restore these:\n" + "\n".join(sorted(lost - listed))
-    assert not listed - lost, "these still exist:\n" + "\n".join(sorted(listed - lost))
+    patterns = [line for line in REMOVED.read_text().splitlines() if line and line[0] != "#"]
+    listed = {pattern: fnmatch.filter(lost, pattern) for pattern in patterns}
+    unlisted = sorted(lost.difference(*listed.values()))
+    assert not unlisted, "restore these:\n" + "\n".join(unlisted)
+    assert [pattern for pattern in patterns if not listed[pattern]] == [], "these still exist"
 
 
 def test_every_documented_module_will_be_recorded() -> None:
@@ -69,54 +72,69 @@ def test_every_module_that_the_release_documented_is_recorded() -> None:
 
 REMOVALS = (
     # file, old text, new text, expected report
-    ("molecule/api/nodes.py", "/drain-plan", "/plan", "route: GET /api/v1/nodes/{node}/drain-plan"),
     (
-        "molecule/api/shapes.py",
+        "molecule/model/operations/administration/nodes.py",
+        "/drain-plan",
+        "/plan",
+        "route: GET /api/v1/nodes/{node}/drain-plan",
+    ),
+    (
+        "molecule/api/schemas/responses.py",
         "    repeated_key: bool\n",
         "",
         "API schema: Submitted: repeated_key",
     ),
-    ("molecule/api/problems.py", '"body_too_slow"', '"slow"', "API error code: body_too_slow"),
     (
-        "molecule/model/failure_codes.py",
+        "molecule/api/http/problem_details.py",
+        '"body_too_slow"',
+        '"slow"',
+        "API error code: body_too_slow",
+    ),
+    (
+        "molecule/model/runtime/failures/failure_codes.py",
         '"result_purged"',
         '"gone"',
         "execution error code: result_purged",
     ),
-    ("molecule/cli/main.py", '("top", ', '("watch", ', "command: molecule top"),
-    ("molecule/cli/options.py", '"--output", "-o"', '"--output"', "command: molecule why: -o"),
+    ("molecule/cli/main.py", '"top",', '"watch",', "command: molecule top"),
     (
-        "molecule/config.py",
+        "molecule/cli/client/options.py",
+        '"--output", "-o"',
+        '"--output"',
+        "command: molecule why: -o",
+    ),
+    (
+        "molecule/model/settings/limits.py",
         "    call_depth_max:",
         "    depth_max:",
         "setting: limits.call_depth_max",
     ),
     (
-        "molecule/cli/main.py",
+        "molecule/cli/client/internal_errors.py",
         '"MOLECULE_DEBUG"',
         '"DEBUG"',
         "environment variable: MOLECULE_DEBUG",
     ),
     (
-        "molecule/api/metrics.py",
+        "molecule/api/middleware/metrics.py",
         '("door", "method"',
         '("api", "method"',
         "metric: molecule_http_requests_total: label door",
     ),
     ("helm/molecule/files/rules.yaml", "alert: NoLeader", "alert: Leaderless", "alert: NoLeader"),
     (
-        "molecule/definition/options.py",
-        '    "crash_budget",\n',
-        "",
+        "molecule/definition/authoring/process_schema.py",
+        '"crash_budget": {',
+        '"crashes": {',
         "file schema: processes: options.crash_budget",
     ),
     (
-        "molecule/definition/connection_gates.py",
+        "molecule/definition/process/gate_settings.py",
         '("burst",)',
         "()",
         "sample file: connections/service.yaml: rate.burst",
     ),
-    ("molecule/steps/repeat.py", '"cap": ', '"limit": ', "component: step repeat: cap"),
+    ("molecule/steps/control/repeat.py", '"cap": ', '"limit": ', "component: step repeat: cap"),
     ("helm/molecule/values.schema.json", '"tlsSecret"', '"tls"', "Helm value: ingress: tlsSecret"),
     ("pyproject.toml", "molctl = ", "other = ", "entry point: script molctl"),
     (
