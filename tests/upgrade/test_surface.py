@@ -65,7 +65,13 @@ def test_every_module_that_the_release_documented_is_recorded() -> None:
     reference = releases.shared_source(RELEASE) / "docs/reference"
     pages = (reference / "sdk.md", *reference.glob("sdk/*.md"))
     page = "\n".join(path.read_text(encoding="utf-8") for path in pages)
-    documented = set(re.findall(r"^#+ `(molecule[\w.]*)`$", page, re.MULTILINE))
+    _, *parts = re.split(r"^#+ `(molecule[\w.]*)`$", page, flags=re.MULTILINE)
+    # A module whose names are all experimental has nothing to record.
+    documented = {
+        module
+        for module, text in zip(parts[::2], parts[1::2], strict=True)
+        if re.search(r"^### .*\n\n(?!\*\*\[Experimental)", text, re.MULTILINE)
+    }
     recorded = {item.partition(":")[0] for item in released()["Python"]}
     assert documented == {name for name in recorded if name.startswith("molecule.sdk")}
 
@@ -123,9 +129,9 @@ REMOVALS = (
     ),
     ("helm/molecule/files/rules.yaml", "alert: NoLeader", "alert: Leaderless", "alert: NoLeader"),
     (
-        "molecule/definition/authoring/process_schema.py",
-        '"crash_budget": {',
-        '"crashes": {',
+        "molecule/definition/process/options.py",
+        '    "crash_budget",\n',
+        "",
         "file schema: processes: options.crash_budget",
     ),
     (
