@@ -149,7 +149,8 @@ class ReplayRuntime:
         )
         self._links.register(self._server)
         self._server.register(peer_pb2_grpc.add_PeerServicer_to_server, _PeerService())
-        self._local = RefusingService(config.id, "upgrading", _WAITING).local_server(launch, limits)
+        service = RefusingService(config.id, "upgrading", _WAITING)
+        self._local = service.local_server(launch.socket_path, launch.secret, limits)
 
     async def run(self) -> None:
         """Replay and activate the rules, then request a restart. Raises `InvalidConfig`."""

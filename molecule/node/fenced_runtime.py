@@ -30,7 +30,7 @@ class FencedRuntime:
         self._config, self._on_restart = config, on_restart
         self._message = fenced_message(config)
         service = RefusingService(config.id, "fenced", self._message)
-        self._local = service.local_server(launch, config.limits)
+        self._local = service.local_server(launch.socket_path, launch.secret, config.limits)
 
     async def run(self) -> None:
         """Serve the gateway until cancelled, and request a restart after a rejoin."""

@@ -7,7 +7,7 @@ from itertools import chain
 from pathlib import Path
 
 from molecule.cluster.state.entry_changes import TimelineRow
-from molecule.model.effect import TAKES_BACK
+from molecule.model.effect import COMPENSATION_PREFIX
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.scenarios.runner import Runner
 from tests.scenarios.script import parse
@@ -55,7 +55,7 @@ def of_steps_and_answers() -> Iterable[TimelineRow]:
         )
         yield from replica.result(record_checkpoint=checkpoint).changes.timeline
     replica.end("e1", token)
-    undone = wire.StepRecord(step="it/no", detail=f"{TAKES_BACK}it")
+    undone = wire.StepRecord(step="it/no", detail=f"{COMPENSATION_PREFIX}it")
     token = replica.start("e2", origin="e1")
     yield from replica.end("e2", token, "FAILED", steps=[undone]).changes.timeline
     token = replica.start("e3")

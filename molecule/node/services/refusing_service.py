@@ -1,6 +1,7 @@
 """Answer the gateway of a node that takes no part in the cluster's work."""
 
 from dataclasses import dataclass
+from pathlib import Path
 
 import orjson
 
@@ -8,7 +9,6 @@ from molecule.config import Limits
 from molecule.model.errors import Unavailable
 from molecule.model.operations.gateway import GET_HEALTH
 from molecule.node.services import gateway_calls
-from molecule.node.wiring.startup import LaunchParameters
 from molecule.rpc.local.frames import GATEWAY_SERVICE
 from molecule.rpc.local.server import LocalServer
 from molecule.wire.v1 import door_pb2 as d
@@ -22,10 +22,10 @@ class RefusingService:
     role: str
     reason: str
 
-    def local_server(self, launch: LaunchParameters, limits: Limits) -> LocalServer:
+    def local_server(self, socket_path: Path, secret: str, limits: Limits) -> LocalServer:
         """Return a server, not yet started, through which the gateway reaches this service."""
         services = {GATEWAY_SERVICE: gateway_calls.socket_service(self, limits)}
-        return LocalServer(launch.socket_path, services, secret=launch.secret, limits=limits)
+        return LocalServer(socket_path, services, secret=secret, limits=limits)
 
     async def submit(self, _request: d.SubmitRequest, _left_s: float) -> d.SubmitReply:
         """Refuse the submission, so that the caller tries another node."""

@@ -8,7 +8,6 @@ from unittest import mock
 
 import pytest
 
-from molecule.cluster.state.cluster_state import RULES_VERSION
 from molecule.component.contract import TableChange
 from molecule.component.paging import page_key
 from molecule.connectors.edi import parsed_input
@@ -93,10 +92,10 @@ class Shop:
         return await self.answer(await self.cluster.calls._apply(command, effect_key))
 
     async def read_rows(self, reads):
-        return await TableBatches(self.apply, RULES_VERSION).read(reads)
+        return await TableBatches(self.apply).read(reads)
 
     async def write_rows(self, writes, *, effect_key):
-        return await TableBatches(self.apply, RULES_VERSION).write(writes, effect_key)
+        return await TableBatches(self.apply).write(writes, effect_key)
 
     async def start(self, process, document, *, effect_key):
         assert self.started.setdefault(effect_key, document.value) == document.value

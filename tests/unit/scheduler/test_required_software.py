@@ -11,14 +11,14 @@ from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, Replica, reason
 
 PLAIN = ["molecule"]
-FULL = ["molecule", "kafka", "postgres"]
+FULL = ["molecule", "kafka", "mysql"]
 
 
 def cluster_with(*installed, rules=7):
     cluster = Replica(nodes=0, rules=rules)
     for number, names in enumerate(installed, 1):
         cluster.register(f"n{number}", slots=4, installed=names)
-    drivers = required_software.drivers({"db": {"url": "postgresql://h/d"}, "api": {}})
+    drivers = required_software.drivers({"db": {"url": "mysql://h/d"}, "api": {}})
     cluster.say(put_environment=wire.PutEnvironment(environment=ENVIRONMENT, drivers=drivers))
     common = {"trigger_on": True, "has_trigger": True}
     cluster.deploy("component", requires=["kafka"], **common)
@@ -26,8 +26,8 @@ def cluster_with(*installed, rules=7):
     return cluster
 
 
-@pytest.mark.parametrize("second", [FULL, []], ids=["reported", "older release"])
-@pytest.mark.parametrize(("process", "extra"), [("component", "kafka"), ("dialect", "postgres")])
+@pytest.mark.parametrize("second", [FULL, []], ids=["reported", "not reported"])
+@pytest.mark.parametrize(("process", "extra"), [("component", "kafka"), ("dialect", "mysql")])
 def test_hints_executions_and_triggers_avoid_a_node_without_the_extra(process, extra, second):
     cluster = cluster_with(PLAIN, second)
     state, now = cluster.state, {"now_ms": 0, "timing": Timing()}
@@ -48,10 +48,10 @@ def test_the_fields_are_ignored_until_the_upgrade_is_finalized():
 
 
 def test_apply_needs_one_node_that_has_everything():
-    state = cluster_with([*PLAIN, "kafka"], [*PLAIN, "postgres"]).state
+    state = cluster_with([*PLAIN, "kafka"], [*PLAIN, "mysql"]).state
     required_software.check(state, "p", ["kafka"])
-    with pytest.raises(InvalidInput, match=r"such as n1.*pip install 'PATH\[postgres\]'"):
-        required_software.check(state, "p", ["kafka", "postgres"])
+    with pytest.raises(InvalidInput, match=r"such as n1.*pip install 'PATH\[mysql\]'"):
+        required_software.check(state, "p", ["kafka", "mysql"])
 
 
 def test_apply_names_the_missing_extras_of_all_processes_in_one_command():

@@ -7,6 +7,7 @@ import orjson
 import pytest
 
 from molecule.access.policy import ADMIN
+from molecule.cluster.rules import replay_table
 from molecule.data.record_journal.id_lists import IdList
 from molecule.data.record_journal.journal import (
     Heading,
@@ -195,7 +196,7 @@ async def test_other_dead_letters_lose_the_row_from_their_parent_and_are_redrive
 @pytest.mark.parametrize("track", [{}, {"patient": "P-000000"}])
 async def test_executions_without_a_journal_are_read(site, monkeypatch, track):
     await run(site, WRITE, given=ROWS, is_journaled=False, track=track)
-    monkeypatch.setattr(coverage, "upgraded_at_ms", lambda *_: site.node.at_ms + 1)
+    monkeypatch.setattr(replay_table, "journaled_since_ms", lambda *_: site.node.at_ms + 1)
     for number in (2, 0, 3):
         await erase(site, number)
     monkeypatch.setattr(coverage, "SCAN_S", 0)

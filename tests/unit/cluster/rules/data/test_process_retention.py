@@ -3,7 +3,7 @@
 from molecule.cluster.apply import StateMachine
 from molecule.cluster.invariants.state_checks import violations
 from molecule.cluster.state.command_outcome import Applied, Outcome
-from molecule.model.effect import TAKES_BACK
+from molecule.model.effect import COMPENSATION_PREFIX
 from molecule.model.naming.ids import ProcessName
 from molecule.wire.v1 import commands_pb2 as wire
 from tests.unit.cluster.builders import ENVIRONMENT, NOW_MS, Replica, stored
@@ -76,7 +76,7 @@ def test_compensation_by_a_retry_is_recorded_although_the_original_is_purged() -
     replica.at_ms = NOW_MS + 10
     purge(replica, NOW_MS + 10)
     token = replica.start("e2", process="brief", origin="e1")
-    undone = wire.StepRecord(step="pay/undo", detail=f"{TAKES_BACK}pay")
+    undone = wire.StepRecord(step="pay/undo", detail=f"{COMPENSATION_PREFIX}pay")
     changes = replica.end("e2", token, "FAILED", steps=[undone]).changes
     assert ("e1", "taken_back") in [(line.execution, line.kind) for line in changes.timeline]
 
