@@ -99,9 +99,7 @@ export function Inspector(props: Props) {
     each.keyPath.length > keyPath.length &&
     startsWith(each.keyPath, keyPath);
   // The form already marks these fields as required.
-  const required = component
-    ? fieldsOf(component.fields).filter((each) => each.isRequired)
-    : [];
+  const required = component ? fieldsOf(component.fields).filter((each) => each.isRequired) : [];
   const isMarked = ({ message }: Problem) =>
     required.some(({ name }) => message.startsWith(`${name} is missing`));
   const notices = own.filter((each) => !isAtField(each) && !isMarked(each)).slice(0, NOTICES_MAX);

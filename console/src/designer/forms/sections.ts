@@ -115,9 +115,7 @@ export function componentSections(
   value: Record<string, unknown>,
   pinned: readonly string[],
 ): Section[] {
-  const own = fieldsOf(component.fields).filter(
-    (f) => !component.addresses.includes(f.name),
-  );
+  const own = fieldsOf(component.fields).filter((f) => !component.addresses.includes(f.name));
   const isSection = ({ key, schema }: FormField) => schema.isSection && isRecord(value[key] ?? {});
   const usual = own.filter((field) => !isSection(field));
   const [main, more] = fold(usual, component, pinned);
@@ -162,10 +160,7 @@ export function componentSections(
   ].filter((section) => section.fields.length);
 }
 
-export function processSections(
-  catalog: Catalog,
-  value: Record<string, unknown>,
-): Section[] {
+export function processSections(catalog: Catalog, value: Record<string, unknown>): Section[] {
   const usual = fieldsOf(catalog.options).map(labelled({ type: "options", kind: "options" }));
   const options = [...usual, ...unknownFields(value.options, [catalog.options])];
   return [

@@ -98,9 +98,7 @@ function Place(props: {
   const suggestions: Record<string, string[]> = { table: parent.tables, parent: lines.names };
   const main: Record<string, FieldSchema> = {};
   const more: Record<string, FieldSchema> = {};
-  for (const each of schema
-    ? [...fieldsOf(schema), ...unknownFields(value, [schema])]
-    : []) {
+  for (const each of schema ? [...fieldsOf(schema), ...unknownFields(value, [schema])] : []) {
     // Most lines have one column for their parent, which needs no list editor.
     const isColumn = each.name === "parent" && !Array.isArray(value.parent);
     const own = isColumn ? { type: "string", description: each.schema.description } : each.schema;
