@@ -68,11 +68,7 @@ SUPPORTED_BY_LAST_RELEASE: Final = frozenset(
     )
     if kind.name != disk_corruption.JOINS_AGAIN
 )
-"""The fault kinds that also work on nodes running the last release.
-
-That release cannot reload certificates, and a joining node receives the current configuration
-format.
-"""
+"""The fault kinds that are known to work on nodes running the last release."""
 
 
 def unavailable_reason(name: str) -> str:

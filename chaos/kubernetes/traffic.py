@@ -38,10 +38,7 @@ class Traffic:
     @contextlib.asynccontextmanager
     async def sending(self, release: Release, prefix: str) -> AsyncIterator[None]:
         """Send orders, and wait for their responses at the end."""
-        host = f"{NAME}.{release.namespace.name}.svc"
-        # The certificates of the last release lack the full name.
-        if release.values["image.tag"] != release.images.last_release:
-            host += ".cluster.local"
+        host = f"{NAME}.{release.namespace.name}.svc.cluster.local"
         ca = await release.ca()
         await self._wait_until_idle()
         self._is_idle.clear()

@@ -11,12 +11,10 @@ import pytest
 
 from molecule import __version__
 from molecule.cli.local.cluster_folder import ClusterFolder
-from molecule.cluster.state.cluster_state import RULES_VERSION
 from tests.cluster.versions import VersionedLocalCluster
 from tests.upgrade import releases
 
-NAME: Final = releases.with_rules_below(RULES_VERSION)[-1]
-"""The newest release with older rules, because a run ends by finalizing the upgrade."""
+NAME: Final = releases.latest()
 LAST: Final[str] = releases.listed()[NAME]["reported_version"]
 RULES: Final[int] = releases.listed()[NAME]["rules"]
 OPTION: Final = "--begin-with-last-release"
@@ -33,6 +31,8 @@ WORKLOADS: Final = (
     "bookings",
     "messages",
     "deploys",
+    "loads",
+    "payments",
 )
 """The workloads that are known to run on the last release. A new workload may need newer features,
 so test it before adding it.

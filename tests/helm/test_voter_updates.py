@@ -195,7 +195,7 @@ class Release:
 @pytest.mark.server
 @pytest.mark.cluster
 def test_an_upgrade_from_the_previous_chart_never_takes_down_a_second_voter(tmp_path: Path) -> None:
-    previous = releases.unpacked("0.2.0", tmp_path) / "helm" / "molecule"
+    previous = releases.unpacked(releases.latest(), tmp_path) / "helm" / "molecule"
     chart = shutil.copytree(CHART, tmp_path / "chart")
     voters = chart / "templates" / "voters.yaml"
     voters.write_text(voters.read_text().replace("minReadySeconds: 5", "minReadySeconds: 0"))

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any, Final
 
-from tests.upgrade.single_node import Api
+from tests.upgrade.single_node import Api, wait_for
 
 CREDENTIAL: Final = "dummy-value-for-tests"
 LARGE_TEXT: Final = "".join(f"line {number:05} äöü\n" for number in range(6_000))
@@ -158,7 +158,7 @@ def continue_work(
             api.call("POST", f"cluster/release/{process}", release)
     resubmitted = _submit(api, "completed")["execution"]
     (letter,) = api.get("deadletters")["items"]
-    (approval,) = api.get("approvals")["items"]
+    (approval,) = wait_for(lambda: api.get("approvals")["items"], "the approval")
     api.call("POST", f"executions/{executions['waiting']}/signals/go", {"ok": True})
     api.call("POST", f"approvals/{approval['id']}/decision", {"choice": "approve"})
     api.call("POST", "processes/echo/resume", {"environment": _ENVIRONMENT})

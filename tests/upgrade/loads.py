@@ -151,7 +151,10 @@ def _run_until_killed(source: Path, folder: Path, systems: Path) -> dict[str, An
 
 
 def continue_work(source: Path, folder: Path, facts: dict[str, Any]) -> dict[str, Any]:
-    """Change the sources, let the loads finish, and run the periodic processes again."""
+    """Change the sources, let the loads finish, and run the periodic processes again.
+
+    A held process runs last, once its new version is applied.
+    """
     systems, now_ms = folder / "systems", facts["restart_at_ms"]
     (systems / "rows.csv").unlink()
     with _database(systems, "source") as database:
@@ -168,7 +171,11 @@ def continue_work(source: Path, folder: Path, facts: dict[str, Any]) -> dict[str
             api.wait_for_state(execution, "COMPLETED")
             lines = api.send("GET", f"executions/{execution}/rejected-rows?format=jsonl").text
             rejected[name] = [json.loads(line)["row"]["id"] for line in lines.splitlines()]
-        return {"rejected": rejected, "results": {name: _run(api, name) for name in _PERIODIC}}
+        held = api.held_processes()
+        results = {name: _run(api, name) for name in _PERIODIC if name not in held}
+        _apply(api, systems)
+        results |= {name: _run(api, name) for name in held}
+        return {"rejected": rejected, "held": held, "results": results}
 
 
 def people_after_restore(source: Path, folder: Path, facts: dict[str, Any]) -> list[str]:

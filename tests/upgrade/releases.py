@@ -49,11 +49,6 @@ def release_of(source: Path) -> str | None:
     return None if source == ROOT else names[source.name]
 
 
-def with_rules_below(rules: int) -> list[str]:
-    """Return the releases whose clusters need a finalized upgrade to reach this rules version."""
-    return [version for version, release in listed().items() if release["rules"] < rules]
-
-
 def unpacked(version: str, folder: Path) -> Path:
     """Extract a release's source below `folder`, once, and return the path for `PYTHONPATH`."""
     source = folder / version

@@ -1,6 +1,6 @@
 """Today's code opens a release's data after a clean stop, a kill or a restore, and continues."""
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +12,10 @@ from tests.upgrade.single_node import running_node
 
 NOT_STORED: frozenset[str] = frozenset({"deadline_at_ms", "answer_not_before_ms"})
 """Response fields that a restart moves forward, by the time for which the cluster was down."""
+ENDED_BY_A_HOLD: frozenset[str] = frozenset(
+    {"changed_at_ms", "blocked_by_key", "wait_until_ms", "awaited", "approvals", "waits_for"}
+)
+"""The fields of an execution that describe its wait, which starts again when it is released."""
 FILES = "environments/test/files"
 ADVICE = ".next_step.text"
 """The running version words its advice, which is not stored."""
@@ -71,7 +75,11 @@ def test_a_backup_opens_whole_and_its_work_continues(release: str, tmp_path: Pat
 
     continued = crash.continue_from_backup(releases.ROOT, tmp_path, expected)
 
-    assert_whole(continued["responses"], expected["responses"], expected["executions"])
+    recorded, responses = expected["responses"], continued["responses"]
+    for path in (path for path in recorded if path.endswith("/timeline")):
+        del responses[path]["items"][len(recorded[path]["items"]) :]  # A hold is a later event.
+    held = after_a_restore(recorded) | {"approvals": {"items": []}}
+    assert_whole(responses, held, expected["executions"], open_states={"HELD"})
     assert_finished_once(continued["work"], expected["continued"]["work"], expected["executions"])
 
 
@@ -88,12 +96,33 @@ def test_killed_voters_with_different_logs_agree_and_continue(release: str, tmp_
     assert continued["written"] == dict.fromkeys(("n1", "n2", "n3"), expected["acknowledged"])
 
 
+def after_a_restore(recorded: Any) -> Any:
+    """Return recorded responses as a restore leaves them: with open work and triggers held."""
+    if isinstance(recorded, list):
+        return [after_a_restore(each) for each in recorded]
+    if not isinstance(recorded, dict):
+        return recorded
+    # The ID of a doubt's occurrence starts with the time of the last restore.
+    view = {name: after_a_restore(each) for name, each in recorded.items() if name != "occurrence"}
+    if "trigger_held" in view:
+        view["trigger_held"] = True
+    if view.get("state") in ("PENDING", "WAITING"):
+        view = {name: each for name, each in view.items() if name not in ENDED_BY_A_HOLD}
+        view |= {"state": "HELD", "reason": "restored"}
+    return view
+
+
 def with_parsed_files(responses: Any) -> Any:
     files = {path: yaml.safe_load(text) for path, text in responses[FILES]["files"].items()}
     return responses | {FILES: responses[FILES] | {"files": files}}
 
 
-def assert_whole(responses: Any, recorded: Any, executions: dict[str, str]) -> None:
+def assert_whole(
+    responses: Any,
+    recorded: Any,
+    executions: dict[str, str],
+    open_states: Collection[str] = ("WAITING", "PENDING"),
+) -> None:
     before, after = with_parsed_files(recorded), with_parsed_files(responses)
     for process in (
         content for content in before[FILES]["files"].values() if "molecule" in content
@@ -103,7 +132,7 @@ def assert_whole(responses: Any, recorded: Any, executions: dict[str, str]) -> N
     assert not found, "\n".join(found)
     # The comparison would also pass if the recording lacked what it is meant to contain.
     states = {responses[f"executions/{execution}"]["state"] for execution in executions.values()}
-    assert states == {"COMPLETED", "FAILED", "WAITING", "IN_DOUBT", "PENDING"}
+    assert states == {"COMPLETED", "FAILED", "IN_DOUBT", *open_states}
     (large,) = responses[f"executions/{executions['large']}/result"]["documents"]
     assert large["value"]["text"] == data_directory.LARGE_TEXT
 

@@ -1,7 +1,6 @@
 """The current version finishes a release's interrupted loads, and continues from its progress."""
 
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -10,12 +9,14 @@ from tests.upgrade import fixtures, loads, releases
 pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
 
-@pytest.fixture(params=fixtures.releases_with(fixtures.LOADS))
-def expected(request: pytest.FixtureRequest, tmp_path: Path) -> dict[str, Any]:
-    return fixtures.unpack(request.param, fixtures.LOADS, tmp_path)
+every_release = pytest.mark.parametrize("release", fixtures.releases_with(fixtures.LOADS))
+HELD = {"0.4.0": ["edi"], "0.6.0": ["edi"], "0.7.0": ["edi"]}
+"""In language version 1, these releases took an X12 group's version from the partner."""
 
 
-def test_loads_and_saved_progress_continue(expected: dict[str, Any], tmp_path: Path) -> None:
+@every_release
+def test_loads_and_saved_progress_continue(release: str, tmp_path: Path) -> None:
+    expected = fixtures.unpack(release, fixtures.LOADS, tmp_path)
     systems = tmp_path / "systems"
     good = [row for row in loads.source_rows() if row[0] not in loads.REFUSED]
     for name in loads.LOADS:
@@ -29,6 +30,7 @@ def test_loads_and_saved_progress_continue(expected: dict[str, Any], tmp_path: P
             name
         )
     assert continued["rejected"] == {name: list(loads.REFUSED) for name in loads.LOADS}
+    assert continued["held"] == HELD.get(release, [])
     results = continued["results"]
     assert [sent["control_number"] for sent in results.pop("edi")] == ["2"]
     del expected["continued"]["results"]["edi"]  # It names a new execution.
@@ -40,5 +42,7 @@ def test_loads_and_saved_progress_continue(expected: dict[str, Any], tmp_path: P
     assert results["variable"] == [{"runs": 2}]
 
 
-def test_a_restore_repeats_a_recorded_erasure(expected: dict[str, Any], tmp_path: Path) -> None:
+@every_release
+def test_a_restore_repeats_a_recorded_erasure(release: str, tmp_path: Path) -> None:
+    expected = fixtures.unpack(release, fixtures.LOADS, tmp_path)
     assert loads.people_after_restore(releases.ROOT, tmp_path, expected) == ["kept"]
