@@ -49,7 +49,6 @@ def test_the_model_uses_no_product_code():
         pytest.param("replays", 0, 4, marks=pytest.mark.slow),
         pytest.param("processes", 40, 200, marks=pytest.mark.slow),
         pytest.param("unmodelled", 0, 70, marks=pytest.mark.slow),
-        pytest.param("records", 38, 1, id="batch on another version", marks=pytest.mark.slow),
         *(pytest.param("records", first, 15, marks=pytest.mark.slow) for first in (0, 15)),
         pytest.param("extensions", 7, 3, marks=pytest.mark.slow),
         pytest.param("extensions", 40, 25, marks=pytest.mark.slow),

@@ -11,6 +11,7 @@ from tests.generated.operator.records import extensions, hazards, player
 from tests.generated.operator.records.catalog import NEUTRAL_STEPS
 from tests.generated.operator.records.drawing import generate, generate_with_extensions
 from tests.generated.operator.records.jobs import Job
+from tests.generated.operator.records.pinned_jobs import pinned
 from tests.tidy import layers
 from tests.tidy.source import ROOT
 
@@ -97,8 +98,8 @@ FOUND = {
     "an old file is put back": Job(
         "files", ("mirror",), events=(*_OLD_FAILURE, *_prices(3), ("put_back", 0))
     ),
-    "a returned file that dispatches is mapped again": generate(2165),
-    "a later run has created the record of a stored row": generate(998),
+    "a returned file that dispatches is mapped again": pinned(2165),
+    "a later run has created the record of a stored row": pinned(998),
     "old lines are put back": Job(
         "file lines", ("mirror",), events=(*_OLD_FAILURE, *_prices(3), ("put_back", 0))
     ),
@@ -122,7 +123,7 @@ async def test_a_found_history_holds_without_a_question(name):
 
 @pytest.mark.slow
 async def test_a_publisher_does_not_overtake_an_earlier_list():
-    assert await player.check(generate(2780)) is None
+    assert await player.check(pinned(2780)) is None
 
 
 async def test_a_new_read_is_the_newest_even_if_its_rows_may_depend_on_the_input(monkeypatch):
@@ -160,12 +161,17 @@ async def test_an_empty_run_does_not_hide_the_one_that_sent_a_dead_letters_row(w
 
 @pytest.mark.slow
 async def test_a_question_about_an_input_that_cannot_be_compared_names_its_record():
-    assert await player.check(generate(3429)) is None
+    assert await player.check(pinned(3429)) is None
+
+
+@pytest.mark.slow
+async def test_a_batch_is_repaired_on_another_version():
+    assert await player.check(pinned(38)) is None
 
 
 @pytest.mark.parametrize("seed", [1126, 2101, 2430, 2841])
 async def test_a_question_after_a_doubt_or_a_cancellation_names_its_record(seed):
-    assert await player.check(generate(seed, without=hazards.NAMES)) is None
+    assert await player.check(pinned(seed)) is None
 
 
 @pytest.mark.slow
