@@ -9,8 +9,6 @@ from pathlib import Path
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-from molecule.model.settings import optional_extras
-
 ROOT = Path(__file__).parents[2]
 SCRIPT = """
 import asyncio, importlib, pkgutil, sys
@@ -71,8 +69,6 @@ def test_the_demo_http_and_sqlite_load_without_any_optional_library(tmp_path: Pa
 
 def test_a_plain_install_has_postgresql_mail_sftp_excel_and_xml() -> None:
     plain, owners = plain_distributions(), metadata.packages_distributions()
-    missing = optional_extras.missing_extras(
-        lambda module: not plain.isdisjoint(map(canonicalize_name, owners.get(module, ())))
-    )
-    assert "kafka" in missing
-    assert not {"postgres", "mail", "sftp", "excel", "xml", "soap"}.intersection(missing)
+    modules = ("asyncpg", "aiosmtplib", "imapclient", "asyncssh", "openpyxl", "lxml", "aiokafka")
+    missing = [one for one in modules if plain.isdisjoint(map(canonicalize_name, owners[one]))]
+    assert missing == ["aiokafka"]

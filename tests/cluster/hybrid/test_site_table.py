@@ -34,7 +34,7 @@ class Erp:
         assert response.is_success, response.text
         return self.requests[-1]
 
-    def repository(self, environment, version=2, **settings):
+    def repository(self, environment, **settings):
         step = {"type": "http.request", "connection": "erp", "method": "GET"}
         shared = {"base_url": f"{self.url}/shared", "credential": "erp-token"}
         files = {
@@ -44,7 +44,7 @@ class Erp:
                 "options": {"auth": {"type": "bearer"}},
             },
             "processes/book": {
-                "molecule": version,
+                "molecule": 2,
                 "process": f"{environment}-book",
                 "owner": "a@example.com",
                 "steps": [{"id": "book", **step, "path": "/${$environment.values.plant}"}],
@@ -92,9 +92,9 @@ async def token(hybrid, name, role):
     return {"authorization": f"Bearer {created.json()['token']}"}
 
 
-async def start(hybrid, erp, environment, version=2):
+async def start(hybrid, erp, environment):
     await attach(hybrid, environment, sites=["east", "west"])
-    await hybrid.hub.deployed(erp.repository(environment, version), environment)
+    await hybrid.hub.deployed(erp.repository(environment), environment)
 
 
 async def test_an_import_gives_each_site_its_own_address_value_and_credential(hybrid, erp):
@@ -140,19 +140,6 @@ async def test_an_import_gives_each_site_its_own_address_value_and_credential(hy
     assert f"{URL} is empty for site east" in " ".join(cleared.json()["warnings"])
     await rollout(hybrid, "imported", "complete")
     assert await erp.request_of(east, "imported") == ("/shared/none", "secret-e")
-
-
-async def test_files_in_language_version_1_report_the_edits_that_they_replace(hybrid, erp):
-    await start(hybrid, erp, "replacing", version=1)
-    applied = await edit(hybrid, "replacing", cells={"east": {PLANT: "e"}})
-    assert "replaces these edits" in applied.json()["next_apply"]
-    files = erp.repository("replacing", 1)
-    assert (await apply(hybrid.hub, "replacing", files, refuse_drift="true")).status_code == 409
-    merged = {"files": files, "on_conflict": "mine"}
-    assert (await hybrid.hub.post(f"{API}/apply", merged, environment="replacing")).is_success
-    assert (await rows(hybrid, "replacing"))["east"]["cells"] == {PLANT: "e"}
-    (drift,) = (await apply(hybrid.hub, "replacing", files)).json()["drift"]
-    assert (drift["name"], drift["was"]) == ("sites.east.values.plant", "e")
 
 
 async def test_an_edit_needs_the_permissions_and_the_approval_of_a_deployment(hybrid, erp):

@@ -58,7 +58,7 @@ def test_the_examples_are_treated_alike_when_the_components_have_a_foreign_modul
 
 
 def test_the_components_of_the_last_release_keep_their_declarations():
-    released = json.loads((ROOT / "tests/upgrade/0.7.0/surface.json").read_text())["component"]
+    released = json.loads((ROOT / "tests/upgrade/0.8.0/surface.json").read_text())["component"]
     components = [
         one
         for one in REGISTRY.components()
@@ -140,7 +140,7 @@ def test_a_plug_in_with_the_name_of_a_built_in_gets_nothing_of_it():
     registry.add(Own)
     own = parse_process(process("- {id: a, type: xml.transform}"), "p.yaml", registry, LIMITS)
     assert promises(Own) == []
-    assert own.definition.required_software(()) == ("xml",)
+    assert own.definition.required_software(()) == ()
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,6 @@ from molecule.telemetry.metrics.exposition import MetricsFormat
 from molecule.telemetry.metrics.node_metrics import NodeMetrics
 from molecule.telemetry.metrics.os_metrics import RESTARTS
 from molecule.telemetry.metrics.trigger_metrics import TriggerSample
-from molecule.wire.v1 import worker_pb2 as w
 from tests.fakes.metric_values import figure
 from tools.dashboards import grafana
 
@@ -53,13 +52,6 @@ def test_every_counter_of_the_rules_and_dashboards_starts_at_zero() -> None:
     used = re.findall(r"molecule_\w+_total", f"{prometheus_rules.rules()} {grafana.files()}")
     assert "molecule_executions_total" in used
     assert set(used) <= set(re.findall(r"^(\w+).* 0.0$", text, re.MULTILINE))
-
-
-def test_a_worker_node_of_the_previous_release_is_counted_without_an_environment() -> None:
-    metrics, measured = a_node(), w.Measured()
-    measured.series.add(metric="molecule_schedule_missed_total", labels=["orders"], value=2)
-    metrics.workers.add_from_node("w1", measured)
-    assert figure(metrics.registry, "schedule_missed_total", environment="", process="orders") == 2
 
 
 def test_a_gauge_shows_the_sum_or_the_worst_of_those_that_share_a_label() -> None:

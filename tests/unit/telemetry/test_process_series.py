@@ -135,7 +135,7 @@ def test_the_compact_set_is_small_and_serves_the_alerts_and_dashboards() -> None
     full, compact = a_node(), a_node(is_compact=True)
     run(full, "orders")
     run(compact, "orders")
-    assert (len(series(full, "orders")), len(series(compact, "orders"))) == (63, 29)
+    assert (len(series(full, "orders")), len(series(compact, "orders"))) == (62, 29)
     fail_in_every_way(compact, "orders")
     needed = process_metrics_in((prometheus_rules.rules(), grafana.files()))
     assert needed <= set(series(compact, "orders"))

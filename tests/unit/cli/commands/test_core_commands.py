@@ -193,14 +193,12 @@ def test_retry_submits_a_new_execution_under_a_key(
     assert (call.retry_of, call.submissions[0].idempotency_key) == ("e7", "again")
 
 
-@pytest.mark.parametrize("is_planned", [True, False])
-def test_retry_resumes_by_itself_only_if_the_cluster_would_repeat(shell, service, is_planned):
-    service.resources["repeats/e7"] = {"should_resume": True, "is_planned": is_planned}
-    service.resources["resume_execution/e7"] = {"refused": "", "step": "send"}
+def test_retry_leaves_resuming_to_the_cluster(shell, service):
+    service.resources["repeats/e7"] = {"should_resume": True, "is_planned": True}
 
     assert shell.run("execution", "retry", "e7", "--yes").code == 0
-    assert any(hasattr(call, "retry_of") for call in service.calls) == is_planned
-    assert any(hasattr(call, "action") for call in service.calls) != is_planned
+    assert any(hasattr(call, "retry_of") for call in service.calls)
+    assert not any(hasattr(call, "action") for call in service.calls)
 
 
 def test_repair_needs_a_selection_and_yes_allows_no_repeat(shell, service):
