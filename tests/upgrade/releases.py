@@ -49,6 +49,11 @@ def release_of(source: Path) -> str | None:
     return None if source == ROOT else names[source.name]
 
 
+def with_rules_below(rules: int) -> list[str]:
+    """Return the releases whose rules version is below this one."""
+    return [version for version, release in listed().items() if release["rules"] < rules]
+
+
 def unpacked(version: str, folder: Path) -> Path:
     """Extract a release's source below `folder`, once, and return the path for `PYTHONPATH`."""
     source = folder / version
