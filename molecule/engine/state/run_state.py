@@ -244,7 +244,7 @@ class Run:
     """Whether any step saves progress for later executions; None until that is needed."""
     key_renewal: str | None = None
     """The end of the effect keys of overwriting steps, which is empty in a first run. None if
-    the execution started before rules version 9, and must keep its keys.
+    its checkpoint has none, so the execution must keep its keys.
     """
     only_verifies = ""
     """In a redrive, the step whose effect has already happened for every input."""

@@ -189,7 +189,7 @@ class SourceState(_Record):
     first load ends, it is the time at which the table was found.
     """
     common_at_ms: int | None = None
-    """From rules version 10, the time of each table in `names_group` that `current_at_ms` omits."""
+    """The time of each table in `names_group` that `current_at_ms` omits."""
     matched_patterns: list[str] = field(default_factory=list)
     """The `exclude` and `hash` patterns that have ever matched a column."""
     position: Any = None

@@ -189,7 +189,7 @@ def _verify_counts(
                     f"the backup is incomplete: it contains {count}, but its end record lists "
                     f"{end_record}"
                 )
-            lost.update(end_record.get("lost", ()))  # Files from version 0.1 lack this field.
+            lost.update(end_record.get("lost", ()))  # A file may lack this field.
 
 
 def split_document(document: bytes) -> tuple[Digest, bytes]:

@@ -333,7 +333,7 @@ def test_why_reports_when_a_rate_limited_execution_may_resume() -> None:
     (cause,) = wait_causes.gate_causes(replica.state, "e3")
     # Four are booked, two wait before it: its instant is the seventh, 550 ms from one to the next.
     assert cause.facts["expected_at_ms"] == replica.state.time_ms + 6 * 550
-    assert instants.shown(cause.facts["expected_at_ms"]) in cause.text
+    assert instants.format_utc(cause.facts["expected_at_ms"]) in cause.text
 
 
 def test_why_reports_until_when_a_breaker_is_open() -> None:
@@ -342,7 +342,7 @@ def test_why_reports_until_when_a_breaker_is_open() -> None:
     told(replica, 3)
     hold(replica, "e1")
     opened, _ = wait_causes.gate_causes(replica.state, "e1")
-    assert instants.shown(crm(replica).open_until_ms) in opened.text
+    assert instants.format_utc(crm(replica).open_until_ms) in opened.text
 
 
 def test_breaker_and_rate_limiter_state_survive_a_snapshot() -> None:
