@@ -36,12 +36,8 @@ export const WORDING: [RegExp, Replacement][] = [
   [/choose with --on-conflict mine or theirs, or for each .*/g, "choose a side for each"],
   [/ \((choose with --on-conflict|--remove-needed) [^)]*\)/g, ""],
   [/, and --overwrite (discards the edits)/g, ", unless its user $1"],
-  [
-    /With --on-conflict it keeps them, and with --refuse-drift it stops/g,
-    "Its options can make it keep them, or stop",
-  ],
   [/(?<=add it with )`molecule site add`/g, "“Add site”"],
-  [/(and promote) with --merge/g, "$1 again"],
+  [/(and promote) without --overwrite/g, "$1 again"],
   [/`molecule process diff [^`]*` shows/g, "the process's version history shows"],
   [/`molecule process rollback [^`]*`/g, "a rollback"],
   [/the output of `molecule export [^`]*`/g, "the download of “Export”"],
@@ -70,7 +66,6 @@ export const WORDING: [RegExp, Replacement][] = [
     /`execution resume` or `deadletter redrive`/g,
     "“Resume from failed step”, or “Inspect” on the dead letter",
   ],
-  [/`execution retry` and `deadletter redrive`/g, "“Retry” and “Inspect”"],
   [/`execution retry`/g, "“Retry”"],
   [
     /`molecule execution retry` with its ID, or with --process NAME --state COMPLETED/g,

@@ -58,8 +58,8 @@ test("the form of a procedure or a POST says that the result is discarded by def
 });
 
 test("a setting that is set is not folded", () => {
-  expect(formOf({ encode_path: false, if_error_detected: "warn" })).toEqual({
-    shown: ["method", "query", "encode_path", "if_error_detected", "output"],
+  expect(formOf({ encode_path: false })).toEqual({
+    shown: ["method", "query", "encode_path", "output"],
     "More settings": ["layout"],
   });
 });
