@@ -316,7 +316,7 @@ class NeedsFinalize(Conflict):
 
 
 class UnsupportedCall(Conflict):
-    """The hub or the site runs an earlier release that lacks this feature. Upgrade it."""
+    """The hub or the site runs the last release, which lacks this feature. Upgrade it."""
 
     code = "unsupported_call"
 
