@@ -1,7 +1,9 @@
 """Knowledge of earlier releases stays in molecule/migrations, which few modules import."""
 
+import re
+
 from tests.tidy import layers
-from tests.tidy.source import ROOT, Source, assert_none, imports, sources
+from tests.tidy.source import ROOT, Source, assert_none, imports, sources, tracked
 
 PACKAGE = "molecule.migrations"
 
@@ -63,5 +65,28 @@ def test_a_migration_imports_only_what_its_importers_may():
             f"{migration.path}, as part of {violation}"
             for importer, migration in imported_migrations()
             for violation in layers.violations(rules, [Source(importer.path, migration.text)])
+        ]
+    )
+
+
+OLD_RELEASE = re.compile(r"""(?<![\w.=<>~^@/"-])0\.[1-7]\.0(?!\.?\d)|\b[Rr]elease 0\.[1-7]\b""")
+MAY_NAME_OLD_RELEASES = (
+    "molecule/migrations/",
+    "molecule/cluster/rules/replay_table.py",
+    "docs/changelog.md",
+    "docs/internals/reliability.md",  # Each recorded run names the version that it measured.
+)
+
+
+def test_nothing_else_names_a_release_before_the_last():
+    folders = ("molecule/", "proto/", "helm/", "docs/", "console/src/", "README.md")
+    suffixes = (".py", ".proto", ".md", ".ts", ".tsx", ".yaml", ".tpl")
+    assert_none(
+        [
+            f"{path}: {match[0]}"
+            for path in tracked()
+            if path.startswith(folders) and path.endswith(suffixes)
+            if not path.startswith(MAY_NAME_OLD_RELEASES)
+            if (match := OLD_RELEASE.search((ROOT / path).read_text(encoding="utf-8")))
         ]
     )
