@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 
-from molecule.worker.node_client import table_batches
+from molecule.engine.operations import operation_progress
 from tests.fakes.load_history import LoadHistory
 
 PUT = "{id: put, type: table.put, table: t, key: k, value: '${n}', if: absent%s}"
@@ -49,7 +49,7 @@ async def test_a_list_takes_two_commands_for_each_500_documents():
 )
 async def test_a_bad_row_and_a_death_change_nothing(steps, keys, expected, monkeypatch):
     with monkeypatch.context() as patch:
-        patch.setattr(table_batches, "RULES", 1_000)
+        patch.setattr(operation_progress, "upcoming", lambda *_: [])
         singly, stored, _ = await run(steps, keys)
     assert stored == expected
     for dies_after in (0, 2, 3):
