@@ -28,7 +28,7 @@ from molecule.formats import reading
 from molecule.model.document import Document
 from molecule.model.naming.ids import VersionId
 from molecule.triggers import messages
-from molecule.triggers.messages import FIELDS, Intake, Message, shown
+from molecule.triggers.messages import FIELDS, Intake, Message, header_to_json
 from tests.components.trigger_fakes import Cluster, Context, Died
 
 
@@ -264,7 +264,7 @@ async def test_a_message_too_large_for_one_dead_letter_is_kept_in_parts() -> Non
 def test_headers_are_shown_as_expressions_can_have_them() -> None:
     at = datetime(2026, 1, 2, tzinfo=UTC)
     given = {"a": b"text", "b": b"\xff", "c": at, "d": [1, {"e": None}], "f": 1.5}
-    assert shown(given) == {
+    assert header_to_json(given) == {
         "a": "text",
         "b": "/w==",
         "c": "2026-01-02T00:00:00+00:00",

@@ -5,7 +5,6 @@ import pytest
 from molecule.config import Limits
 from molecule.connectors.sql.execute import SqlExecute
 from molecule.definition import package
-from molecule.definition.authoring import language_upgrade
 from tests.components.builders import REGISTRY
 
 TABLE = "connection: db, table: t, match: [id]"
@@ -15,9 +14,9 @@ LOG = "{id: note, type: log, message: a}"
 CATCH = "catch: [{steps: [{id: end, type: stop}]}]"
 
 
-def files_of(steps=UPSERT, trigger="", options="", version=2):
+def files_of(steps=UPSERT, trigger="", options=""):
     process = (
-        f"molecule: {version}\nprocess: p\noptions: {{{options}}}\nsteps: [{steps}]\n"
+        f"molecule: 2\nprocess: p\noptions: {{{options}}}\nsteps: [{steps}]\n"
         f"trigger:\n  type: nats\n  connection: bus\n  subject: s\n  {trigger}\n"
     )
     connections = {"db": "sql", "other": "sql", "bus": "nats", "api": "http"}
@@ -105,19 +104,14 @@ def test_a_custom_function_may_hide_the_seed():
     assert "`$pick`" in definition_of(files).batching.explanation
 
 
-def test_version_1_and_its_upgrade_keep_single_messages():
-    files = files_of(version=1)
-    (upgraded,) = language_upgrade.upgrade(files, REGISTRY, Limits())
-    assert b"per: message" in upgraded.content
-    for each in (files, files | {upgraded.file: upgraded.content}):
-        definition = definition_of(each)
-        assert (definition.trigger.batches_messages, definition.batching.explanation) == (False, "")
+def test_per_message_keeps_single_messages():
+    definition = definition_of(files_of(trigger="per: message"))
+    assert (definition.trigger.batches_messages, definition.batching.explanation) == (False, "")
 
 
-@pytest.mark.parametrize("version", [1, 2])
-def test_an_explicit_batch_ends_before_a_repeated_key_in_version_1(version):
-    plan = definition_of(files_of(f"{UPSERT}, {DELETE}", "per: batch", version=version)).batching
-    assert (plan.may_reorder, plan.orders_writes) == (True, version == 2)
+def test_an_explicit_batch_of_conflicting_writes_is_written_in_order():
+    plan = definition_of(files_of(f"{UPSERT}, {DELETE}", "per: batch")).batching
+    assert (plan.may_reorder, plan.orders_writes) == (True, True)
 
 
 @pytest.mark.parametrize("is_declared", [False, True])

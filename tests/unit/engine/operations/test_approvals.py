@@ -8,7 +8,7 @@ import pytest
 from molecule.config import Limits
 from molecule.engine.checkpoints import approval_codec as kept
 from molecule.engine.protocol.instructions import Finish, Instruction
-from molecule.model.instants import shown
+from molecule.model.instants import format_utc
 from molecule.model.runtime.execution_states import ExecutionState
 from tests.fakes.executions import NOW_MS, Crash, Crashed, Execution, a_process, documents, never
 
@@ -61,7 +61,7 @@ def test_the_question_stands_in_the_position_and_the_decision_goes_into_the_docu
     assert one.question.choices == ("approve", "reject")
     assert one.until_ms - one.since_ms == 24 * HOUR_MS
     decide(execution, finish, "approve")
-    fields = {"choice": "approve", "by": "user:ann", "at": shown(0), "comment": "fine"}
+    fields = {"choice": "approve", "by": "user:ann", "at": format_utc(0), "comment": "fine"}
     assert execution.run().documents[0].value == {"n": 1, "decision": fields}
 
 
@@ -88,7 +88,7 @@ def test_without_a_decision_in_time_a_choice_may_count_and_the_timeline_says_so(
     finish = execution.run()
     due_ms = execution.finishes[0].wait_until_ms
     assert due_ms >= NOW_MS + HOUR_MS
-    fields = {"choice": "reject", "by": "timeout", "at": shown(due_ms), "comment": ""}
+    fields = {"choice": "reject", "by": "timeout", "at": format_utc(due_ms), "comment": ""}
     assert finish.documents[0].value == {"n": 1, "decision": fields}
     assert execution.kept.notes[0].detail == "the approval timed out: reject"
 
