@@ -141,7 +141,10 @@ def test_an_outdated_row_may_free_a_unique_value(nodes, write, size):
     if size == "far":
         changes[-1:-1] = [(-n, -n, "") for n in range(1, 25_000)]
     rows = [{"row": {"id": key, "a": 0, "b": b}, "fault": fault} for key, b, fault in changes]
-    old, new = (node.retry_dead_letters(f"{write}-{size}", write, rows, size) for node in nodes)
+    # With its own effect key, a step leaves out the outdated row, because an earlier run may have
+    # used the key of the latest one. The row that needs the freed value stays a dead letter.
+    arguments = f"{write}-{size}", write, rows, size, write == "own-key"
+    old, new = (node.retry_dead_letters(*arguments) for node in nodes)
     assert (new[1]["b"], new[2]["b"]) == (3, 7)
     assert new == old
 
