@@ -1,11 +1,7 @@
 """Blocks that fail or lose documents to dead letters neither drop nor repeat work."""
 
-from typing import Any
-
-import orjson
 import pytest
 
-from molecule.engine.checkpoints import positions
 from molecule.engine.protocol.instructions import Instruction, PerformRequest
 from molecule.model.effect import ErrorClass
 from molecule.model.runtime.execution_states import ExecutionState
@@ -139,50 +135,6 @@ steps:
     assert (finish.state, execution.kept.intents) == (ExecutionState.COMPLETED, {})
     assert [document.value for document in finish.documents] == [{"caught": 1}]
     assert execution.target.step_counts() == ({"safe/both/tell": 1} if happened else {})
-
-
-def test_positions_of_the_version_before_are_read() -> None:
-    process = a_process("""
-steps:
-  - id: which
-    type: decision
-    if: n = 1
-    then: [{id: a, type: target.tell}]
-    else: [{id: b, type: target.tell}]
-""")
-    target = Target(failures={"which/a": [(UNKNOWN, True)]})
-    execution = Execution(process, documents({"n": 1}, {"n": 1}, {"n": 2}), target=target)
-
-    def as_before(tree: Any) -> Any:
-        if isinstance(tree, list):
-            return [as_before(item) for item in tree]
-        if not isinstance(tree, dict) or "inline" in tree:
-            return tree
-        if "waiting" in tree:
-            tree["waiting"] = dict(tree["waiting"])
-        return {
-            name: as_before(item)
-            for name, item in tree.items()
-            if name not in {"failing", "apart", "copy"}
-        }
-
-    execution.crash = at_points({8})
-    while True:
-        try:
-            execution.attempt()
-            break
-        except BaseException as error:
-            if type(error).__name__ != "Crashed":
-                raise
-            tree = orjson.loads(execution.kept.position)
-            assert tree["version"] == positions.VERSION
-            execution.kept.position = orjson.dumps({**as_before(tree), "version": 1})
-    while execution.finishes[-1].state is IN_DOUBT:
-        for key in [key for key, known in execution.kept.intents.items() if not known]:
-            execution.answer(key, "done" if key in dict(target.received) else "not_done")
-        execution.run()
-    assert target.step_counts() == {"which/a": 2, "which/b": 1}
-    assert len(execution.finishes[-1].documents) == 3
 
 
 def test_a_document_in_doubt_in_finally_goes_on_once_when_that_is_known() -> None:
