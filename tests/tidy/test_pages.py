@@ -8,7 +8,7 @@ from molecule.component import registry
 from molecule.config import Limits, NodeConfig
 from molecule.model.runtime.execution_states import TERMINAL, TRANSITIONS
 from tests.tidy.source import ROOT, assert_none, tracked
-from tools import check_docs, component_reference, generated_sections, metric_reference
+from tools import check_docs, generated_sections, metric_reference
 from tools.markdown_format import slug
 
 
@@ -77,7 +77,6 @@ def test_every_component_is_on_a_page_with_all_its_fields() -> None:
     folder = ROOT / "docs/reference"
     links = re.findall(r"\[`\S+`\]\(([^#]+)#([\w-]+)\)", (folder / "components.md").read_text())
     page_of = {anchor: folder / address for address, anchor in links}
-    folded = (ROOT / "docs" / component_reference.COMPATIBILITY_PAGE).read_text("utf-8")
     for component in registry.discover(extensions=False).components():
         anchor = slug(component.type) + "-trigger" * (component.kind == "trigger")
         if component.kind == "connector":
@@ -89,10 +88,6 @@ def test_every_component_is_on_a_page_with_all_its_fields() -> None:
         )
         (entry,) = (text for text in sections if slug(text.partition("\n")[0]) == anchor)
         listed = dict(re.findall(r"^- `(\S+)` (.*)", entry, re.MULTILINE))
-        for name in re.findall(r"`(\w+)`", "".join(re.findall(r"\[Compatibility .*", entry))):
-            (listed[name],) = re.findall(
-                rf"^- `{name}` (.*`{component.type}`.*)", folded, re.MULTILINE
-            )
         assert {name for name in listed if ".NAME." not in name} == set(component.spec.fields)
         for name, field in component.spec.fields.items():
             assert without_addresses(field.doc) in without_addresses(listed[name]), name
