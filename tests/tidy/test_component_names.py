@@ -11,7 +11,6 @@ from tests.tidy.source import Source, assert_none, sources
 
 TABLES = (
     # What earlier releases and language versions had
-    "authoring/new_warnings.py",
     # Words of the syntax, and hints about mistyped ones
     "syntax/keywords.py",
     "syntax/type_suggestions.py",

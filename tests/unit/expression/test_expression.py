@@ -203,7 +203,6 @@ def test_no_name_holds_a_secret_or_an_address() -> None:
         "shared",
         "warn",
         "parent_types",
-        "type_sources",
     } | {
         "variables",
         "properties",

@@ -172,18 +172,14 @@ async def test_a_promotion_carries_the_tests_and_reports_a_failing_one(api):
     assert (await export(api, "prod"))["tests/greet.yaml"] == CASES
 
 
-@pytest.mark.parametrize("language", [1, 2])
 @pytest.mark.parametrize("promotes", [False, True])
-async def test_only_version_2_merges_by_default(api, language, promotes):
-    files = {
-        path: text.replace("molecule: 1", f"molecule: {language}")
-        for path, text in REPOSITORY.items()
-    } | {"environments/prod.yaml": DEV.replace("dev", "prod")}
+async def test_a_deployment_merges_by_default(api, promotes):
+    files = REPOSITORY | {"environments/prod.yaml": DEV.replace("dev", "prod")}
     await apply(api, files, to="prod")
     await apply(api, {NAMES: TABLE + "b,Ben\n"}, to="prod", base_files={NAMES: TABLE})
     mine = files | {NAMES: TABLE + "c,Cy\n"}
     result = await apply(api, mine, to="dev" if promotes else "prod", overwrite=None)
     if promotes:
         result = await api("POST processes/greet/promote", TO_PROD | {"overwrite": None})
-    assert ("replace", "kept")[language - 1] in str(result)
-    assert (await export(api, "prod"))[NAMES] == mine[NAMES] + ("", "b,Ben\n")[language - 1]
+    assert "kept" in str(result)
+    assert (await export(api, "prod"))[NAMES] == mine[NAMES] + "b,Ben\n"

@@ -108,14 +108,13 @@ async def test_an_iteration_whose_output_is_too_large_says_what_to_do() -> None:
     assert "document_bytes_max" in refused.value.message
 
 
-async def test_only_types_by_value_lets_an_output_fit_by_dropping_its_tags() -> None:
+async def test_an_output_never_drops_its_tags_to_fit() -> None:
     output = documents([tagged("/9g=", "bytea"), "text"])
     limits = Limits(document_bytes_max=len(payload.encode_documents(output)) - 1)
     client = AssignmentClient(RecordingChannel(), make_part_id("e1", 1), 1, limits)
     end = Finish(ExecutionState.COMPLETED, output, None, (), (), ())
     with pytest.raises(LimitExceeded):
         await client.finish(end)
-    await client.finish(replace(end, may_drop_tags=True))
 
 
 async def test_an_oversized_dispatch_input_is_refused_in_the_worker() -> None:

@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from molecule.model.effect import TAKES_BACK
+from molecule.model.effect import COMPENSATION_PREFIX
 from molecule.model.errors import Conflict, InvalidInput, NotFound, WrongState
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime.versions.repair_profile import RepairProfile
@@ -95,7 +95,7 @@ async def test_a_part_is_tried_again_with_its_execution_only(node: OneNode) -> N
 async def test_a_compensated_execution_cannot_be_retried(node: OneNode) -> None:
     """A target that honours effect keys would say that it is done, and do nothing."""
     token = await node.start("e1", input=c.Payload(inline=b'[{"a":1}]'))
-    undone = c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight\n204")
+    undone = c.StepRecord(step="flight/cancel", detail=f"{COMPENSATION_PREFIX}flight\n204")
     rows = [c.StepRecord(step="flight"), undone, undone]
     await node.commit_command(
         end_attempt=c.EndAttempt(execution="e1", token=token, state="FAILED", steps=rows)
@@ -112,7 +112,7 @@ async def test_an_execution_cannot_be_retried_after_one_of_its_retries_was_compe
 ) -> None:
     """Its keys are the same: the target would say again that it is done."""
     await ended(node, "e1", "FAILED")
-    undone = c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight\n204")
+    undone = c.StepRecord(step="flight/cancel", detail=f"{COMPENSATION_PREFIX}flight\n204")
     again = await retry(node, "e1", "again")
     token = node.state.executions[ExecutionId(again)].token
     result = c.EndAttempt(execution=again, token=token, state="FAILED", steps=[undone])
@@ -128,7 +128,7 @@ async def test_a_repeated_retry_request_returns_the_same_execution_even_after_co
     """It would else hear for certain that nothing was accepted."""
     await ended(gateway.node, "e1", "FAILED")
     again = await gateway.retry("e1")
-    undone = c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight\n204")
+    undone = c.StepRecord(step="flight/cancel", detail=f"{COMPENSATION_PREFIX}flight\n204")
     token = gateway.node.state.executions[ExecutionId(again)].token
     result = c.EndAttempt(execution=again, token=token, state="FAILED", steps=[undone])
     await gateway.node.commit_command(end_attempt=result)
@@ -138,7 +138,7 @@ async def test_a_repeated_retry_request_returns_the_same_execution_even_after_co
 async def test_compensation_blocks_a_retry_even_when_the_timeline_is_full(node: OneNode) -> None:
     token = await node.start("e1", input=c.Payload(inline=b'[{"a":1}]'))
     rows = [c.StepRecord(step="many")] * node.state.bounds.timeline_rows_per_execution_max
-    rows.append(c.StepRecord(step="flight/cancel", detail=f"{TAKES_BACK}flight"))
+    rows.append(c.StepRecord(step="flight/cancel", detail=f"{COMPENSATION_PREFIX}flight"))
     result = c.EndAttempt(execution="e1", token=token, state="FAILED", steps=rows)
     await node.commit_command(end_attempt=result)
     with pytest.raises(Conflict, match=r"compensated these steps \(undo\): flight\."):
