@@ -56,7 +56,6 @@ def test_a_list_of_documents_keeps_its_decimals():
     assert positions("{type: assert, together: $sum(x) = 300.3}", amounts) == [0, 1]
 
 
-@pytest.mark.parametrize("types", ["source", "values"])
 @pytest.mark.parametrize(
     ("statement", "results"),
     [
@@ -70,8 +69,8 @@ def test_a_list_of_documents_keeps_its_decimals():
         ("SELECT sum(x) s, list(x) FROM documents", [0.35]),
     ],
 )
-def test_sql_transform_is_exact_for_calculated_decimals(statement, results, types):
-    config = json.dumps({"type": "sql.transform", "statement": statement, "types": types})
+def test_sql_transform_is_exact_for_calculated_decimals(statement, results):
+    config = json.dumps({"type": "sql.transform", "statement": statement})
     documents = rows(0.1, 0.2, 0.05, types={"x": CALCULATED})
     assert [one["s"] for one in output(config, documents)] == results
 

@@ -50,7 +50,7 @@ steps:
         path: /late
         effect: once
         timeout: 5s
-        retry: {max: 5, first: 1s, cap: 1m, errors: [transient.definite]}
+        retry: {max: 5, first: 1s, cap: 1m, errors: [transient.definite], outage_wait: true}
         verify:
           steps: [{id: ask, type: http.request, connection: airline-desk, path: "/late/${flight}/${at}", timeout: 5s}]
           done_if: status = 200

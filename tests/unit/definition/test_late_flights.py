@@ -35,7 +35,7 @@ def test_the_package_opens_with_each_step_as_written() -> None:
         "late/tell/ask": ("http.request", Effect.PURE),
     }
     tell = steps["late/tell"]
-    assert tell.retry == RetryPolicy(5, 1_000, 60_000, ("transient.definite",))
+    assert tell.retry == RetryPolicy(5, 1_000, 60_000, ("transient.definite",), outage_wait=True)
     assert (tell.timeout_ms, tell.output.mode) == (5_000, OutputMode.KEEP)
     assert steps["late/tell/ask"].output.mode is OutputMode.REPLACE
     assert tell.verify is not None
