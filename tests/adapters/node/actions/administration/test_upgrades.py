@@ -15,9 +15,11 @@ from molecule.node.documents import replica_locator
 from molecule.node.documents.replica_locator import ReplicaLocator, ReplicaReport
 from molecule.rpc.document_service import MissingDocuments
 from molecule.wire.v1 import commands_pb2 as c
+from molecule.wire.v1 import worker_pb2 as w
 from tests.adapters.node.gateway_fixture import GatewayFixture
 
 DAY_MS = 86_400_000
+NO_REFUSALS = w.WorkerReply(description=b'{"refusals": []}')
 NEW = feature_gates.software_string("0.2.0")
 
 
@@ -92,6 +94,7 @@ async def test_the_upgrade_check_lists_every_obstacle(gateway: GatewayFixture) -
     await gateway.node.commit_command(drain_node=c.DrainNode(node="n1"))
     gateway.level = DiskPressure.NO_DOCUMENTS
     gateway.recheck_errors = [InvalidProcess(())]
+    gateway.node.replies = [NO_REFUSALS]
     found = await checks(gateway)
     failed = {name for name, ok in found.items() if ok is False}
     assert failed >= {"finalized", "versions", "voters", "disk", "processes of test"}
@@ -101,6 +104,7 @@ async def test_processes_of_several_folders_are_not_held_against_it(
     gateway: GatewayFixture,
 ) -> None:
     gateway.recheck_errors = [Conflict("different texts")]
+    gateway.node.replies = [NO_REFUSALS]
     assert (await checks(gateway))["processes of test"] is None
 
 
