@@ -10,7 +10,6 @@ from molecule.component.registry import built_in_components
 from tests.tidy.source import Source, assert_none, sources
 
 TABLES = (
-    # What earlier releases and language versions had
     # Words of the syntax, and hints about mistyped ones
     "syntax/keywords.py",
     "syntax/type_suggestions.py",
