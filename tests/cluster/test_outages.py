@@ -1,4 +1,4 @@
-"""With the defaults of language version 2, work waits for a target that is down."""
+"""By default, work waits for a target that is down."""
 
 import asyncio
 import base64
@@ -25,7 +25,7 @@ PROCESSES = {
     "outage-default": {"options": {"concurrency": {"by": "key"}}, "steps": [PAY]},
     "outage-limit": {"options": {"outage_wait": "3s"}, "steps": [PAY]},
     "outage-retry": {"steps": [PAY | {"retry": {"max": 1}}]},
-    "outage-version-1": {"molecule": 2, "steps": [PAY]},
+    "outage-no-wait": {"options": {"outage_wait": "0s"}, "steps": [PAY]},
 }
 
 

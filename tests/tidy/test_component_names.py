@@ -10,8 +10,9 @@ from molecule.component.registry import built_in_components
 from tests.tidy.source import Source, assert_none, sources
 
 TABLES = (
-    # Words of the syntax, and hints about mistyped ones
+    # Words of the syntax, and hints about mistyped or removed ones
     "syntax/keywords.py",
+    "syntax/removed_settings.py",
     "syntax/type_suggestions.py",
     "syntax/unsupported_features.py",
 )

@@ -27,10 +27,8 @@ def test_the_failures_of_a_rollout_appear_beside_the_failing_process():
     assert deployment._process_rows({"failures": 3, "processes": processes}) == processes
 
 
-def test_the_failures_of_an_older_site_get_a_row_without_a_process():
-    processes = [{"process": "healthy", "failures": 0}]
-    rows = deployment._process_rows({"failures": 3, "processes": processes})
-    assert rows == [*processes, {"failures": 3}]
+def test_a_site_without_processes_still_gets_a_row():
+    assert deployment._process_rows({"failures": 3, "processes": []}) == [{"failures": 3}]
 
 
 def test_a_site_shows_which_listeners_its_hub_may_call():

@@ -84,8 +84,8 @@ def test_every_route_has_the_response_model_that_the_server_declares() -> None:
 
 def test_common_commands_start_without_importing_the_response_models() -> None:
     code = (
-        "import sys; from molecule.cli.commands import cluster, execution_actions, process; "
-        "print(*sys.modules)"
+        "import sys; from molecule.cli.commands import cluster, process; "
+        "from molecule.cli.commands.work import execution_actions; print(*sys.modules)"
     )
     loaded = subprocess.check_output([sys.executable, "-c", code], text=True).split()
 

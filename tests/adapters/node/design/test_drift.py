@@ -1,4 +1,4 @@
-"""An apply reports the changes made in the console that it replaces."""
+"""An apply with `overwrite` reports the changes made in the console that it replaces."""
 
 import pytest
 
@@ -17,15 +17,15 @@ MOVED = DEV.replace("desk.dev", "desk.test")
 ADDRESS = "connections.desk.base_url"
 
 
-async def apply(api, files, query="", status=200):
+async def apply(api, files, query="", status=200, **options):
     model = Applied if status == 200 else None
     url = f"POST apply?environment=dev{query}"
-    return await api(url, {"files": files}, status=status, model=model)
+    return await api(url, {"files": files, **options}, status=status, model=model)
 
 
 async def drift(api, files, query=""):
     url = f"POST apply/plan?environment=dev{query}"
-    return (await api(url, {"files": files}, model=ApplyPlanShape))["drift"]
+    return (await api(url, {"files": files, "overwrite": True}, model=ApplyPlanShape))["drift"]
 
 
 @pytest.mark.parametrize(
@@ -57,11 +57,11 @@ async def test_a_console_change_is_drift_until_the_files_contain_it(
     assert await drift(api, REPOSITORY) == []  # The repository may now change it again.
 
 
-async def test_a_plain_apply_replaces_and_says_how_to_restore(api):
+async def test_an_overwrite_replaces_and_says_how_to_restore(api):
     await apply(api, REPOSITORY)
     edited = {"processes/orders.yaml": ORDERS + "# new\n", "environments/dev.yaml": MOVED}
     version = (await apply(api, edited, "&process=orders"))["processes"][0]["version"]
-    result = await apply(api, REPOSITORY)
+    result = await apply(api, REPOSITORY, overwrite=True)
     assert [entry["name"] for entry in result["drift"]] == ["processes/orders.yaml", ADDRESS]
     warnings = "\n".join(result["warnings"])
     assert f"rollback orders --environment dev --to {version[:12]}" in warnings
@@ -109,7 +109,7 @@ async def test_a_pending_request_neither_creates_nor_hides_drift(api):
     await api.site.records.commit(ADMIN, [rule], within_s=WITHIN_S)
     pending = {"environments/dev.yaml": DEV.replace("desk.dev", "x.dev") + "values: {a: 1}\n"}
     await apply(api, ORDERS_FILE | pending, "&process=orders", status=409)
-    response = await apply(api, REPOSITORY, status=409)
+    response = await apply(api, REPOSITORY, status=409, overwrite=True)
     assert response["code"] == "approval_required"
     assert [entry["name"] for entry in response["drift"]] == [ADDRESS]
     assert ADDRESS in response["detail"]

@@ -324,17 +324,17 @@ XML_FILES = {
 }
 
 
-async def test_called_processes_schemas_and_the_language_version_are_covered(shop):
+async def test_called_processes_schemas_and_settings_are_covered(shop):
     await shop.start(XML, XML_FILES)
     await shop.run({"code": "A"}, {"code": "ABCDE"})
     prefixed = await shop.replay(files=shop.edited("sku: code", "sku: '\"X\" & code'"))
     assert prefixed["summary"] == "2 executions: 1 differs in `order.sku`, 1 would now fail"
     shorter = await shop.replay(files=shop.edited('value="5"', 'value="4"'))
     assert shorter["summary"] == "2 executions: 1 the same, 1 would now fail"
-    await shop.start(ORDERS.replace("molecule: 2", "molecule: 2"))
+    await shop.start(ORDERS)
     await shop.run(INPUTS[0])
-    upgraded = await shop.replay(files=shop.edited("molecule: 2", "molecule: 2"))
-    assert {"field": "(setting rounding)", "count": 1} in upgraded["fields"]
+    lenient = await shop.replay(files=shop.edited("match: [id]", "match: [id], rounding: allow"))
+    assert {"field": "(setting rounding)", "count": 1} in lenient["fields"]
 
 
 async def test_the_node_gets_a_verdict_only_for_a_finished_replay(shop):

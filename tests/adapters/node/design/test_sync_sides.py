@@ -62,7 +62,7 @@ def draft(app, process=PROCESS, **arguments):
         f"  app: {{base_url: '{app.make_url('')}'}}\n",
     }
     encoded = {path: text.encode() for path, text in files.items()}
-    deployed = Deployed("dev", b"", {}, frozenset())
+    deployed = Deployed("dev", b"", {})
     task = TaskInput(
         {"process": "p", **arguments}, encoded, deployed, built_in_components(), Limits()
     )

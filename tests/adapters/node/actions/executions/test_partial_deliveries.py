@@ -121,12 +121,17 @@ async def test_only_a_repair_finishes_a_partly_delivered_row(job, read, writes, 
 
 @pytest.mark.parametrize(
     ("fields", "dedup", "requests"),
-    [({}, {}, 2), ({"effect": "once"}, {}, 1), ({"effect": "once"}, {"protect": "none"}, 2)],
+    [
+        ({}, {}, 1),
+        ({}, {"protect": "declared"}, 2),
+        ({"effect": "once"}, {"protect": "declared"}, 1),
+        ({"effect": "once"}, {"protect": "none"}, 2),
+    ],
 )
-async def test_version_1_leaves_out_a_request_only_for_a_declared_effect(fields, dedup, requests):
+async def test_protect_decides_which_requests_are_left_out(fields, dedup, requests):
     plan = Plan("deduplicated batches", ("pay", "mirror"))
     async with player_of(plan) as player:
-        process = plan.process(2) | {"molecule": 2}
+        process = plan.process(2)
         del process["steps"][1]["write_kind"]
         process["steps"][1] |= fields
         process["steps"][0] = process["steps"][0] | dedup  # Other plans share this step.
