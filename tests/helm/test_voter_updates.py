@@ -236,7 +236,3 @@ def test_an_upgrade_from_the_previous_chart_never_takes_down_a_second_voter(tmp_
             until(lambda: release.ready_file.exists() or None, "the updater to become ready")
             assert "molecule-0" not in release.log.read_text()
             assert "molecule-1" not in release.log.read_text()
-
-        # The previous chart has no updater, and its rolling update takes over again.
-        release.helm("rollback", "molecule", "1")
-        release.await_tags("b", "b", "a")

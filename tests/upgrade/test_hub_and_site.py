@@ -14,7 +14,12 @@ pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
 @pytest.fixture(params=fixtures.releases_with(fixtures.HUB_AND_SITE))
 def expected(request: pytest.FixtureRequest, tmp_path: Path) -> dict[str, Any]:
-    return fixtures.unpack(request.param, fixtures.HUB_AND_SITE, tmp_path)
+    expected = fixtures.unpack(request.param, fixtures.HUB_AND_SITE, tmp_path)
+    for run in ("continued", "restored"):
+        # A draft is migrated when it is read, like a stored version.
+        files = expected[run]["responses"][f"drafts/{expected['draft']}"]["files"]
+        files |= {path: text.replace("molecule: 1", "molecule: 2") for path, text in files.items()}
+    return expected
 
 
 def assert_whole(observed: dict[str, Any], expected: dict[str, Any]) -> None:
