@@ -248,7 +248,8 @@ async def test_a_failure_from_before_the_upgrade_asks_about_newer_data(
         else:
             assert "had newer data" in str(await shop.node.bulk("repair"))
         await shop.node.settle()
-        assert shop.rows() == [(1, 3), (2, 1), (3, 2)]
+        assert shop.rows() == [(1, 3), (3, 2)]
+        assert await shop.open_failures()
 
 
 async def test_the_repair_of_a_keyed_write_reads_no_other_execution(tmp_path, monkeypatch):
