@@ -7,7 +7,7 @@ server, and its supervisor passes them to a child that starts after the software
 from collections.abc import Mapping
 from typing import Any, Final
 
-_RENAMED_LIMITS: Final = {
+RENAMED_LIMITS: Final = {
     "documents_missing_told_max": "documents_missing_reported_max",
     "door_answer_ms": "gateway_response_ms",
     "door_repeat_ms": "gateway_retry_ms",
@@ -24,7 +24,7 @@ def migrate(settings: Mapping[str, Any]) -> dict[str, Any]:
     if "limits" not in settings:
         return dict(settings)
     limits = {
-        _RENAMED_LIMITS.get(name, name): value
+        RENAMED_LIMITS.get(name, name): value
         for name, value in settings["limits"].items()
         if value is not None
     }

@@ -159,20 +159,20 @@ class _Editor:
     def set(self, part: Part, keys: Sequence[str], value: Value) -> None:
         self.file.text = yaml_editing.set_value(self.file.text, (*part.path, *keys), value)
         self._map((*part.path, *keys[:-1]))[keys[-1]] = value
-        self._note(part, f"wrote `{'.'.join(keys)}: {_as_text(value)}`")
+        self.note(part, f"wrote `{'.'.join(keys)}: {_as_text(value)}`")
 
     def delete(self, part: Part, name: str) -> None:
         self.file.text = yaml_editing.delete_key(self.file.text, (*part.path, name))
         del (owner := self._map(part.path))[name]
         if not owner:
             del self._map(part.path[:-1])[part.path[-1]]
-        self._note(part, f"deleted `{name}`")
+        self.note(part, f"deleted `{name}`")
 
     def rename(self, part: Part, name: str, new: str) -> None:
         if name in part.node.items:
             self.file.text = yaml_editing.rename_key(self.file.text, (*part.path, name), new)
             self._map(part.path)[new] = self._map(part.path).pop(name)
-            self._note(part, f"renamed `{name}` to `{new}`")
+            self.note(part, f"renamed `{name}` to `{new}`")
 
     def _map(self, path: Sequence[str | int]) -> Any:
         owner: Any = self.expected
@@ -182,7 +182,7 @@ class _Editor:
             owner = owner[key]
         return owner
 
-    def _note(self, part: Part, change: str) -> None:
+    def note(self, part: Part, change: str) -> None:
         self.file.changes.append(f"{part.name}: {change}".removeprefix(": "))
 
 
@@ -232,7 +232,10 @@ def _migrate_setting(
             return
     respell = setting.respelled.get(str(value))
     new = respell(part) if respell else value
-    if new is None or (setting.name in removed_settings.FIELDS):
+    is_dropped = new is None or setting.name in removed_settings.FIELDS
+    if is_dropped and setting.caution and value in ("warn", "process"):
+        editor.note(part, setting.caution)
+    if is_dropped:
         if setting.name in part.node.items:
             editor.delete(part, setting.name)
     elif new != written:

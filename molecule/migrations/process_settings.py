@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from molecule.definition.syntax.safe_yaml import YamlNode
+from molecule.definition.syntax.safe_yaml import YamlNode, as_node
 
 type Value = str | int | bool
 
@@ -65,6 +65,8 @@ class Setting:
     held: tuple[Value, ...] = ()
     """The removed values whose deletion may change keys or written values, if `matters`."""
     matters: Callable[[Part], bool] = _always
+    caution: str = ""
+    """What now fails, although the value `warn` or `process` let it pass."""
     is_postgresql: bool = False
     """Whether only PostgreSQL treated the held values differently."""
 
@@ -164,7 +166,10 @@ def _may_load(options: Part) -> bool:
 
 def _related_parts(part: Part) -> list[YamlNode]:
     triggers = (one.items["trigger"] for one in part.related[:1] if "trigger" in one.items)
-    return [*triggers, *(step for one in part.related for step in steps_in(one))]
+    return [
+        *(list(triggers) or [_MANUAL]),
+        *(step for one in part.related for step in steps_in(one)),
+    ]
 
 
 def _is_binary(part: YamlNode) -> bool:
@@ -174,7 +179,9 @@ def _is_binary(part: YamlNode) -> bool:
 
 
 def _may_give_bytes(part: YamlNode) -> bool:
-    return text(part, "type") in _TYPED_SOURCES or _is_binary(part) or _has_schema(part)
+    reads_state = re.search(r"\$(table|cached)\(", str(part.plain())) is not None
+    is_source = reads_state or text(part, "type") in _TYPED_SOURCES
+    return is_source or _is_binary(part) or _has_schema(part)
 
 
 def _has_schema(part: YamlNode) -> bool:
@@ -202,9 +209,7 @@ def _may_lose_types(options: Part) -> bool:
     parts, source = _related_parts(options), str([one.plain() for one in options.related])
     stores = any(text(one, "type") in ("table.put", "site.send") for one in parts)
     has_variables = "$variables" in source or "$result" in source
-    return (has_variables and any(map(_is_typed, parts))) or (
-        stores and any(map(_is_binary, parts))
-    )
+    return has_variables or (stores and any(map(_may_give_bytes, parts)))
 
 
 def _may_use_renamed_types(script: Part) -> bool:
@@ -238,6 +243,16 @@ def _may_split_batches(trigger: Part) -> bool:
     return trigger.value("per") == "batch" and is_sql and repeats
 
 
+def _mentions(pattern: str) -> Callable[[Part], bool]:
+    """Return a test of whether a step, or for the options its whole process, has such a text."""
+
+    def test(part: Part) -> bool:
+        node = part.process if part.type == "options" else part.node
+        return re.search(pattern, str(node.plain()), re.IGNORECASE) is not None
+
+    return test
+
+
 def _of(systems: str, *operations: str) -> tuple[str, ...]:
     return tuple(f"{system}.{one}" for system in systems.split() for one in operations)
 
@@ -255,8 +270,10 @@ _TYPED_SOURCES: Final = (
     *_of("sql", "query", "lookup", "call", "watch", "cdc", "replicate"),
     *_of("odata", "query", "get", "watch"),
     *_of("delta iceberg snowflake", "read", "query"),
-    *("called", "queue", "site"),
+    # These pass on the types that another process gave, which a `dispatch` does for `manual`.
+    *("called", "manual", "queue", "queue.get", "site", "table.get"),
 )
+_MANUAL: Final = as_node({"type": "manual"})
 _MAKING_BYTES: Final = (
     *_of("data", "decode", "compress", "decompress", "encrypt", "decrypt"),
     "pgp.",
@@ -291,7 +308,13 @@ SETTINGS: Final = (
     ),
     Setting("rounding", _of("sql", "replace", "write"), respelled={"warn": lambda _: "allow"}),
     Setting(
-        "ambiguous_dates", _SQL, "warn", applies=_sends_values, respelled={"warn": _date_order}
+        "ambiguous_dates",
+        _SQL,
+        "warn",
+        applies=_sends_values,
+        respelled={"warn": _date_order},
+        caution="a date such as 03/04/2026 now fails; to let the database choose the order of day "
+        "and month, set `ambiguous_dates: allow`",
     ),
     Setting(
         "on_error_scope",
@@ -329,15 +352,66 @@ SETTINGS: Final = (
     Setting("outage_wait", _OPTIONS, "0s", applies=_may_wait_for_target),
     Setting("missing_fields", _OPTIONS, "warn", applies=_may_load),
     # Without these, a process gives the same result or fails with an error.
-    Setting("if_error_detected", ()),
-    Setting("if_limited", ("sql.query",)),
-    Setting("if_subject_encrypted", ("kafka.publish",)),
-    Setting("if_unreadable", _WAREHOUSES),
-    Setting("invalid_characters", ("edi.send",)),
-    Setting("leftover_files", ("singer.write",)),
+    Setting(
+        "if_error_detected",
+        (),
+        "warn",
+        is_strict_in_0_5=True,
+        applies=lambda step: (
+            step.type.startswith("http.")
+            and not step.has("detect_errors", "error_if", "retry_if")
+            and _mentions(r"graphql|jsonrpc|'query': '")(step)
+        ),
+        caution="a GraphQL or JSON-RPC error now fails the step; if later steps handle it, set "
+        "`detect_errors: false`",
+    ),
+    Setting(
+        "if_limited",
+        ("sql.query",),
+        "warn",
+        is_strict_in_0_5=True,
+        applies=lambda step: step.has("cursor") and _mentions(r"\b(LIMIT|TOP|FETCH)\b")(step),
+        caution="a statement with a `cursor` now fails if it has a clause such as `LIMIT`",
+    ),
+    Setting(
+        "if_subject_encrypted",
+        ("kafka.publish",),
+        "warn",
+        applies=lambda step: step.has("schema", "key_schema"),
+        caution="the step now fails if its subject requires encryption",
+    ),
+    Setting(
+        "if_unreadable",
+        _WAREHOUSES,
+        "warn",
+        applies=lambda step: step.value("mode") == "replace",
+        caution="a watched file with unreadable rows now fails instead of replacing the table",
+    ),
+    Setting(
+        "invalid_characters",
+        ("edi.send",),
+        "warn",
+        is_strict_in_0_5=True,
+        applies=_has_no_schema,
+        caution="a character outside the partner's set now fails; if the partner accepts it, set "
+        "`characters: any` on the connection",
+    ),
+    Setting(
+        "leftover_files",
+        ("singer.write",),
+        "warn",
+        is_strict_in_0_5=True,
+        caution="the step now fails if the target leaves a file that is not in `scratch_files`",
+    ),
     Setting("row_lists", _of("sql", "insert", "upsert")),
     Setting("outdated_writes", _OPTIONS),
-    Setting("pool_scope", _OPTIONS),
+    Setting(
+        "pool_scope",
+        _OPTIONS,
+        "process",
+        applies=_mentions(r"\bTEMP(ORARY)?\b|'statement': .\s*SET\b|set_config"),
+        caution="a temporary table or session setting no longer outlasts a wait or an execution",
+    ),
     # Without these, a process may write other values.
     Setting("keep_types", _OPTIONS, "by_value", held=("by_value",), matters=_may_lose_types),
     Setting(

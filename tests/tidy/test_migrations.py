@@ -9,6 +9,7 @@ PACKAGE = "molecule.migrations"
 
 # Each module that may import a migration, by its reason, in alphabetical order.
 START_UP = """
+cli.local.serve
 cli.server.commands
 config
 node.__main__

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from tests.upgrade.data_directory import Target, running_target
-from tests.upgrade.single_node import Api, moved_to, running_node
+from tests.upgrade.single_node import Api, moved_to, running_node, wait_for
 
 STORED: Final = ("data", "systems")
 LANGUAGES: Final = (1, 2)
@@ -119,8 +119,12 @@ def continue_work(source: Path, folder: Path, facts: dict[str, Any]) -> dict[str
         api.call("POST", f"executions/{facts['refresh']}/signals/go", {})
         stored = _run_with_invoice(api, target, 4)
         held = api.held_processes()
+        if held:
+            wait_for(lambda: api.get(f"processes/{REFRESH}")["paused"], "the hold's pause")
         report_before = _rows("shop", "SELECT id FROM report")
         _apply(api, target, is_rewritten=True)
+        if held:
+            api.call("POST", f"processes/{REFRESH}/resume", {})
         rewritten = _run_with_invoice(api, target, 5)
         api.wait_for_state(facts["refresh"], "COMPLETED")
         return {

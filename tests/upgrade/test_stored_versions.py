@@ -11,6 +11,7 @@ from tests.upgrade.single_node import free_address, running_node, wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
+RESUME = "processes/readings/resume"
 APPLY = "apply?environment=dev"
 READINGS = """\
 molecule: 1
@@ -67,8 +68,7 @@ def hold_and_release(folder, settings, count_rows):
         assert "processes/readings.yaml:6" in check["told"]
 
         # Neither an operator's resume nor an unchanged export lets it run.
-        api.call("POST", "processes/readings/resume", {"environment": "dev"})
-        wait_for(lambda: api.get("processes")["items"][0]["paused"], "the pause to return")
+        assert api.send("POST", RESUME, {"environment": "dev"}).status_code == 409
         files = api.get("environments/dev/files")["files"]
         assert "time_offsets was removed" in api.send("POST", APPLY, {"files": files}).text
         assert (
@@ -82,6 +82,11 @@ def hold_and_release(folder, settings, count_rows):
             APPLY,
             {"files": files | {path: files[path].replace(", time_offsets: warn", "")}},
         )
+        wait_for(
+            lambda: "Cancel them" in api.get("processes")["items"][0]["pause_reason"], "review"
+        )
+        assert count_rows() == 1
+        api.call("POST", RESUME, {"environment": "dev"})
         api.wait_for_state(waiting, "COMPLETED")
         assert api.get(f"executions/{waiting}")["version"] == version
         assert submit(api, "after", price="11.8881")["state"] == "COMPLETED"

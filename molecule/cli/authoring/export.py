@@ -16,7 +16,7 @@ from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty
 from molecule.client import routes
 from molecule.definition.resources.environment_export import without_included_changes
-from molecule.model.errors import Conflict
+from molecule.model.errors import Conflict, InvalidProcess
 
 
 def export(
@@ -61,10 +61,13 @@ def export(
         )
         try:
             has_changed = cluster.request(plan_request).value["changes"]
+            # The files of a migrated version give a new version, although nothing has changed.
+            has_changed = has_changed and cluster.request(export_request).value["files"] != files
         except Failure as failure:
-            if failure.problem != Conflict.code:
+            if failure.problem not in (Conflict.code, InvalidProcess.code):
                 raise
-            # A site refuses to plan an environment that its hub deploys.
+            # A site refuses to plan an environment that its hub deploys, and every cluster refuses
+            # the files of a stored version that has a removed setting.
             has_changed = cluster.request(export_request).value["files"] != files
     if differing := exported.get("differing"):
         output.print_status(

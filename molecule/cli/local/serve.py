@@ -14,6 +14,7 @@ from molecule.cli.client.failures import ExitCode, Failure
 from molecule.config import Limits, NodeConfig
 from molecule.definition.syntax import safe_yaml
 from molecule.definition.syntax.findings import Findings, did_you_mean
+from molecule.migrations import node_settings
 from molecule.model.errors import InvalidConfig
 from molecule.model.settings.audit_settings import STREAM_FILE_SETTINGS
 from molecule.model.settings.backup_settings import BackupSettings
@@ -149,6 +150,8 @@ def node_config(
 
 def _unknown_setting(path: tuple[str, ...]) -> str:
     known = {(): NodeConfig.model_fields, ("limits",): Limits.model_fields}.get(path[:-1], ())
+    if path[:-1] == ("limits",) and (name := node_settings.RENAMED_LIMITS.get(path[-1])):
+        return f"unknown setting; rename it to {name}"
     hint = did_you_mean(path[-1], known, or_all=False)
     return f"unknown setting; {hint or 'check its name in docs/reference/configuration.md'}"
 

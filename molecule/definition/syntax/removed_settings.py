@@ -16,7 +16,11 @@ FIELDS: Final = {
     "if_subject_encrypted": "publish only to subjects that do not require encryption",
     "if_unreadable": "correct the unreadable rows of a file that replaces a table",
     "invalid_characters": "set `characters: any` on the connection if the partner accepts them",
-    "keep_types": "check the targets of variables and key tables, whose values now keep types",
+    "keep_types": (
+        "declare with `types` in a `map` each decimal or time that a script has renamed or an "
+        "expression has computed; write `$string(...)` where a variable or key table must still "
+        "give base64 text"
+    ),
     "leftover_files": "list the files that the target may leave in `scratch_files`",
     "mapped_binary": "copy the field with `$string(...)` if the step must read its base64 text",
     "outdated_writes": "expect a retry to leave out a row that a later one replaces",

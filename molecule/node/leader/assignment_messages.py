@@ -21,6 +21,7 @@ from molecule.model.naming.ids import ExecutionId
 from molecule.model.runtime import workloads
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.versions.version_traits import SCHEDULED
+from molecule.node.access import hold_records
 from molecule.node.backup.ledger import ERASURE_KIND
 from molecule.storage.row_types import PayloadRow
 from molecule.wire.v1 import commands_pb2 as c
@@ -103,7 +104,9 @@ def run_message(
     whole = child_executions.parent_or_self(state, execution)
     active = state.deployments.get((execution.environment, execution.process))
     run = w.RunExecution(
-        is_version_replaced=active is None or active.version != execution.version,
+        is_hold_released=active is not None
+        and active.version != execution.version
+        and hold_records.is_released(state, execution.environment, execution.process),
         execution=execution.id,
         token=execution.token,
         attempt=execution.attempts,

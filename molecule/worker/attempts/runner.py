@@ -299,7 +299,7 @@ class ExecutionRunner:
         order = self._order
         await self._services.packages.wait_for_turn(order.version, order.environment)
         with self._services.packages.using(order.version, order.environment) as opened:
-            if not opened.process.hold or order.is_version_replaced:
+            if not opened.process.hold or order.is_hold_released:
                 await self._run_opened(opened)
             elif self._is_durable:
                 # The leader is about to pause the process. The delay keeps it from assigning the

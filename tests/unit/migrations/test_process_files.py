@@ -112,6 +112,7 @@ def test_a_version_of_0_5_0_keeps_its_stricter_defaults(is_of_0_5, expected):
     assert bool(result.holds) != is_of_0_5
 
 
+LISTEN = "trigger: {type: http.listen, path: /a}\n"
 READ = "{id: read, type: sql.query, statement: SELECT 1}"
 TRANSFORM = "{id: a, type: sql.transform, statement: SELECT 1}"
 CLEAR = "{id: a, type: sql.execute, statement: DELETE FROM t}"
@@ -129,7 +130,12 @@ EXTRACT, WRITE = "{id: x, type: sql.extract}", "{id: w, type: delta.write}"
             ["`time_offsets: drop` in step a"],
         ),
         (process(READ), []),
-        (process(TRANSFORM), []),
+        (process(TRANSFORM, head=LISTEN), []),
+        (process(TRANSFORM), ["`types: values` in step a"]),  # A `dispatch` passes types on.
+        (
+            process("{id: a, type: map, to: {n: $variables.n}}"),
+            ["`keep_types: by_value` in options"],
+        ),
         (process(f"{READ}, {TRANSFORM}"), ["`types: values` in step a"]),
         (process(f"{READ}, {{id: a, type: map, to: {{n: n}}}}"), []),
         (
@@ -162,9 +168,23 @@ def test_a_setting_that_may_change_written_values_stays_in_the_file(text, held):
     assert migrated(result.text).holds == result.holds
 
 
+@pytest.mark.parametrize(
+    ("steps", "caution"),
+    [
+        ("{id: a, type: sql.insert, table: t}", "set `ambiguous_dates: allow`"),
+        ("{id: a, type: http.request, body: {query: '{a}'}}", "set `detect_errors: false`"),
+        ("{id: a, type: sql.query, cursor: n, statement: SELECT n FROM t LIMIT 5}", "`LIMIT`"),
+        ("{id: a, type: sql.execute, statement: CREATE TEMP TABLE t (n int)}", "temporary table"),
+    ],
+)
+def test_an_error_that_is_no_longer_tolerated_is_named(steps, caution):
+    assert caution in " ".join(migrated(process(steps)).changes)
+    assert migrated(process(steps, 2)).changes == []
+
+
 def test_a_called_process_counts_for_the_types_of_its_caller():
     called = f"molecule: 1\nprocess: q\ntrigger: {{type: called}}\nsteps: [{READ}]\n"
-    folder = {FILE: process(f"{{id: c, type: call, process: q}}, {TRANSFORM}")}
+    folder = {FILE: process(f"{{id: c, type: call, process: q}}, {TRANSFORM}", head=LISTEN)}
     assert not process_files.migrate(FILE, folder).holds
     assert process_files.migrate(FILE, folder | {"processes/q.yaml": called}).holds
 

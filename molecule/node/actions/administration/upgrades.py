@@ -66,11 +66,15 @@ def _check_version(environment: str, outdated: held_versions.OutdatedVersion) ->
     version = outdated.version
     name = f"{version.process} {short_version(version.id)} in {environment}"
     export = f"`molecule export --environment {environment} -f FOLDER`"
-    lines = "; ".join(outdated.refusals or outdated.migrated)
+    lines = "; ".join((*outdated.refusals, *outdated.migrated))
+    if not outdated.is_active and outdated.hold:
+        message = f"its unfinished executions could write other values: {lines}"
+        advice = (
+            f"cancel them, or let them continue with `molecule process resume {version.process}`"
+        )
+        return Check(name, None, message, advice)
     if not outdated.is_active:
-        differs = " and may write other values" if outdated.hold else ""
-        message = f"its unfinished executions continue with migrated files{differs}: {lines}"
-        return Check(name, None, message, "cancel the executions that must not continue")
+        return Check(name, None, f"its unfinished executions run with migrated files: {lines}")
     if not outdated.refusals:
         advice = f"run `molecule process upgrade` on your files, or take them from {export}"
         return Check(name, None, f"it runs with migrated files: {lines}", advice)

@@ -5,8 +5,10 @@ from collections.abc import Callable
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
+from molecule.model.errors import Conflict
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations import processes
+from molecule.node.access import hold_records
 from molecule.node.actions import change_reason
 from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
 from molecule.node.replication import protobuf_conversion, rejections
@@ -55,8 +57,21 @@ class ProcessActions:
             actor=protobuf_conversion.actor_to_wire(call.actor),
             reason=change_reason.read(fields, self._limits),
         )
+        if not command.paused:
+            await self._release_hold(command, call.within_s)
         await self._propose(c.Command(version=1, pause_process=command), process, call.within_s)
         return await call.read_back(processes.GET_PROCESS, call.name)
+
+    async def _release_hold(self, resume: c.PauseProcess, within_s: float) -> None:
+        """Let the executions of a replaced version continue, if they have paused the process."""
+        deployment = self._state().deployments[resume.environment, ProcessName(resume.process)]
+        if not (held := hold_records.paused_for(deployment)) or deployment.pause is None:
+            return
+        is_replaced = deployment.activated_at_ms > deployment.pause.at_ms
+        if held == hold_records.ACTIVE_VERSION and not is_replaced:
+            raise Conflict(f"the process cannot be resumed, because {deployment.pause.reason}")
+        release = hold_records.release(resume.environment, resume.process, resume.actor)
+        await self._propose(release, resume.process, within_s)
 
     @handles_action(processes.SET_LOG_LEVEL, catch_up=CatchUp.IF_POSSIBLE)
     async def _handle_set_log_level(self, call: ActionCall[processes.LogLevelArguments]) -> View:

@@ -17,7 +17,8 @@ def configured(limits: dict[str, int], environ: dict[str, str] | None = None) ->
 @pytest.mark.parametrize(
     ("name", "hint"),
     [
-        ("volatile_steps_told_max", "did you mean volatile_steps_recorded_max"),
+        ("door_answer_ms", "rename it to gateway_response_ms"),
+        ("volatile_steps_recorded", "did you mean volatile_steps_recorded_max"),
         ("colour", "check its name in docs/reference/configuration.md"),
     ],
 )
