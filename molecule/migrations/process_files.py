@@ -233,9 +233,9 @@ def _migrate_setting(
     respell = setting.respelled.get(str(value))
     new = respell(part) if respell else value
     is_dropped = new is None or setting.name in removed_settings.FIELDS
-    if is_dropped and setting.caution and value in ("warn", "process"):
-        editor.note(part, setting.caution)
     if is_dropped:
+        if setting.caution and value in ("warn", "process"):
+            editor.note(part, setting.caution)
         if setting.name in part.node.items:
             editor.delete(part, setting.name)
     elif new != written:

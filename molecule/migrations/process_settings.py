@@ -192,7 +192,8 @@ def _has_schema(part: YamlNode) -> bool:
 def _is_typed(part: YamlNode) -> bool:
     """Return whether a step or a trigger may output a decimal, a time or bytes."""
     declaration = {"map": "types", "validate": "fields"}.get(text(part, "type"))
-    has_columns = "layout" in part.items and "columns" in part.items["layout"].items
+    layout = part.items["layout"].items if "layout" in part.items else {}
+    has_columns = not layout.keys().isdisjoint(("columns", "kinds", "fields", "records"))
     return _may_give_bytes(part) or declaration in part.items or has_columns
 
 

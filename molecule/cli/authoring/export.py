@@ -16,7 +16,7 @@ from molecule.cli.client.failures import Failure
 from molecule.cli.client.options import SHARED, CommonOptions, non_empty
 from molecule.client import routes
 from molecule.definition.resources.environment_export import without_included_changes
-from molecule.model.errors import Conflict, InvalidProcess
+from molecule.model.errors import Conflict
 
 
 def export(
@@ -54,21 +54,7 @@ def export(
                 failure.then = "to export the newest copy of each file, add --newest"
             raise
         files: dict[str, str] = exported["files"]
-        plan_request = routes.PLAN_APPLY.request(
-            f"check the export of {environment}",
-            query={"environment": environment},
-            body={"files": files},
-        )
-        try:
-            has_changed = cluster.request(plan_request).value["changes"]
-            # The files of a migrated version give a new version, although nothing has changed.
-            has_changed = has_changed and cluster.request(export_request).value["files"] != files
-        except Failure as failure:
-            if failure.problem not in (Conflict.code, InvalidProcess.code):
-                raise
-            # A site refuses to plan an environment that its hub deploys, and every cluster refuses
-            # the files of a stored version that has a removed setting.
-            has_changed = cluster.request(export_request).value["files"] != files
+        has_changed = cluster.request(export_request).value["files"] != files
     if differing := exported.get("differing"):
         output.print_status(
             f"exported the newest copy of {', '.join(differing)}; applying the folder updates the "

@@ -131,6 +131,13 @@ EXTRACT, WRITE = "{id: x, type: sql.extract}", "{id: w, type: delta.write}"
         ),
         (process(READ), []),
         (process(TRANSFORM, head=LISTEN), []),
+        (
+            process(
+                f"{{id: s, type: split, layout: {{kinds: {{n: decimal}}}}}}, {TRANSFORM}",
+                head=LISTEN,
+            ),
+            ["`types: values` in step a"],
+        ),
         (process(TRANSFORM), ["`types: values` in step a"]),  # A `dispatch` passes types on.
         (
             process("{id: a, type: map, to: {n: $variables.n}}"),

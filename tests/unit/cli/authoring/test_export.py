@@ -5,7 +5,6 @@ from typing import Any
 import pytest
 
 from tests.fakes.gateway_service import FakeGatewayService
-from tests.unit.cli.authoring.test_plan_output import NOTHING
 from tests.unit.cli.conftest import Shell
 
 FILES = {"environments/dev.yaml": "environment: dev\n", "processes/a/p.yaml": "process: p\r\n"}
@@ -14,7 +13,6 @@ FILES = {"environments/dev.yaml": "environment: dev\n", "processes/a/p.yaml": "p
 @pytest.fixture(autouse=True)
 def active(service: FakeGatewayService) -> None:
     service.resources["sources/dev"] = {"environment": "dev", "files": FILES}
-    service.resources["plan_apply/dev"] = NOTHING
 
 
 def export(shell: Shell, *options: str) -> Any:
@@ -46,7 +44,13 @@ def test_nothing_is_overwritten_without_being_told(shell: Shell) -> None:
 def test_nothing_is_written_if_the_environment_changes_during_the_export(
     shell: Shell, service: FakeGatewayService
 ) -> None:
-    service.resources["plan_apply/dev"] = NOTHING | {"changes": True}
+    class Changing(dict):
+        def __getitem__(self, name):
+            current = super().__getitem__(name)
+            self[name] = current | {"files": FILES | {"processes/b.yaml": "process: b"}}
+            return current
+
+    service.resources = Changing(service.resources)
     result = export(shell)
     assert (result.code, (shell.folder / "out").exists()) == (1, False)
     assert "changed during the export" in result.stderr
