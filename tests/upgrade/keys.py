@@ -120,7 +120,10 @@ def continue_work(source: Path, folder: Path, facts: dict[str, Any]) -> dict[str
         stored = _run_with_invoice(api, target, 4)
         held = api.held_processes()
         if held:
-            wait_for(lambda: api.get(f"processes/{REFRESH}")["paused"], "the hold's pause")
+            wait_for(
+                lambda: any(one["paused"] for one in api.get("processes")["items"]),
+                "the hold's pause",
+            )
         report_before = _rows("shop", "SELECT id FROM report")
         _apply(api, target, is_rewritten=True)
         if held:
