@@ -10,7 +10,12 @@ pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
 
 every_release = pytest.mark.parametrize("release", fixtures.releases_with(fixtures.LOADS))
-HELD = {"0.4.0": ["edi"], "0.6.0": ["edi"], "0.7.0": ["edi"]}
+HELD = {
+    "0.4.0": ["edi", "variable"],
+    "0.5.0": ["variable"],
+    "0.6.0": ["edi", "variable"],
+    "0.7.0": ["edi", "variable"],
+}
 """In language version 1, these releases took an X12 group's version from the partner."""
 
 
