@@ -222,7 +222,12 @@ def _migrate_setting(
     keys = setting.name.split(".")
     written = part.value(*keys)
     value = written if written is not None else old_default if setting.applies(part) else None
-    if value in setting.held and setting.matters(part):
+    respell = setting.respelled.get(str(value))
+    new = respell(part) if respell else value
+    is_dropped = new is None or setting.name in removed_settings.FIELDS
+    may_fail = is_dropped and bool(setting.caution) and value in ("warn", "process")
+    # A new error must not send a record down another path unnoticed.
+    if (value in setting.held and setting.matters(part)) or (may_fail and part.hides_errors):
         line = f"`{setting.name}: {_as_text(value)}`"
         hold = Hold(f"{line} in {part.name}", part.connection if setting.is_postgresql else "")
         if hold.applies(urls):
@@ -230,12 +235,9 @@ def _migrate_setting(
             if written is None and value is not None:
                 editor.set(part, keys, value)
             return
-    respell = setting.respelled.get(str(value))
-    new = respell(part) if respell else value
-    is_dropped = new is None or setting.name in removed_settings.FIELDS
+    if may_fail:
+        editor.note(part, setting.caution)
     if is_dropped:
-        if setting.caution and value in ("warn", "process"):
-            editor.note(part, setting.caution)
         if setting.name in part.node.items:
             editor.delete(part, setting.name)
     elif new != written:

@@ -31,6 +31,11 @@ class Part:
     related: Sequence[YamlNode] = ()
     """The process, and those that it may call."""
 
+    @property
+    def hides_errors(self) -> bool:
+        """Whether the execution may complete although this step fails."""
+        return "body" in self.path or self.value("on_error") in ("continue", "drop")
+
     def has(self, *names: str) -> bool:
         """Return whether any of these fields is set."""
         return not self.node.items.keys().isdisjoint(names)

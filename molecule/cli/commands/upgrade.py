@@ -33,7 +33,7 @@ def preflight(*, shared: CommonOptions = SHARED) -> None:
     if failed:
         raise Failure(
             "the cluster is not ready for an upgrade",
-            why="; ".join(check["told"] for check in failed),
+            why="\n".join(f"{check['check']}: {check['told']}" for check in failed),
             hint=failed[0]["then"] or "fix the problems listed above, then run the check again",
         )
 

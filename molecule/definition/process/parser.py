@@ -272,7 +272,7 @@ class _ProcessParser:
             what = "the language version must be a number, not a string"
             self.reader.report(field_node, "molecule", what, "remove the quotes")
         elif field_node.text == "1":
-            hint = "run `molecule process upgrade` in the folder, which keeps the behavior"
+            hint = "run `molecule process upgrade` in the folder, which names what else to change"
             self.reader.report(field_node, "molecule", "language version 1 was removed", hint)
         elif field_node.value != LANGUAGE_VERSION:
             self.reader.report(
@@ -339,8 +339,9 @@ class _ProcessParser:
                 return None
         allowed = ("type", *spec.fields, *(("connection",) if spec.connection else ()))
         self.reader.reject_unknown_fields(node, allowed, "trigger")
-        if "shape" in spec.fields:
-            node = removed_settings.without_removed_value(node, self.reader.findings)
+        node = removed_settings.without_removed_values(
+            node, spec.fields, "trigger", self.reader.findings
+        )
         has_messages = spec.fields.get("per") is PER_MESSAGE
         if self.auto_batches:
             position = (node.line, node.column)

@@ -55,7 +55,7 @@ from molecule.definition.process.subprocess_calls import (
     parse_called,
 )
 from molecule.definition.process.sync.records import SyncParser
-from molecule.definition.syntax import type_suggestions, unsupported_features
+from molecule.definition.syntax import removed_settings, type_suggestions, unsupported_features
 from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
@@ -242,6 +242,9 @@ class StepParser:
         spec = component.spec
         if scope.transaction is not None and spec.connection:
             node = replace(node, items={"connection": scope.transaction, **node.items})
+        node = removed_settings.without_removed_values(
+            node, spec.fields, where, self.reader.findings
+        )
         path = f"{scope.path}/{id_}" if scope.path else id_
         fields = CommonFieldReader(self.reader, _without_own_fields(node, spec), where)
         self._check_fields(node, spec, where, scope)

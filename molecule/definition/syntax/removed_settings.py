@@ -3,9 +3,11 @@
 A deployment refuses them. A stored version may still have one, and then opens without it.
 """
 
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import Final
 
+from molecule.component.spec import Field
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import YamlNode
 
@@ -31,16 +33,28 @@ FIELDS: Final = {
         "pass a time without its offset if a PostgreSQL `timestamp` must keep the local time "
         "instead of UTC"
     ),
-    "types": "set `columns: {NAME: text}` for a column that the statement must read as text",
+    "types": (
+        "set `columns: {NAME: text}` for a column that the statement must read as text; cast a "
+        "decimal result to `DOUBLE` if it must stay a JSON number"
+    ),
     "version_from": "set `version` on the step if `GS08` must differ from the message's guide",
     "whole_numbers": "give the step a `schema` if the target must have integer columns",
 }
 """What to do for each field after deleting it."""
 
-_SHAPE_STEP: Final = (
-    "write `shape: events` if the steps read change events, and otherwise delete the line; "
-    "replace an `sql.upsert` of captured changes with `sql.write`"
-)
+_VALUES: Final = {
+    "ambiguous_dates": ("warn", "write `allow` to let the database choose the order, or `fail`"),
+    "if_duplicate": ("warn", "write `skip`"),
+    "rounding": ("warn", "write `allow`"),
+    "shape": (
+        "auto",
+        (
+            "write `shape: events` if the steps read change events, and otherwise delete the line; "
+            "replace an `sql.upsert` of captured changes with `sql.write`"
+        ),
+    ),
+}
+"""The removed value of each field that stays, with its upgrade step."""
 
 
 def is_removed(node: YamlNode, name: str) -> bool:
@@ -54,11 +68,14 @@ def refuse_field(findings: Findings, position: tuple[int, int], where: str, name
     findings.refuse(position, where, f"{name} was removed", f"delete the line, and {FIELDS[name]}")
 
 
-def without_removed_value(trigger: YamlNode, findings: Findings) -> YamlNode:
-    """Return a trigger without `shape: auto`, and record the admission error for that value."""
-    items = dict(trigger.items)
-    if (shape := items.pop("shape", None)) is None or shape.text != "auto":
-        return trigger
-    position = (shape.line, shape.column)
-    findings.refuse(position, "trigger.shape", "shape: auto was removed", _SHAPE_STEP)
-    return replace(trigger, items=items)
+def without_removed_values(
+    node: YamlNode, fields: Mapping[str, Field], where: str, findings: Findings
+) -> YamlNode:
+    """Return a step or trigger without its removed values, and record their admission errors."""
+    for name in sorted(_VALUES.keys() & node.items.keys() & fields.keys()):
+        item, (value, step) = node.items[name], _VALUES[name]
+        if item.text == value and value not in fields[name].choices:
+            what = f"{name}: {value} was removed"
+            findings.refuse((item.line, item.column), f"{where}.{name}", what, step)
+            node = replace(node, items={k: v for k, v in node.items.items() if k != name})
+    return node

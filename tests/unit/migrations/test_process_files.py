@@ -112,6 +112,7 @@ def test_a_version_of_0_5_0_keeps_its_stricter_defaults(is_of_0_5, expected):
     assert bool(result.holds) != is_of_0_5
 
 
+GRAPHQL = "{id: a, type: http.request, body: {query: '{a}'}}"
 LISTEN = "trigger: {type: http.listen, path: /a}\n"
 READ = "{id: read, type: sql.query, statement: SELECT 1}"
 TRANSFORM = "{id: a, type: sql.transform, statement: SELECT 1}"
@@ -130,6 +131,15 @@ EXTRACT, WRITE = "{id: x, type: sql.extract}", "{id: w, type: delta.write}"
             ["`time_offsets: drop` in step a"],
         ),
         (process(READ), []),
+        (
+            process(f"{{id: t, type: try, body: [{GRAPHQL}]}}"),
+            ["`if_error_detected: warn` in step a"],
+        ),
+        (process(GRAPHQL), []),
+        (
+            process("{id: a, type: sql.insert, table: t, time_offsets: utc, on_error: continue}"),
+            ["`ambiguous_dates: warn` in step a"],
+        ),
         (process(TRANSFORM, head=LISTEN), []),
         (
             process(

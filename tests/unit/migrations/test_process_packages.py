@@ -60,6 +60,13 @@ def test_a_version_is_held_only_where_its_removed_setting_mattered():
     assert "`time_offsets: warn` in step keep of processes/p.yaml" in hold
 
 
+def test_a_version_with_a_removed_value_opens_and_is_held():
+    content = stored(UPSERT.replace("}", ", on_error: continue}"))
+    assert "`ambiguous_dates: warn` in step keep" in opened(content).hold
+    refusals = version_description.refusals(content, REGISTRY, Limits())
+    assert any("ambiguous_dates: warn was removed" in one for one in refusals)
+
+
 @pytest.mark.parametrize(
     ("head", "refusal"),
     [

@@ -80,7 +80,12 @@ def _check_version(environment: str, outdated: held_versions.OutdatedVersion) ->
         return Check(name, None, f"it runs with migrated files: {lines}", advice)
     state = "it is held until a new version replaces it" if outdated.hold else "it runs"
     message = f"{state}, and a deployment would refuse its files: {lines}"
-    return Check(name, False, message, f"run {export}, change these lines, and apply the files")
+    return Check(
+        name,
+        False if outdated.hold else None,
+        message,
+        f"run {export}, change these lines, and apply the files",
+    )
 
 
 class UpgradeActions:
@@ -317,8 +322,9 @@ class UpgradeActions:
         versions = held_versions.outdated(
             self._state(), self._sources, environment, is_accepted=together.ok is True
         )
-        checks = [_check_version(environment, one) async for one in versions]
-        is_explained = any(one.ok is False for one in checks)
+        outdated = [one async for one in versions]
+        checks = [_check_version(environment, one) for one in outdated]
+        is_explained = any(one.is_active and one.refusals for one in outdated)
         return checks if is_explained else [together, *checks]
 
     async def _check_processes(self, actor: Actor, environment: str) -> Check:
