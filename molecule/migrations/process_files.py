@@ -240,7 +240,7 @@ def _migrate_setting(
     if is_dropped:
         if setting.name in part.node.items:
             editor.delete(part, setting.name)
-    elif new != written:
+    elif new is not None and new != written:
         editor.set(part, keys, new)
 
 
