@@ -46,7 +46,8 @@ def source(registry: Registry) -> str:
     parts = [_HEAD]
     for name, table in tables.items():
         rows = "".join(f"    {key!r}: {value!r},\n" for key, value in sorted(table.items()))
-        parts.append(f"{name} = {{\n{rows}}}\n".replace("'", '"'))
+        body = f"\n{rows}" if rows else ""
+        parts.append(f"{name} = {{{body}}}\n".replace("'", '"'))
     return "\n".join(parts)
 
 

@@ -5,14 +5,11 @@
 
 from typing import Final
 
-COMPONENTS: Final[dict[str, int]] = {
-}
+COMPONENTS: Final[dict[str, int]] = {}
 
-FIELDS: Final[dict[tuple[str, str], int]] = {
-}
+FIELDS: Final[dict[tuple[str, str], int]] = {}
 
-ENVIRONMENT_FIELDS: Final[dict[tuple[str, str], int]] = {
-}
+ENVIRONMENT_FIELDS: Final[dict[tuple[str, str], int]] = {}
 
 EXTRA_MODULES: Final[dict[str, tuple[str, ...]]] = {
     "amqp": ("aio_pika",),
