@@ -319,6 +319,7 @@ SETTINGS: Final = (
         "warn",
         applies=_sends_values,
         respelled={"warn": _date_order},
+        is_postgresql=True,
         caution="a date such as 03/04/2026 now fails; to let the database choose the order of day "
         "and month, set `ambiguous_dates: allow`",
     ),

@@ -62,7 +62,9 @@ def test_a_version_is_held_only_where_its_removed_setting_mattered():
 
 def test_a_version_with_a_removed_value_opens_and_is_held():
     content = stored(UPSERT.replace("}", ", on_error: continue}"))
-    assert "`ambiguous_dates: warn` in step keep" in opened(content).hold
+    assert not opened(content).hold
+    hold = opened(content, "postgresql://app@127.0.0.1/erp").hold
+    assert "`ambiguous_dates: warn` in step keep" in hold
     refusals = version_description.refusals(content, REGISTRY, Limits())
     assert any("ambiguous_dates: warn was removed" in one for one in refusals)
 
