@@ -293,9 +293,13 @@ def _migrate_connections(editor: _Editor, root: YamlNode, *, is_environment: boo
     else:
         editor.rename(Part("", "", (), root, root), "at_once", "concurrency")
         settings = {("options",): root.items["options"]} if "options" in root.items else {}
+        settings[()] = root  # `auth` may also be a top-level field.
     for path, node in settings.items():
         for name, new in _CONNECTION_NAMES.items():
             editor.rename(Part(".".join(path), "", path, node, root), name, new)
+        if (auth := node.items.get("auth")) is not None:
+            inner = (*path, "auth")
+            editor.rename(Part(".".join(inner), "", inner, auth, root), "written", "encoding")
 
 
 def _as_text(value: Value | None) -> str:

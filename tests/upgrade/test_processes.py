@@ -7,6 +7,7 @@ import re
 import pytest
 
 from molecule.cluster.rules import feature_gates
+from molecule.cluster.state.cluster_state import OLDEST_LIVE_RULES
 from molecule.component.registry import discover
 from molecule.config import Limits
 from molecule.definition import package
@@ -72,7 +73,7 @@ def upgraded(files):
         if process_files.may_be_old(path, text)
     }
     removed = "|".join(removed_settings.FIELDS.keys() - {"types"}) + "|types(?=: values)"
-    line = re.compile(rf"(, |\n +)(({removed}): \w+|shape: auto)")
+    line = re.compile(rf"(, |\n +)(({removed}): \w+|shape: auto|ambiguous_dates: warn)")
     return files | {path: line.sub("", text) for path, text in texts.items()}
 
 
@@ -87,6 +88,8 @@ def test_components_added_after_a_release_need_a_newer_rules_version(release: st
     released = set(fixtures.recording(release)["components"])
     current = set(record_state.component_types())
     assert released - current == set(), "deployed versions may still use these components"
+    if rules < OLDEST_LIVE_RULES:
+        return  # Its nodes never run beside today's.
     assert current - released == {
         name for name, first in feature_gates.COMPONENTS.items() if first > rules
     }, f"declare each new component with a rules version above {rules}"

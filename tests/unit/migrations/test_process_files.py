@@ -209,6 +209,7 @@ def test_a_called_process_counts_for_the_types_of_its_caller():
 @pytest.mark.parametrize(
     ("path", "old", "new"),
     [
+        ("connections/c.yaml", "auth: {written: hex}\n", "auth: {encoding: hex}\n"),
         ("connections/c.yaml", "at_once: 2\n", "concurrency: 2\n"),
         ("connections/c.yaml", "options: {written: hex}\n", "options: {encoding: hex}\n"),
         (
