@@ -36,6 +36,28 @@ class ExactNumber(str):
         return self.lstrip("-").isdigit()
 
 
+class SpelledFloat(float):
+    """A JSON number that a float holds, but would write with other digits, such as `0.700`.
+
+    `repr` and `str` give those digits. Code that does not know this class treats it as a float, so
+    it can lose the spelling but never the value.
+    """
+
+    __slots__ = ("digits",)
+    digits: str
+
+    def __new__(cls, digits: str) -> Self:
+        number = super().__new__(cls, digits)
+        number.digits = digits
+        return number
+
+    def __repr__(self) -> str:
+        return self.digits
+
+    def __reduce__(self) -> tuple[type[Self], tuple[str]]:
+        return type(self), (self.digits,)
+
+
 def exact_integer(value: int | str) -> int | ExactNumber:
     """Return the document value of an integer of any size, given as a number or as JSON digits."""
     if isinstance(value, str) and len(value) > len(str(_INTEGER_MIN)):
