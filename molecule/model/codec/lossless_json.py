@@ -78,8 +78,9 @@ def as_base64(value: Any) -> str:
 
 def normalize(value: Any) -> Any:
     """Return `value` normalized so that equal values serialize equally, such as 2.0 and 2."""
-    if isinstance(value, float) and value.is_integer() and abs(value) <= SAFE_INTEGER_MAX + 1:
-        return int(value)
+    if isinstance(value, float):
+        is_whole = value.is_integer() and abs(value) <= SAFE_INTEGER_MAX + 1
+        return int(value) if is_whole else float(value)
     if isinstance(value, Mapping):
         return {str(name): normalize(item) for name, item in value.items()}
     return [normalize(item) for item in value] if isinstance(value, list | tuple) else value
