@@ -42,7 +42,7 @@ def to_exact_text(value: Any) -> str:
 def _serialize_for_engine(value: Any) -> Any:
     if isinstance(value, ExactNumber):
         raise long_numbers.found()
-    return lossless_json.serializable(value, _serialize_non_json)
+    return lossless_json.comparable(value, _serialize_non_json)
 
 
 def _serialize_non_json(value: Any) -> str:

@@ -78,7 +78,7 @@ def with_final_sign(number: str, notation: str) -> str:
 
 
 def format_decimal(value: Any) -> str:
-    """Format a number or numeric string as a decimal string. Raises `ValueError` if inexact."""
+    """Format a number or numeric string with its own digits. Raises `ValueError` if inexact."""
     if isinstance(value, str):
         return normalize(value)
     if isinstance(value, bool) or not isinstance(value, int | float):
@@ -87,17 +87,23 @@ def format_decimal(value: Any) -> str:
     if isinstance(value, int):
         return str(value)
     number = Decimal(repr(value))
-    if not number.is_finite() or len(number.as_tuple().digits) > _FLOAT_DIGITS_MAX:
+    if not number.is_finite() or len(number.normalize().as_tuple().digits) > _FLOAT_DIGITS_MAX:
         raise ValueError(
             f"{value} has more than {_FLOAT_DIGITS_MAX} significant digits; round it first"
         )
-    text = normalize(f"{number:f}")
-    return text.rstrip("0").rstrip(".") if "." in text else text
+    return normalize(f"{number:f}")
 
 
-def number_text(number: Any, places: int = 0, point: str = ".") -> str:
-    """Return all digits of a number, without an exponent and with at least so many places."""
+def shortest_decimal(value: Any) -> str:
+    """Work like `format_decimal`, but drop a number's trailing zeros, for a field of few digits."""
+    text = format_decimal(value)
+    return text.rstrip("0").rstrip(".") if isinstance(value, float) and "." in text else text
+
+
+def number_text(number: Any, places: int | None = None, point: str = ".") -> str:
+    """Return all digits of a number without an exponent, with its own zeros or so many places."""
     text = str(number)
     whole, _, fraction = (format(Decimal(text), "f") if "e" in text else text).partition(".")
-    fraction = fraction.rstrip("0").ljust(places, "0")
+    if places is not None:
+        fraction = fraction.rstrip("0").ljust(places, "0")
     return f"{whole}{point}{fraction}" if fraction else whole

@@ -311,12 +311,12 @@ def _format_field(value: Any, column: Column, byte_charset: str) -> str:
             )
         if column.is_number:
             text = decimal_strings.remove_implied_point(
-                decimal_strings.format_decimal(value), column.decimals
+                decimal_strings.shortest_decimal(value), column.decimals
             )
             if column.sign != "leading":
                 text = decimal_strings.with_final_sign(text, column.sign)
         else:
-            text = value if isinstance(value, str) else decimal_strings.format_decimal(value)
+            text = value if isinstance(value, str) else decimal_strings.shortest_decimal(value)
         if "\n" in text or "\r" in text:
             raise ValueError("a fixed-width value cannot contain a line break")
         length = len(text.encode(byte_charset, "replace") if byte_charset else text)

@@ -261,13 +261,14 @@ def _printable_json(text: str) -> str:
 def _print_yaml(value: Any) -> None:
     import yaml
 
-    from molecule.model.types.exact_number import ExactNumber
+    from molecule.model.types.exact_number import ExactNumber, SpelledFloat
 
-    def represent_number(dumper: yaml.SafeDumper, number: ExactNumber) -> yaml.Node:
-        kind = "int" if number.is_integer else "float"
+    def represent_number(dumper: yaml.SafeDumper, number: ExactNumber | SpelledFloat) -> yaml.Node:
+        kind = "int" if str(number).lstrip("-").isdigit() else "float"
         return dumper.represent_scalar(f"tag:yaml.org,2002:{kind}", str(number))
 
     yaml.SafeDumper.add_representer(ExactNumber, represent_number)
+    yaml.SafeDumper.add_representer(SpelledFloat, represent_number)
     is_wide = _stdout_is_unicode()
     print(yaml.safe_dump(value, sort_keys=False, allow_unicode=is_wide), end="")
 

@@ -10,6 +10,7 @@ from molecule.expression.field_paths import paths_read
 from molecule.expression.source_tree import Form, Term, parse_completely
 from molecule.model.errors import StepError
 from molecule.model.sync.links import Values
+from molecule.model.types.exact_number import FLOATS
 from molecule.model.types.field_types import FieldTypes, nest
 
 _CALCULATION: Final = re.compile(r"[-+*/%]|\$?(sum|average|round)")
@@ -69,7 +70,7 @@ def decimal_type(value: Any, is_decimal: Callable[[Any], bool]) -> str:
 
 def _is_number(value: Any) -> bool:
     """Return whether a value is a JSON number. Raises `OverflowError` for a tiny one."""
-    if type(value) not in (int, float):
+    if type(value) not in (int, *FLOATS):
         return False
     if 0 < abs(value) < _MAGNITUDE_MIN:
         raise OverflowError(value)

@@ -11,6 +11,7 @@ from molecule.expression.expression import NOTHING, Expression, data_error, form
 from molecule.expression.field_paths import paths_read
 from molecule.expression.names import Names
 from molecule.model.sync.links import Values
+from molecule.model.types.exact_number import unspelled
 from molecule.model.types.field_types import NO_TYPES, FieldTypes
 
 
@@ -37,7 +38,7 @@ def table_key(value: Any) -> str:
     """Return a value as the key of a YAML map spells it."""
     if isinstance(value, float) and value.is_integer():
         return str(int(value))
-    return value if isinstance(value, str) else format_value(value)
+    return value if isinstance(value, str) else format_value(unspelled(value))
 
 
 @dataclass(frozen=True, slots=True)

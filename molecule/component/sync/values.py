@@ -12,9 +12,10 @@ import orjson
 
 from molecule.component.conversions.exact_numbers import decimal_of
 from molecule.model.sync.links import Values
+from molecule.model.types.exact_number import FLOATS, unspelled
 
 _STORED_LENGTH_MAX: Final = 200
-_SHORT_TYPES: Final = frozenset({int, float, bool, type(None)})
+_SHORT_TYPES: Final = frozenset({int, *FLOATS, bool, type(None)})
 _TRUNCATED_LENGTH_MIN: Final = 10
 _PHONE_DIGITS_MIN: Final = 6
 _MINUTE_S: Final = 60
@@ -33,7 +34,7 @@ def stored(value: Any) -> Any:
     """Return a value as a link keeps it: a long one becomes its start and a digest."""
     text = value
     if isinstance(value, list | dict):
-        text = orjson.dumps(value, option=orjson.OPT_SORT_KEYS).decode()
+        text = orjson.dumps(value, float, orjson.OPT_SORT_KEYS).decode()
     if not isinstance(text, str) or len(text) <= _STORED_LENGTH_MAX:
         return value
     digest = hashlib.blake2b(text.encode(errors="replace"), digest_size=12).hexdigest()
@@ -52,7 +53,7 @@ def same(one: Any, other: Any) -> bool:
     """Return whether two values differ at most in their JSON type or spelling."""
     if one == other or (is_empty(one) and is_empty(other)):
         return True
-    if type(one) is float and type(other) is float:
+    if isinstance(one, float) and isinstance(other, float):
         return f"{one:.15g}" == f"{other:.15g}"  # Further digits are the noise of arithmetic.
     if isinstance(one, str) and isinstance(other, str):
         # Two strings are never compared as numbers, because "007" and "7" may be different codes.
@@ -125,7 +126,7 @@ def match_key(values: list[Any]) -> tuple[str, ...]:
 def _key_part(value: Any) -> str:
     if isinstance(value, bool) or (isinstance(value, float) and value.is_integer()):
         return str(int(value))
-    text = "" if value is None else str(value).strip()
+    text = "" if value is None else str(unspelled(value)).strip()
     instant = instant_of(text)
     return str(instant.timestamp()) if instant else text.casefold()
 

@@ -114,7 +114,7 @@ def minus(value: str, amount: Decimal) -> str:
 
 def cursor_text(cell: Any) -> str:
     """Return a value as a cursor stores it."""
-    return format(Decimal(repr(cell)), "f") if type(cell) is float else str(cell)
+    return format(Decimal(repr(float(cell))), "f") if isinstance(cell, float) else str(cell)
 
 
 def _is_time(text: str) -> bool:

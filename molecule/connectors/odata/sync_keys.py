@@ -10,6 +10,7 @@ from molecule.connectors.odata import urls
 from molecule.expression.expression import data_error
 from molecule.model.codec import lossless_json
 from molecule.model.sync.links import RecordId, Values
+from molecule.model.types.exact_number import unspelled
 
 _PREDICATE: Final = re.compile(r"\(((?:'[^']*'|[^'()])*)\)$")
 _PART: Final = re.compile(r"(?:(\w+)=)?(?:[a-z]*'((?:[^']|'')*)'|([^,']+))")
@@ -26,7 +27,7 @@ class EntityKeys:
 
     def id_of(self, entity: Values) -> RecordId | None:
         """Return an entity's ID, or None if it lacks a key property."""
-        values = [entity.get(name) for name in self.names]
+        values = [unspelled(entity.get(name)) for name in self.names]
         if None in values:
             return None
         return values[0] if len(values) == 1 else lossless_json.dumps(values).decode()

@@ -10,6 +10,7 @@ from urllib.parse import unquote, urljoin
 from molecule.component.conversions import plain_yaml
 from molecule.component.imported_api import Description, Unsupported
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.exact_number import FLOATS
 
 _CHAIN_MAX: Final = 20
 _VALUES_MAX: Final = 1_000_000
@@ -48,7 +49,7 @@ class Node:
     @property
     def text(self) -> str:
         """The value if it is a string or number, or else ""."""
-        return str(self.value) if type(self.value) in (str, int, float) else ""
+        return str(self.value) if type(self.value) in (str, int, *FLOATS) else ""
 
     def _child(self, key: str, value: Any) -> Node:
         pointer = f"{self.pointer}/{key.replace('~', '~0').replace('/', '~1')}"

@@ -83,4 +83,6 @@ def _bindable(value: Any) -> Any:
         return sdk.to_json(value).decode()
     if isinstance(value, drivers.ExactNumber):
         return ("FIXED", str(value))
+    if isinstance(value, float):
+        return float(value)
     return str(value) if isinstance(value, str) else value

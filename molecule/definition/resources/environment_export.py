@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import yaml
 
-from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.exact_number import ExactNumber, SpelledFloat
 
 FLAGS: Final = ("draft_writes", "require_replay", "strict")
 """The settings that are only on or off. They are stored only while they are on."""
@@ -70,6 +70,12 @@ def _represent_string(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
     return dumper.represent_scalar("tag:yaml.org,2002:str", text, style=style)
 
 
+def _represent_spelled_float(dumper: yaml.SafeDumper, number: SpelledFloat) -> yaml.ScalarNode:
+    if "e" in number.digits:  # YAML 1.1 reads most of JSON's exponents as strings.
+        return dumper.represent_float(float(number))
+    return dumper.represent_scalar("tag:yaml.org,2002:float", number.digits)
+
+
 def _represent_number(dumper: yaml.SafeDumper, number: ExactNumber) -> yaml.ScalarNode:
     if not number.is_integer:  # The parser would round a long fraction.
         return _represent_string(dumper, str(number))
@@ -78,3 +84,4 @@ def _represent_number(dumper: yaml.SafeDumper, number: ExactNumber) -> yaml.Scal
 
 PortableDumper.add_representer(str, _represent_string)
 PortableDumper.add_representer(ExactNumber, _represent_number)
+PortableDumper.add_representer(SpelledFloat, _represent_spelled_float)

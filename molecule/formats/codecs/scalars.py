@@ -127,7 +127,7 @@ def from_scaled_bytes(content: bytes, scale: int) -> int | float | str:
 
 def to_double(value: Any) -> float:
     """Accept a number that keeps its digits as a 64-bit float, or the name of a special value."""
-    if type(value) is float or value in _NOT_FINITE.values():
+    if isinstance(value, float) or value in _NOT_FINITE.values():
         return float(value)
     number = to_decimal(value, "a number")
     if number in (nearest := float(number), Decimal(repr(nearest))):

@@ -16,7 +16,7 @@ from molecule.formats.column_kinds import (
 from molecule.formats.decimal_strings import number_text
 from molecule.formats.delimited.table_layout import TableLayout
 from molecule.formats.schemas.columns import ColumnConformer
-from molecule.model.codec import lossless_json
+from molecule.model.types.exact_number import exact_fraction, exact_integer
 from molecule.model.types.field_types import Family, parse
 from molecule.model.types.shapes import scalar
 
@@ -108,9 +108,9 @@ class FieldTypes:
         """Return the field for a value in a column of `kind`, which is None if undeclared."""
         if kind is None or kind in CELL_KINDS:
             return self._format_cell(value, kind)
-        value, cell, (family, _, places) = converted(value, kind), cell_kind(kind), parse(kind)
+        value, cell, (family, size, places) = converted(value, kind), cell_kind(kind), parse(kind)
         if cell == "number" and value is not None:
-            value = number_text(value, places)
+            value = number_text(value, None if size is None else places)
         has_rules = family is Family.TEXT or cell in (
             "number",
             "boolean",
@@ -147,7 +147,8 @@ class FieldTypes:
                 else "if it marks a missing value, add it to layout.nulls"
             )
             raise ValueError(f"expected a number such as {example}, got {_preview(text)}; {fix}")
-        return lossless_json.loads(format(Decimal(number.translate(self._to_plain)), "f"))
+        digits = format(Decimal(number.translate(self._to_plain)), "f")
+        return exact_fraction(digits) if "." in digits else exact_integer(digits)
 
     def _parse_date(self, text: str, kind: str) -> str:
         pattern = self._layout.date_formats.get(kind)

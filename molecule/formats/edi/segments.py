@@ -217,7 +217,7 @@ def _format_component(value: Any, delimiters: Delimiters, path: str) -> str:
         text = value
     else:
         try:
-            text = decimal_strings.format_decimal(value).replace(".", delimiters.decimal)
+            text = decimal_strings.shortest_decimal(value).replace(".", delimiters.decimal)
         except ValueError as error:
             raise UnwritableSegment(path, str(error)) from None
     special = {

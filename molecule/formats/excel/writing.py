@@ -150,7 +150,7 @@ def _text(value: Any) -> str:
 
 
 def _number(value: Any) -> float:
-    text = decimal_strings.format_decimal(value)
+    text = decimal_strings.shortest_decimal(value)
     number = float(text)
     digits = text.replace(".", "").strip("-0")
     if len(digits) > DIGITS or Decimal(repr(number)) != Decimal(text):

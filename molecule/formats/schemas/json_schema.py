@@ -19,7 +19,7 @@ import orjson
 
 from molecule.formats.schemas.mismatch import Mismatch, mismatch_error
 from molecule.model.errors import InvalidConfig
-from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.exact_number import ExactNumber, unspelled
 from molecule.model.types.field_types import FieldTypes
 
 if TYPE_CHECKING:
@@ -125,7 +125,7 @@ class Schema:
         return None
 
     def _violations(self, value: Any) -> list[tuple[list[str | int], Any, str]]:
-        with suppress(ValueError):  # The library does not know `ExactNumber`.
+        with suppress(ValueError):  # The library knows no subclasses of numbers.
             return [] if self._validator.is_valid(value) else self._errors(value)
         try:
             return self._errors(_with_decimals(value))
@@ -163,7 +163,7 @@ def _with_decimals(value: Any) -> Any:
         return {name: _with_decimals(item) for name, item in value.items()}
     if isinstance(value, list):
         return [_with_decimals(item) for item in value]
-    return Decimal(value) if isinstance(value, ExactNumber) else value
+    return Decimal(value) if isinstance(value, ExactNumber) else unspelled(value)
 
 
 def _json_path(path: list[str | int]) -> str:

@@ -41,7 +41,8 @@ def formatters(record: Shape, layout: object) -> dict[str, Callable[[Any], str]]
         notation, kind = _notation(name, field, layout), CELL_KIND_OF.get(field.family)
         if field.family in (Family.DECIMAL, Family.FLOAT):
             point = layout.decimal if notation and isinstance(layout, TableLayout) else "."
-            places = field_types.parse(field.type).scale
+            _, size, scale = field_types.parse(field.type)
+            places = None if size is None else scale
             result[name] = partial(number_text, places=places, point=point)
         elif notation:
             result[name] = partial(notation.format, kind=kind)

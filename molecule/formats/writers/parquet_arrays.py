@@ -10,6 +10,7 @@ from molecule.component.conversions.sql_columns import json_text
 from molecule.data.rows import json_nulls
 from molecule.data.rows.arrow_arrays import characters, pa, pc
 from molecule.data.rows.columns import Column, Kind
+from molecule.model.types.exact_number import FLOATS
 from molecule.model.types.field_types import Family, parse
 
 DECIMAL_DIGITS_USUAL: Final = 38
@@ -73,7 +74,8 @@ def _as_decimals(column: Column) -> Column:
     if column.kind is Kind.TEXT:
         return column
     cells = (
-        format(Decimal(repr(one)), "f") if type(one) is float else one for one in column.values
+        format(Decimal(repr(float(one))), "f") if isinstance(one, float) else one
+        for one in column.values
     )
     return Column([None if cell is None else str(cell) for cell in cells], Kind.TEXT)
 
@@ -100,7 +102,7 @@ def _converted(column: Column, type_: Any) -> Any | None:
     values, classes = column.values, set[type]({int})
     if type_ == pa.float64():
         values = [float(one) if one in _NOT_FINITE else one for one in values]
-        classes = {int, float}
+        classes = {int, *FLOATS}
     elif type_ == pa.binary():
         values, classes = column.with_bytes().values, {bytes}
     elif type_ == pa.bool_():

@@ -60,7 +60,8 @@ class Member:
         self.is_list = shape.items is not None
         self.is_object = self.item.kind is Kind.OBJECT
         self.collapses = bool(settings.get("collapse"))
-        self.places: int = settings.get("decimals", field_types.parse(self.item.type).scale)
+        _, size, scale = field_types.parse(self.item.type)
+        self.places: int | None = settings.get("decimals", None if size is None else scale)
         self.attributes: dict[str, Member] = {}
         """The sibling fields that hold the attributes of this text element, by tag."""
         self._cache = cache

@@ -1,8 +1,8 @@
 """Read and write JSON without changing the digits or the type of any number.
 
-`orjson` silently rounds long fractions and integers of more than 64 bits. It also parses deeper
-nesting than it can serialize. All JSON that can contain documents therefore goes through this
-module, which represents such numbers as `ExactNumber`.
+`orjson` silently rounds long fractions and integers of more than 64 bits, and drops trailing zeros.
+It also parses deeper nesting than it can serialize. All JSON that can contain documents therefore
+goes through this module, which represents such numbers as `ExactNumber` or `SpelledFloat`.
 """
 
 import base64
@@ -18,6 +18,7 @@ from molecule.model import error_text
 from molecule.model.types.exact_number import (
     SAFE_INTEGER_MAX,
     ExactNumber,
+    SpelledFloat,
     exact_fraction,
     exact_integer,
 )
@@ -30,6 +31,13 @@ _BEYOND_64_BITS: Final = (b"0" * 20, b"-" + b"0" * 19, b".00000000", b"00000000.
 """A long run has one of these, unless it is an integer of at most 64 bits."""
 _NUMBER: Final = re.compile(rb"[0-9.]+(?:[eE][-+]?[0-9]+)?")
 _BEFORE_NUMBER: Final = b":,[- \t\r\n"
+_TINY: Final = re.compile(rb"\.0000(?<![0-9]0\.0000)(?<=0\.0000)")
+"""`orjson` writes 0.00001 like this, but `repr` does not."""
+_PADDED: Final = re.compile(
+    rb"\.(?:0000(?<![0-9]0\.0000)(?<=0\.0000)|[0-9]{2,}+(?<=0)(?![^,\]}\s]))"
+)
+_SEPARATORS_AS_COMMAS: Final = bytes.maketrans(b"E:[]} \t\r\n", b"e" + b"," * 8)
+_FRACTION_DECODER: Final = json.JSONDecoder(parse_float=exact_fraction)
 _DEPTH_MAX: Final = 200
 _WRAPPER_DEPTH: Final = 54
 """Nesting levels reserved for the structures that wrap a value. `orjson` writes 254 in total."""
@@ -45,21 +53,24 @@ def loads(content: bytes | str) -> Any:
     value = orjson.loads(content)
     if content.count(b"[") + content.count(b"{") > _DEPTH_MAX:
         _check_depth(value)
-    return _parse_exactly(content) if _may_lose_digits(content) else value
+    return _with_digits(value, content)
 
 
 def loads_stored(content: bytes | str) -> Any:
     """Parse JSON that Molecule wrote, which needs no depth check."""
     content = _as_bytes(content)
-    value = orjson.loads(content)
-    return _parse_exactly(content) if _may_lose_digits(content) else value
+    return _with_digits(orjson.loads(content), content)
 
 
 def dumps(value: Any, *, default: Callable[[Any], Any] | None = None, option: int = 0) -> bytes:
-    """Serialize like `orjson.dumps`, but write each `ExactNumber` as a number."""
+    """Serialize like `orjson.dumps`, but write each number with its own digits.
+
+    Keys are sorted only to make equal values look alike, so that option also writes 1.10 as 1.1.
+    """
+    convert = comparable if option & orjson.OPT_SORT_KEYS else serializable
     return orjson.dumps(
         value,
-        default=serializable if default is None else partial(serializable, default=default),
+        default=convert if default is None else partial(convert, default=default),
         option=option | orjson.OPT_PASSTHROUGH_SUBCLASS,
     )
 
@@ -101,11 +112,42 @@ def _as_bytes(content: bytes | str) -> bytes:
     return content.encode(errors="surrogatepass") if isinstance(content, str) else bytes(content)
 
 
-def _may_lose_digits(content: bytes) -> bool:
-    """Return False if `orjson` certainly parses every number exactly.
+def _with_digits(value: Any, content: bytes) -> Any:
+    """Return the value that `orjson` made of `content`, or parse again if that has lost digits.
 
-    The exact parser is several times slower, and a regular expression over the whole text would be
-    too. Only the long runs of digits are therefore examined.
+    The exact parser is several times slower. Compact JSON is cleared fastest by writing it again.
+    """
+    if _is_written_as(value, content.rstrip()) and not _has_tiny_number(content):
+        return value
+    if _has_long_number(content):
+        return json.loads(content, parse_int=exact_integer, parse_float=exact_fraction)
+    if _may_have_spelled_number(content):
+        return _FRACTION_DECODER.decode(content.decode())
+    return value
+
+
+def _is_written_as(value: Any, content: bytes) -> bool:
+    try:
+        return orjson.dumps(value) == content
+    except TypeError:  # It is nested too deeply.
+        return False
+
+
+def _has_tiny_number(content: bytes) -> bool:
+    return b"." in content and _TINY.search(content) is not None
+
+
+def _may_have_spelled_number(content: bytes) -> bool:
+    """Return False if no short number has trailing zeros, an exponent or many leading zeros."""
+    if b"." in content and _PADDED.search(content):
+        return True
+    return b",e," in b",%b," % content.translate(_SEPARATORS_AS_COMMAS, b"0123456789.+-")
+
+
+def _has_long_number(content: bytes) -> bool:
+    """Return False if `orjson` certainly keeps the digits of every long number.
+
+    A regular expression over the whole text is slow, so only long runs of digits are examined.
     """
     zeros = content.translate(_DIGITS_AS_ZEROS)
     start = zeros.find(_LONG_RUN)
@@ -119,7 +161,7 @@ def _may_lose_digits(content: bytes) -> bool:
             digits = sign + number[0].decode()
             parse = exact_integer if number[0].isdigit() else exact_fraction
             try:
-                if isinstance(parse(digits), ExactNumber):
+                if type(parse(digits)) not in (int, float):
                     return True
             except ValueError:
                 pass  # The run is part of a string, such as a version or a padded code.
@@ -127,12 +169,10 @@ def _may_lose_digits(content: bytes) -> bool:
     return False
 
 
-def _parse_exactly(content: bytes) -> Any:
-    return json.loads(content, parse_int=exact_integer, parse_float=exact_fraction)
-
-
 def serializable(value: Any, default: Callable[[Any], Any] | None = None) -> Any:
-    """Convert an `ExactNumber`, and the other subclasses that `orjson` passes along with it."""
+    """Convert a number with its digits, or another subclass that `orjson` passes along."""
+    if isinstance(value, SpelledFloat):
+        return orjson.Fragment(value.digits)
     if isinstance(value, ExactNumber):
         return orjson.Fragment(value.encode())
     if isinstance(value, str):
@@ -148,6 +188,11 @@ def serializable(value: Any, default: Callable[[Any], Any] | None = None) -> Any
     if default is None:
         raise TypeError(f"a document cannot contain {error_text.kind_of(value)}")
     return default(value)
+
+
+def comparable(value: Any, default: Callable[[Any], Any] | None = None) -> Any:
+    """Convert like `serializable`, but give equal floats the same digits."""
+    return float(value) if isinstance(value, float) else serializable(value, default)
 
 
 def _check_depth(value: Any) -> None:

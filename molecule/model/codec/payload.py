@@ -180,10 +180,11 @@ def encode_each(values: Iterable[Any], *, in_order: bool = False) -> Iterator[by
     Do not collect many results, because each keeps a buffer far larger than a small value.
     """
     option = orjson.OPT_PASSTHROUGH_SUBCLASS | (0 if in_order else orjson.OPT_SORT_KEYS)
+    convert = lossless_json.serializable if in_order else lossless_json.comparable
     dollar = ord("$")
     for value in values:
         try:
-            encoded = orjson.dumps(value, lossless_json.serializable, option)
+            encoded = orjson.dumps(value, convert, option)
         except TypeError:  # Bytes need an escape.
             yield encode_value(value, in_order=in_order)
         else:
@@ -193,6 +194,7 @@ def encode_each(values: Iterable[Any], *, in_order: bool = False) -> Iterator[by
 def _encode(value: Any, *, in_order: bool) -> tuple[bytes, bool]:
     """Return a value's JSON, and whether it has any tag."""
     option, escapes, has_tags = 0 if in_order else orjson.OPT_SORT_KEYS, 0, False
+    plain = lossless_json.serializable if in_order else lossless_json.comparable
 
     def convert(content: Any) -> Any:
         nonlocal escapes, has_tags
@@ -201,7 +203,7 @@ def _encode(value: Any, *, in_order: bool) -> tuple[bytes, bool]:
         elif isinstance(content, bytes | Stored):
             escapes += 1
             return _escaped(content)
-        return lossless_json.serializable(content)  # Raises the error for any other type.
+        return plain(content)  # Raises the error for any other type.
 
     encoded = orjson.dumps(value, convert, option | orjson.OPT_PASSTHROUGH_SUBCLASS)
     if b"$" in encoded and (encoded.count(b'"$bytes"') != escapes or b'"$map"' in encoded):

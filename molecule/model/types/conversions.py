@@ -16,7 +16,7 @@ from functools import cache, lru_cache
 from typing import Any, Final
 
 from molecule.model.types import field_types
-from molecule.model.types.exact_number import ExactNumber, exact_fraction, exact_integer
+from molecule.model.types.exact_number import FLOATS, ExactNumber, exact_fraction, exact_integer
 from molecule.model.types.field_types import Family
 
 Converter = Callable[[Any], Any]
@@ -39,7 +39,9 @@ EXPECTED: Final = {
 _NUMBER: Final = re.compile(
     r"[-+]?(\d{1,400}(\.\d{0,400})?|\.\d{1,400})([eE][-+]?\d{1,3})?", re.ASCII
 )
-_SHORT_FRACTION: Final = re.compile(r"-?\d{1,9}\.\d{1,6}", re.ASCII)
+_SHORT_FRACTION: Final = re.compile(r"-?(?!0+\.0000)\d{1,9}\.\d{0,5}[1-9]", re.ASCII)
+"""A fraction that a plain float writes with the same digits."""
+_PADDED_FRACTION: Final = re.compile(r"-?(?:0|[1-9]\d{0,8})\.\d{1,6}", re.ASCII)
 _SHORT_INTEGER_DIGITS: Final = 18
 _DATE: Final = r"(?P<date>\d{4}-\d\d-\d\d)"
 _TIME: Final = r"(?P<time>([01]\d|2[0-3]):[0-5]\d)(?P<seconds>:[0-5]\d(\.\d{1,12})?)?"
@@ -111,7 +113,7 @@ def _boolean(value: Any) -> bool:
 
 def to_decimal(value: Any, family: Family = Family.DECIMAL) -> Decimal:
     """Return a number or numeric string exactly, or raise the expectation of `family`."""
-    if type(value) is int or (type(value) is float and math.isfinite(value)):
+    if type(value) is int or (type(value) in FLOATS and math.isfinite(value)):
         return Decimal(repr(value))
     if isinstance(value, str) and _NUMBER.fullmatch(value.strip()):
         return Decimal(value)
@@ -133,7 +135,9 @@ def _integer(value: Any) -> int | ExactNumber:
 def _number(value: Any) -> int | float | ExactNumber:
     if type(value) is str and _SHORT_FRACTION.fullmatch(value):
         return float(value)
-    if type(value) is int or (type(value) is float and math.isfinite(value)):
+    if type(value) is str and _PADDED_FRACTION.fullmatch(value):
+        return exact_fraction(value)
+    if type(value) is int or (type(value) in FLOATS and math.isfinite(value)):
         return value
     digits = format(to_decimal(value), "f")
     return exact_fraction(digits) if "." in digits else exact_integer(digits)
@@ -155,6 +159,8 @@ def _sized_decimal(size: int, scale: int) -> Converter:
             raise ValueError(places if scale else EXPECTED[Family.INTEGER])
         if len(whole.lstrip("-0")) > size - scale:
             raise ValueError(f"a number with at most {size - scale} digits before the point")
+        if len(fraction) > scale and isinstance(number, float):
+            return exact_fraction(f"{whole}.{fraction[: max(scale, 1)]}")
         return number
 
     return convert

@@ -3,6 +3,7 @@
 from dataclasses import fields, is_dataclass
 from typing import Any
 
+from molecule.model.types.exact_number import SpelledFloat
 from molecule.model.types.typed_values import Typed, unwrapped
 
 
@@ -17,6 +18,8 @@ def _has_same_types(left: Any, right: Any) -> bool:
         return False
     if left is right or kind is str or kind is int:
         return True
+    if kind is SpelledFloat:
+        return bool(left.digits == right.digits)
     if isinstance(left, Typed):
         return is_identical(unwrapped(left), unwrapped(right))
     if kind is dict:

@@ -1,9 +1,12 @@
-"""JSON numbers that neither a 64-bit integer nor a float can hold."""
+"""JSON numbers whose digits neither a 64-bit integer nor a float can keep."""
 
+import math
 import re
 import struct
 from decimal import Decimal
-from typing import Final, Self
+from typing import Any, Final, Self
+
+import orjson
 
 SAFE_INTEGER_MAX: Final = 2**53 - 1
 """The largest integer that a float, and therefore an expression, distinguishes from the next."""
@@ -13,6 +16,8 @@ _INTEGER_MAX: Final = 2**64 - 1
 _JSON_NUMBER: Final = re.compile(r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?")
 _FLOAT_LENGTH_SAFE: Final = 16
 _EXPONENT_DIGITS_MAX: Final = 6
+_TINY: Final = ("0.0000", "-0.0000")
+"""`repr` gives an exponent to the numbers that start like this."""
 
 
 class ExactNumber(str):
@@ -48,14 +53,18 @@ class SpelledFloat(float):
 
     def __new__(cls, digits: str) -> Self:
         number = super().__new__(cls, digits)
-        number.digits = digits
+        number.digits = str(digits)  # Like any number's constructor, it also takes an instance.
         return number
 
     def __repr__(self) -> str:
         return self.digits
 
-    def __reduce__(self) -> tuple[type[Self], tuple[str]]:
-        return type(self), (self.digits,)
+    def __getnewargs__(self) -> tuple[str]:  # type: ignore[override]
+        return (self.digits,)
+
+
+FLOATS: Final = frozenset({float, SpelledFloat})
+"""The classes of a document's floats, for code that compares classes."""
 
 
 def exact_integer(value: int | str) -> int | ExactNumber:
@@ -67,13 +76,36 @@ def exact_integer(value: int | str) -> int | ExactNumber:
 
 
 def exact_fraction(digits: str) -> float | ExactNumber:
-    """Return a JSON number with a fraction or exponent as a float, unless that rounds it."""
+    """Return the document value of a JSON number with a fraction or exponent, with its digits."""
+    if "e" in digits or "E" in digits:
+        return _with_exponent(digits.lower())
+    if len(digits) <= _FLOAT_LENGTH_SAFE:
+        is_padded = digits[-1] == "0" and digits[-2:] != ".0"
+        return SpelledFloat(digits) if is_padded or digits.startswith(_TINY) else float(digits)
     nearest = float(digits)
-    if len(digits) <= _FLOAT_LENGTH_SAFE or (shortest := repr(nearest)) == digits:
+    return nearest if repr(nearest) == digits else _respelled(digits, nearest)
+
+
+def _with_exponent(digits: str) -> float | ExactNumber:
+    nearest = float(digits)
+    if math.isinf(nearest) or orjson.dumps(nearest).decode() == digits:
         return nearest
-    if len(digits.lower().partition("e")[2].lstrip("+-0")) > _EXPONENT_DIGITS_MAX:
-        return nearest  # Zero or infinite, and beyond the range of `Decimal`.
-    return nearest if Decimal(shortest) == Decimal(digits) else ExactNumber(digits)
+    is_beyond_decimal = len(digits.partition("e")[2].lstrip("+-0")) > _EXPONENT_DIGITS_MAX
+    return nearest if is_beyond_decimal else _respelled(digits, nearest)
+
+
+def _respelled(digits: str, nearest: float) -> SpelledFloat | ExactNumber:
+    is_held = Decimal(repr(nearest)) == Decimal(digits)
+    return SpelledFloat(digits) if is_held else ExactNumber(digits)
+
+
+def unspelled(value: Any) -> Any:
+    """Return a value with plain floats at any depth, for a key or for a library that needs them."""
+    if isinstance(value, SpelledFloat):
+        return float(value)
+    if isinstance(value, dict):
+        return {name: unspelled(cell) for name, cell in value.items()}
+    return list(map(unspelled, value)) if isinstance(value, list) else value
 
 
 def shortest_single(value: float) -> float:

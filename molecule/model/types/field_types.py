@@ -16,6 +16,8 @@ from typing import Any, Final, NamedTuple
 
 import orjson
 
+from molecule.model.types.exact_number import FLOATS
+
 FieldTypes = Mapping[str, str]
 """The declared types of an object's fields. Many documents share one mapping."""
 NO_TYPES: Final[FieldTypes] = {}
@@ -96,8 +98,8 @@ _FORMS: Final = {
 }
 _CLASSES: Final[Mapping[Family, tuple[type, ...]]] = {
     Family.BOOLEAN: (bool,),
-    Family.DECIMAL: (int, float),
-    Family.FLOAT: (float,),
+    Family.DECIMAL: (int, *FLOATS),
+    Family.FLOAT: (*FLOATS,),
     Family.BINARY: (bytes,),
     Family.JSON: (dict, list),
 }

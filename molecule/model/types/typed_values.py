@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.exact_number import ExactNumber, SpelledFloat
 from molecule.model.types.field_types import (
     BINARY,
     Family,
@@ -46,6 +46,10 @@ class TypedFloat(Typed, float):
     """A float with a type."""
 
 
+class TypedSpelledFloat(Typed, SpelledFloat):
+    """A float with its digits and a type."""
+
+
 class TypedExactNumber(Typed, ExactNumber):
     """A long number with a type."""
 
@@ -62,6 +66,7 @@ _TAGGED: Final[dict[type, Any]] = {
     str: TypedString,
     int: TypedInteger,
     float: TypedFloat,
+    SpelledFloat: TypedSpelledFloat,
     ExactNumber: TypedExactNumber,
     dict: TypedObject,
     list: TypedList,
@@ -169,7 +174,13 @@ def may_hold_types(value: Any) -> bool:
     if classes.isdisjoint((dict, list)):
         return False
     try:
-        orjson.dumps(value, option=orjson.OPT_PASSTHROUGH_SUBCLASS)  # Much faster than a walk.
+        # This is much faster than a walk.
+        orjson.dumps(value, _skip_spelled_float, orjson.OPT_PASSTHROUGH_SUBCLASS)
     except TypeError:
         return True
     return False
+
+
+def _skip_spelled_float(value: Any) -> None:
+    if type(value) is not SpelledFloat:
+        raise TypeError

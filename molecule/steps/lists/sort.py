@@ -28,7 +28,7 @@ from molecule.expression.dates import instant_order
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.expression.names import Names
 from molecule.model.errors import StepError
-from molecule.model.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
+from molecule.model.types.exact_number import FLOATS, SAFE_INTEGER_MAX, ExactNumber
 from molecule.model.types.field_types import is_timestamp
 from molecule.steps.lists.spilled_rows import memory_bytes
 
@@ -36,7 +36,7 @@ _Keyed = tuple[Rows, list[Sequence[Any]]]
 """Rows and the columns by which they sort, of which the last is their position in the list."""
 
 _KINDS: Final[dict[type, str]] = {str: "text", bool: "boolean"} | dict.fromkeys(
-    (int, float, ExactNumber, Decimal), "number"
+    (int, *FLOATS, ExactNumber, Decimal), "number"
 )
 _COLUMN_KINDS: Final = {Kind.TEXT: "text", Kind.INTEGER: "number"}
 _NOT_FINITE: Final = {"-Infinity": -math.inf, "Infinity": math.inf, "NaN": math.inf}

@@ -7,6 +7,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+import orjson
+
 from molecule.expression import tokenizer
 from molecule.expression.expression import (
     NOTHING,
@@ -175,7 +177,7 @@ def _key(key: Expression, row: Document, names: Names) -> bytes:
     if value is NOTHING:
         message = f"{key.field}: {key.source} has no value in a row with the columns "
         raise data_error(message + format_value(list(row.value)), field=key.field)
-    return lossless_json.dumps(value)
+    return lossless_json.dumps(value, option=orjson.OPT_SORT_KEYS)
 
 
 def _level(to: Expressions) -> Iterator[tuple[Expression, bool]]:

@@ -192,7 +192,7 @@ def _insert(
     for start in range(0, len(cells[0]), size):
         parts = (column[start : start + size] for column in cells)
         parameters = [
-            orjson.dumps(part).decode() if is_json else part
+            orjson.dumps(part, float).decode() if is_json else part
             for part, is_json in zip(parts, as_json, strict=True)
         ]
         statement = f"INSERT INTO {quoted(table['name'])} SELECT {lists}"

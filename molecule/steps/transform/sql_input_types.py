@@ -269,7 +269,7 @@ def _list(item: _Choice) -> _Choice:
 
 
 def _digits(value: Any) -> str:
-    return format(Decimal(repr(value)).normalize(), "f") if type(value) is float else str(value)
+    return format(Decimal(repr(value)).normalize(), "f") if isinstance(value, float) else str(value)
 
 
 def _bytes(value: Any) -> Any:

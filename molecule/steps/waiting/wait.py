@@ -13,6 +13,7 @@ from molecule.expression.names import Names
 from molecule.model import instants
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.exact_number import FLOATS
 
 _COMPUTED_MS_MAX: Final = 10**12
 
@@ -77,7 +78,7 @@ class Wait(CoreCapabilities, standard=True):
     def _pause(self, document: Document, names: Names) -> Pause:
         if self._computed_ms is not None:
             duration = self._computed_ms.value(document, names)
-            if type(duration) not in {int, float} or not 0 <= duration <= _COMPUTED_MS_MAX:
+            if type(duration) not in {int, *FLOATS} or not 0 <= duration <= _COMPUTED_MS_MAX:
                 reason = f"{format_value(duration)} is not a number from 0 to {_COMPUTED_MS_MAX}"
                 raise data_error(f"for_ms: {reason}", field="for_ms")
             return Pause(for_ms=round(duration))

@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 import orjson
 
 from molecule.model.records.write_claims import DIGEST_BYTES
+from molecule.model.types.exact_number import unspelled
 from molecule.model.types.loose_keys import loose_text
 from molecule.wire.v1.write_log_pb2 import WriteEntry
 
@@ -86,7 +87,7 @@ def _masked(content: bytes, loose: str) -> bytes:
 
 def checksum(value: object) -> int:
     """Return the form in which values are compared."""
-    return zlib.crc32(value if isinstance(value, bytes) else _encode(repr(value)))
+    return zlib.crc32(value if isinstance(value, bytes) else _encode(repr(unspelled(value))))
 
 
 def encode(author: Author, records: Records, only: Sequence[int] | None = None) -> WriteEntry:

@@ -285,7 +285,7 @@ def test_typed_columns_are_converted_in_both_directions():
         {"sum": None, "day": None, "at": None, "paid": False, "land": "", "note": "x"},
     ]
     content = write(outcome.records, "csv", layout=read_layout("csv", GERMAN))
-    assert b'"-1234,5",01.03.2026,1 Mar 26 12:05 AM,true,NA,NA' in content
+    assert b'"-1234,50",01.03.2026,1 Mar 26 12:05 AM,true,NA,NA' in content
     assert parse(content, GERMAN) == outcome
     with pytest.raises(StepError, match=r"at: .* that layout\.date_time_format can represent"):
         write({"at": "1990-03-01T08:00:00"}, "csv", layout=read_layout("csv", GERMAN))

@@ -24,7 +24,9 @@ _PROBES_MAX: Final = 10
 _TAIL_LENGTH: Final = 8
 _STEPS_BACK_MAX: Final = 1_000
 _NOTES_MAX: Final = 100
-_encode: Final = partial(orjson.dumps, default=str)
+_encode: Final = partial(
+    orjson.dumps, default=lambda one: float(one) if isinstance(one, float) else str(one)
+)
 
 
 class Certainty(IntEnum):

@@ -41,8 +41,12 @@ def _split(packed: str) -> list[str]:
     return [packed[at : at + _WIDTH] for at in range(0, len(packed), _WIDTH)]
 
 
+def _plain(value: Any) -> float | str:
+    return float(value) if isinstance(value, float) else str(value)
+
+
 def _encoded(value: Any) -> bytes:
     try:
-        return orjson.dumps(value, default=str, option=orjson.OPT_SORT_KEYS)
+        return orjson.dumps(value, default=_plain, option=orjson.OPT_SORT_KEYS)
     except orjson.JSONEncodeError:  # An integer has more than 64 bits.
         return ascii(value).encode()

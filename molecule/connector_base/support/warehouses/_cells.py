@@ -157,7 +157,7 @@ def _digits(value: Any) -> str:
 
 
 def _double(value: Any) -> float:
-    if type(value) is float or (type(value) is str and value in _NOT_FINITE):
+    if isinstance(value, float) or (type(value) is str and value in _NOT_FINITE):
         return float(value)
     number = _number(value)
     nearest = float(number)

@@ -19,6 +19,7 @@ from molecule.connector_base.support.warehouses.target import (
 )
 from molecule.data.rows.arrow_arrays import pa
 from molecule.model.types import field_types
+from molecule.model.types.exact_number import FLOATS
 
 _RESERVED = "_molecule_"
 
@@ -121,7 +122,7 @@ def _choose(
         if column in computed and not given and not any(seen):
             if not computed[column]:
                 continue
-            if computed[column] <= {int, float}:
+            if computed[column] <= {int, *FLOATS}:
                 given = [field_types.Family.FLOAT.value]
         choices[column] = TypeChoice(
             types, set(given[:1]) or seen, survey.conversions(table, column)

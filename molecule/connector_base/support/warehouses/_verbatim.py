@@ -20,6 +20,7 @@ from molecule.data.rows.arrow_columns import ArrowColumn, array_of
 from molecule.data.rows.columns import Column, Kind
 from molecule.model.codec import payload
 from molecule.model.types import field_types
+from molecule.model.types.exact_number import FLOATS
 from molecule.model.types.field_types import Family
 
 WIDEST_DECIMAL: Final = "numeric(65,30)"
@@ -97,7 +98,7 @@ def _at_once(column: Column) -> Array | None:
     if column.kind is Kind.TEXT:
         array = array_of(column)
         return None if array is None or b"\0" in characters(array) else array
-    if not set(map(type, column.values)) <= {bool, int, float, type(None)}:
+    if not set(map(type, column.values)) <= {bool, int, *FLOATS, type(None)}:
         return None
     try:
         cells = pc.split_pattern(pa.array([column.json[1:-1]], pa.string()), ",").flatten()

@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from molecule.component.doubts import Doubt
 from molecule.connector_base.http.lists.evidence import Evidence, count_of
+from molecule.model.types.exact_number import FLOATS
 
 _FLAGS: Final = ("ok", "success", "succeeded", "issuccess", "successful")
 _STATES: Final = ("status", "result", "stat")
@@ -86,7 +87,7 @@ def _error_in(body: Any, *, is_read: bool) -> tuple[str, str, tuple[str, ...]] |
             signs[name] = f"has an error status in `{name}`", f"{name} >= 400"
         elif plain in (_ERRORS if is_read else _WRITE_ERRORS) and value and text not in _NO_ERROR:
             # In a report that was read, a number of errors is data.
-            is_count = type(value) in (int, float)
+            is_count = type(value) in (int, *FLOATS)
             if not (is_read and is_count):
                 signs[name] = f"has a non-empty `{name}`", f"$boolean({name})"
     return (*next(iter(signs.values())), tuple(signs)) if signs else None

@@ -19,7 +19,7 @@ from molecule.connectors.sql.dialects.error_causes import with_nulls_hint
 from molecule.expression.expression import data_error
 from molecule.model.codec import lossless_json
 from molecule.model.runtime.failures.failure_causes import FailureCause
-from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.exact_number import ExactNumber, unspelled
 
 INT64: Final = range(-(2**63), 2**63)
 _NONE: Final[AbstractSet[str]] = frozenset()
@@ -99,7 +99,8 @@ def statement_values(values: Mapping[str, Any], *, exact_fractions: bool) -> dic
             or (isinstance(value, int) and value not in INT64)
             or (exact_fractions and isinstance(value, float) and "e" not in repr(value))
         )
-        plain = str(value) if isinstance(value, str) else value  # Drivers reject subclasses.
+        # Drivers reject subclasses.
+        plain = str(value) if isinstance(value, str) else unspelled(value)
         converted[name] = to_decimal(name, value, "decimal") if is_exact else plain
     return converted
 

@@ -158,7 +158,7 @@ def _number(value: Any) -> str:
 
 def _single(value: Any) -> str:
     """Give a 32-bit float its shortest digits, and leave any other number as it is."""
-    is_single = type(value) is float and struct.unpack("f", struct.pack("f", value)) == (value,)
+    is_single = isinstance(value, float) and struct.unpack("f", struct.pack("f", value)) == (value,)
     return _number(shortest_single(value) if is_single else value)
 
 

@@ -27,7 +27,7 @@ class Hasher:
         if isinstance(value, str):
             value = value.encode()
         elif not isinstance(value, bytes):
-            is_whole = type(value) is float and value.is_integer()
+            is_whole = isinstance(value, float) and value.is_integer()
             value = b"%d" % value if is_whole else encode_value(value)
         return hmac.digest(self._key, value, "sha256").hex()
 

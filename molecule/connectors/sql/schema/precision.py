@@ -16,6 +16,7 @@ from molecule.data.rows.columns import Column, Kind
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.runtime.failures.failure_causes import FailureCause
+from molecule.model.types.exact_number import FLOATS
 
 _FLOAT_DIGITS: Final = 15
 """A float's further digits are an artefact of binary arithmetic, as in 0.1 + 0.2."""
@@ -119,7 +120,7 @@ def floating(label: str, *, is_single: bool) -> Precision:
         return None if number in map(Decimal, forms) else ("would be rounded in", _ROUND)
 
     def may_lose(column: Column) -> bool:
-        if not is_single and set(map(type, column.values)) <= {float, type(None)}:
+        if not is_single and set(map(type, column.values)) <= {*FLOATS, type(None)}:
             return False
         outline = _outline(column).replace(b".", b"")
         safe = _SINGLE_DIGITS if is_single else _FLOAT_DIGITS

@@ -19,7 +19,12 @@ from molecule.connectors.sql.dialects.sqlserver.dialect import SqlServer
 from molecule.connectors.sql.dialects.value_conversion import excerpt
 from molecule.expression.expression import data_error
 from molecule.model.codec import lossless_json
-from molecule.model.types.exact_number import exact_fraction, exact_integer, shortest_single
+from molecule.model.types.exact_number import (
+    exact_fraction,
+    exact_integer,
+    shortest_single,
+    unspelled,
+)
 
 
 class CellKind(Enum):
@@ -107,7 +112,7 @@ def _to_value(dialect: Dialect, kind: CellKind, cell: Any) -> Any:
     if isinstance(cell, Decimal) and cell.is_finite():
         # As strings, 1.50 and the other side's 1.5 would be different values.
         digits = format(cell, "f") if "E" in (short := str(cell)) else short
-        return exact_fraction(digits) if "." in digits else exact_integer(digits)
+        return unspelled(exact_fraction(digits)) if "." in digits else exact_integer(digits)
     match kind:
         case CellKind.BOOLEAN if cell in (0, 1):
             return bool(cell)

@@ -10,13 +10,14 @@ from molecule.formats.codecs.containers import convert_items, convert_values, to
 from molecule.formats.codecs.errors import Misfit
 from molecule.formats.codecs.scalars import Convert, to_double
 from molecule.formats.schemas.mismatch import MISSING
-from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.exact_number import ExactNumber, SpelledFloat
 from molecule.model.types.typed_values import TypedString
 
 JSON_KINDS: Final[dict[type, str]] = {
     bool: "boolean",
     int: "number",
     float: "number",
+    SpelledFloat: "number",
     ExactNumber: "number",
     str: "string",
     TypedString: "string",

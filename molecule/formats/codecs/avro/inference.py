@@ -19,6 +19,7 @@ from molecule.formats.codecs.avro.encoding import JSON_KINDS
 from molecule.formats.codecs.avro.scalar_types import conversions_of
 from molecule.formats.codecs.avro.types import NAME, parse_type
 from molecule.formats.codecs.errors import Misfit
+from molecule.model.types.exact_number import FLOATS
 from molecule.model.types.field_types import Family, nest, parse, unnest, widest
 from molecule.model.types.inference import InferenceTable, Values, classify, infer
 
@@ -64,7 +65,7 @@ class _Candidate:
                 check(value)
         except Misfit:
             return False
-        return self._family is not Family.INTEGER or float not in map(type, values)
+        return self._family is not Family.INTEGER or FLOATS.isdisjoint(map(type, values))
 
     def _widen(self, value: Any) -> None:
         whole, _, fraction = format(scalars.to_decimal(value), "f").lstrip("-0").partition(".")

@@ -8,6 +8,7 @@ from typing import Any, Final
 from molecule.component.conversions.exact_numbers import decimal_of, document_value
 from molecule.formats import decimal_strings
 from molecule.formats.edi.messages.model import ElementRule, Problem
+from molecule.model.types.exact_number import exact_fraction
 
 _MOMENT_DIGITS: Final = {
     "101": (6, 0), "102": (8, 0), "201": (6, 4), "202": (6, 6), "203": (8, 4), "204": (8, 6),
@@ -68,7 +69,7 @@ def _read_number(rule: ElementRule, text: str, *, is_x12: bool) -> Any:
         if not match[1]:
             return int(text)
         if rule.type == "decimal":
-            return int(number) if (number := float(text)).is_integer() else number
+            return exact_fraction(f"{Decimal(text):f}")
     if rule.decimals or rule.type == "integer":
         if not _INTEGER.fullmatch(text):
             implied = f"digits with {rule.decimals} implied decimal places"
@@ -76,7 +77,10 @@ def _read_number(rule: ElementRule, text: str, *, is_x12: bool) -> Any:
         text = f"{text}E-{rule.decimals}"
     elif not _DECIMAL.fullmatch(text) or ("," if is_x12 else "E") in text:
         raise InvalidValue(Problem.INVALID_NUMBER, "a number")
-    return document_value(Decimal(text.replace(",", ".")), as_text=False)
+    number = Decimal(text.replace(",", "."))
+    if not rule.decimals and "." in (digits := f"{number:f}"):
+        return exact_fraction(digits)
+    return document_value(number, as_text=False)
 
 
 def _read_time(text: str) -> str:
@@ -133,7 +137,9 @@ def _write_number(rule: ElementRule, value: Any) -> str:
     if (number := decimal_of(value)) is None or not number.is_finite():
         raise InvalidValue(Problem.INVALID_NUMBER, "a number")
     try:
-        text = decimal_strings.format_decimal(value if type(value) is float else f"{number:f}")
+        text = decimal_strings.shortest_decimal(
+            value if isinstance(value, float) else f"{number:f}"
+        )
     except ValueError:
         raise InvalidValue(Problem.TOO_LONG, "a rounded number (use $round)") from None
     whole, _, fraction = text.partition(".")

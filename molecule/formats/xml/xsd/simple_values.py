@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from molecule.expression.template import format_scalar
 from molecule.formats.xml.xsd.model import ANY_SIMPLE_TYPE, XS, SimpleType, qualify
+from molecule.model.codec import lossless_json
 from molecule.model.types.exact_number import exact_integer
 
 _BOOLEANS: Final = {"true": True, "1": True, "false": False, "0": False}
@@ -113,12 +114,22 @@ def _atomic_value(token: str, kind: str) -> Any:
         elif kind == "integer":
             value = exact_integer(int(token))
         elif kind == "double" and math.isfinite(float(token)):
-            value = float(token)
+            value = _double(token)
         elif kind in ("dateTime", "time"):
             value = _timestamp(match)
     elif kind == "dateTime" and re.fullmatch(r"\d{4}-\d\d-\d\d", token):
         value = f"{token}T00:00:00"
     return value
+
+
+def _double(token: str) -> float:
+    """Return the float, with its digits unless they are more than it holds."""
+    digits = token if "e" in token.lower() else f"{Decimal(token):f}"
+    try:
+        number = lossless_json.loads(digits)
+    except ValueError:  # XML Schema allows forms that JSON does not, such as `+.5E3`.
+        return float(token)
+    return number if isinstance(number, float) else float(token)
 
 
 def _timestamp(match: re.Match[str]) -> str:
@@ -176,7 +187,7 @@ def _atomic_text(text: str, kind: str) -> str:
     if kind == "decimal":
         return f"{_number(text):f}"
     if kind == "integer":
-        text = text.removesuffix(".0")
+        text = re.sub(r"\.0+$", "", text)
     is_checked = kind in ("boolean", "integer", "double") or kind.startswith("g")
     if is_checked and not _SYNTAX[kind].fullmatch(text):
         raise ValueError(f"must be of type {kind}")

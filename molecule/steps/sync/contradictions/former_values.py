@@ -12,6 +12,7 @@ from molecule.model.sync.history import UNDONE
 from molecule.model.sync.line_names import LineName, lines_in, lists_in
 from molecule.model.sync.links import CHOSEN, SIDES, Link, Values, WriteKind
 from molecule.model.sync.trails import Stamp, Trail
+from molecule.model.types.exact_number import unspelled
 from molecule.steps.sync.contradictions.evidence import RESTORE_WEIGHT
 from molecule.steps.sync.pairing import Attempt, Pairing
 
@@ -140,6 +141,7 @@ def _latest(checksums: list[int]) -> tuple[int, ...]:
 
 
 def _checksum(side: int, name: str, value: Any) -> int:
+    value = unspelled(value)
     if is_empty(value):
         value = ""
     elif isinstance(value, list | dict):

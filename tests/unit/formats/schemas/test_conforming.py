@@ -7,7 +7,7 @@ from molecule.formats.schemas.field_lists import from_data
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.schemas.json_schema_writer import to_json_schema
 from molecule.model.errors import StepError
-from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.exact_number import ExactNumber, SpelledFloat
 from molecule.model.types.field_types import unnest
 
 LINE = {"fields": {"sku": {"type": "text", "required": True}, "price": "decimal(6,2)"}}
@@ -25,7 +25,7 @@ ORDER = Conformer(from_data({"fields": {"id": "integer", "lines": {"items": LINE
         ("integer", "3.00", 3),
         ("integer", "", None),
         ("integer", "9" * 30, ExactNumber("9" * 30)),
-        ("decimal", "9.90", 9.9),
+        ("decimal", "9.90", SpelledFloat("9.90")),
         ("decimal", "1.5E3", 1500),
         ("decimal", "12345678901234567.89", ExactNumber("12345678901234567.89")),
         ("decimal(4,2)", "-19.990", -19.99),
@@ -92,7 +92,7 @@ def test_fields_are_ordered_and_typed_and_the_input_is_unchanged():
     order = {"lines": {"price": "9.90", "sku": 7}, "id": "1"}
     result = ORDER(order)
 
-    assert repr(result) == "{'id': 1, 'lines': [{'sku': '7', 'price': 9.9}]}"
+    assert repr(result) == "{'id': 1, 'lines': [{'sku': '7', 'price': 9.90}]}"
     assert unnest(ORDER.types(result)["lines"]) == {"sku": "text", "price": "numeric(6,2)"}
     assert order["lines"] == {"price": "9.90", "sku": 7}
 

@@ -43,7 +43,7 @@ from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.model.errors import StepError
-from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.exact_number import FLOATS, ExactNumber
 
 _MERGE_SINCE: Final = (15,)
 _RUN_ROWS_MIN: Final = 200
@@ -51,7 +51,7 @@ _RUN_ROWS_MIN: Final = 200
 _STORED_SHARE_MAX: Final = 0.5
 """If more rows of an upsert exist already, finding the new ones costs more than it saves."""
 _MODIFIER_OFFSET: Final = 4
-_NUMBERS_AND_TEXT: Final = frozenset({str, int, float, ExactNumber, type(None)})
+_NUMBERS_AND_TEXT: Final = frozenset({str, int, *FLOATS, ExactNumber, type(None)})
 _DIGITS_AS_WRITTEN: Final = frozenset({"numeric", "float4", "float8", "text", "varchar"})
 WITHOUT_RESULT: Final = re.compile(r"(?is)\s*(?:INSERT|UPDATE|DELETE)\b(?!.*\bRETURNING\b)")
 IS_PLAIN: Final = """

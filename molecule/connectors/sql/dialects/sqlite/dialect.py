@@ -26,6 +26,7 @@ from molecule.connectors.sql.dialects.value_conversion import (
 from molecule.expression.expression import data_error
 from molecule.model.effect import Blame, ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.types.exact_number import unspelled
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
@@ -218,7 +219,7 @@ class Sqlite(base.Dialect):
             raise mismatch(name, f"{start!r} is not a number", declared)
         if isinstance(value, str) and _holds_exact_numbers(declared) and _is_number(value):
             return _exact_number(name, value, declared)
-        return str(value) if isinstance(value, str) else value
+        return str(value) if isinstance(value, str) else unspelled(value)
 
     def is_read_only_error(self, error: BaseException) -> bool:  # noqa: ARG002 - the protocol
         """Return False, because a file has no failover to wait for."""
