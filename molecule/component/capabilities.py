@@ -13,6 +13,7 @@ from molecule.model.types.shapes import UNKNOWN, Shape
 
 if TYPE_CHECKING:
     from molecule.component.doubts import FindDoubts
+    from molecule.component.mappings.named_fields import NamedFields
     from molecule.component.sync.sides import SyncSide
     from molecule.component.writes import Writes
     from molecule.expression.expression import Expressions
@@ -83,6 +84,8 @@ class Capabilities:
     """Why a process has the step. `CONVERT`, `LOOK_UP`, `REPORT` and `HOUSEKEEPING` fit any step.
     The others imply the settings of a built-in step, so this base class treats them as `OTHER`.
     """
+    named_fields: "NamedFields | None" = None
+    """The fields of the step's mapping. The parser tells them where their records come from."""
 
     # Operations that read
     reads_batches: bool = False

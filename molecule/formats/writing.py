@@ -9,6 +9,7 @@ from typing import Any, Final
 
 import orjson
 
+from molecule.component.mappings.empty_fields import with_all_columns
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error
@@ -146,6 +147,9 @@ def write_batches(
         for piece in binary_pieces(table.batches, table.count, layout):
             output(piece)
         return
+    if schema is None and _takes_columns_from_rows(format_, layout):
+        mapped = table.batches
+        table = Table(table.count, lambda: map(with_all_columns, mapped()))
     if schema is not None:
         table, layout = _conformed(table, format_, layout, schema)
     elif format_ in (*_JSON_FORMATS, "csv", "xml"):
@@ -166,6 +170,12 @@ def write_batches(
     else:
         for piece in _pieces(table, format_, charset, layout):
             output(piece)
+
+
+def _takes_columns_from_rows(format_: str, layout: Layout | None) -> bool:
+    if isinstance(layout, CsvLayout | ExcelLayout):
+        return not layout.columns
+    return format_ in ("csv", "parquet")
 
 
 def _conformed(

@@ -2,6 +2,7 @@
 
 from molecule.connector_base.support.keyed_batches import KeyedBatches
 from molecule.connector_base.support.record_batches import (
+    PARTIAL,
     VALUES,
     Entry,
     RecordReader,
@@ -12,6 +13,7 @@ from molecule.connector_base.support.record_batches import (
 )
 
 __all__ = [
+    "PARTIAL",
     "VALUES",
     "Entry",
     "KeyedBatches",
@@ -21,3 +23,4 @@ __all__ = [
     "next_batch",
     "split_invalid",
 ]
+EXPERIMENTAL = ("PARTIAL",)

@@ -6,6 +6,7 @@ from molecule.connector_base.support.warehouses.target import (
     DELETED,
     GENERATED,
     HAS_DEFAULT,
+    RESETTABLE,
     SQL_TYPE,
     TableTarget,
     TypeTable,
@@ -22,6 +23,7 @@ __all__ = [
     "GENERATED",
     "HAS_DEFAULT",
     "REPLICATION",
+    "RESETTABLE",
     "SQL_TYPE",
     "Family",
     "Read",
@@ -36,3 +38,4 @@ __all__ = [
     "read_batches",
     "to_rows",
 ]
+EXPERIMENTAL = ("RESETTABLE",)

@@ -165,7 +165,7 @@ class BatchUpsert(ApiStep):
     """The longest list that the step takes."""
     _base_spec = replace(
         _SPEC,
-        fields={"values": record_batches.VALUES},
+        fields={"values": record_batches.VALUES, "partial": record_batches.PARTIAL},
         across_failover="The batches after the last checkpoint are sent again, unchanged.",
     )
 
@@ -180,7 +180,7 @@ class BatchUpsert(ApiStep):
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Convert the records."""
         reader = record_batches.RecordReader(
-            self.config, self.convert, records_max=self.records_max
+            self.config, self.convert, records_max=self.records_max, updates=True
         )
         return reader.request("upsert", document, context)
 

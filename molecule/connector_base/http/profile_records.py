@@ -1,7 +1,7 @@
 """The inputs of a profile's steps, and the declared fields of their records."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final
 
@@ -58,6 +58,8 @@ _FAMILIES: Final = {
     "object": Family.JSON,
 }
 """The declared types that have an SQL type. The values of the others show their own."""
+_SELECTING: Final = re.compile(r"(?i).*fields(?:\[\w+\])?|\$?select|properties|columns")
+"""The names of the parameters with which an API is asked for only some fields of its records."""
 _UNTYPED: Final = "untyped_fields"
 """The entry of a page's request that names the fields whose values did not fit on earlier pages."""
 
@@ -188,14 +190,20 @@ class RecordFields:
             stored, searched = (" ".join(one.split()) for one in (stored, searched))
         return stored.strip().casefold() == searched.strip().casefold()
 
-    def read(self, record: Any) -> Any:
-        """Return a record with its declared types, and null for each absent or empty field."""
+    def read(self, record: Any, selected: Collection[str] | None = None) -> Any:
+        """Return a record with its declared types, and null for each absent or empty field.
+
+        If only the `selected` fields were asked for, the absence of another one says nothing.
+        """
         record = self._types.read(record)
         for path, empty in self._shown:
-            record = _read(record, path, empty)
+            is_read = selected is None or any(name in selected for name in path)
+            record = _read(record, path, empty, is_read=is_read)
         return record
 
-    def read_all(self, reply: Reply, request: Request | None = None) -> Reply:
+    def read_all(
+        self, reply: Reply, request: Request | None = None, selected: Collection[str] | None = None
+    ) -> Reply:
         """Apply `read` to each record of a reply, and declare the types that its values fit.
 
         The types of a list's last page apply to all pages, so each `request` for a page carries the
@@ -203,7 +211,7 @@ class RecordFields:
         """
         if not self._empty:
             return reply
-        records = tuple(map(self.read, reply.values))
+        records = tuple(self.read(record, selected) for record in reply.values)
         untyped = list(request.body.get(_UNTYPED, ())) if request else []
         declared = nest(reply.types)
         for name, family in self._families.items():
@@ -231,6 +239,14 @@ class RecordFields:
             name: self._other_empty if value is None and name not in self._fields else value
             for name, value in values.items()
         }
+
+
+def selected_fields(parameters: Iterable[tuple[str, Any]]) -> list[str] | None:
+    """Return the names in the parameters that select fields, or None if a read gets all fields."""
+    lists = [str(value) for name, value in parameters if value and _SELECTING.fullmatch(name)]
+    if not lists or any("*" in one for one in lists):
+        return None
+    return [name for one in lists for name in re.findall(r"\w+", one)]
 
 
 def counted(reply: Reply) -> Reply:
@@ -262,14 +278,16 @@ def _nested(path: Sequence[str], declared: str) -> str:
     return declared
 
 
-def _read(holder: Any, path: Sequence[str], empty: Any) -> Any:
+def _read(holder: Any, path: Sequence[str], empty: Any, *, is_read: bool) -> Any:
     if not isinstance(holder, Mapping):
         return holder
     whole = ".".join(path)
     name, *rest = (whole,) if whole in holder else path  # A name may contain a dot.
+    if not (is_read or name in holder):
+        return holder
     value = holder.get(name)
     if rest:
-        value = _read(value, rest, empty)
+        value = _read(value, rest, empty, is_read=is_read)
     elif type(value) is type(empty) and value == empty:
         value = None
     return holder if name in holder and value is holder[name] else {**holder, name: value}

@@ -10,6 +10,8 @@ from typing import Any, Final
 
 from molecule.component.config import Config
 from molecule.component.contract import FailedRecord, Receipt, Reply, Request, StepContext
+from molecule.component.mappings import named_fields
+from molecule.component.mappings.empty_fields import cleared
 from molecule.component.spec import Field
 from molecule.expression.expression import data_error
 from molecule.model.document import Document
@@ -21,6 +23,7 @@ VALUES: Final = Field.mapping(
     "document is a list. Defaults to the fields of the document or item.",
     required=False,
 )
+PARTIAL: Final = named_fields.PARTIAL
 
 Entry = Mapping[str, Any]
 """One record of a request: its `position`, its `input`, and the `record` to send or an `error`."""
@@ -29,12 +32,21 @@ Entry = Mapping[str, Any]
 class RecordReader:
     """Builds the entries of a request.
 
-    `convert` returns a record as the target expects it, or raises a data error.
+    `convert` returns a record as the target expects it, or raises a data error. If the step
+    `updates` records, a mapped field without a value is null. Such a step should have the field
+    `PARTIAL`, and declare the reader's `named_fields` as its own.
     """
 
     def __init__(
-        self, config: Config, convert: Callable[[dict[str, Any]], Any], *, records_max: int
+        self,
+        config: Config,
+        convert: Callable[[dict[str, Any]], Any],
+        *,
+        records_max: int,
+        updates: bool = False,
     ) -> None:
+        self._updates = updates
+        self.named_fields = named_fields.NamedFields.of(config, "values") if updates else None
         self._values = config.expressions("values") if config.has("values") else None
         self._convert = convert
         self._records_max = records_max
@@ -61,8 +73,14 @@ class RecordReader:
         return Request(target, {"is_list": is_list, "entries": entries})
 
     def _record(self, item: Any, document: Document, context: StepContext) -> Any:
+        types = document.types
         if self._values is not None:
-            item = self._values.of(item, document.properties, context.names, document.types)
+            given = document.with_value(item, types)
+            item, types = self._values.typed(given, context.names)
+            if self.named_fields is not None:
+                item, types = self.named_fields.marked(item, types, given, context)
+        if self._updates:
+            item = cleared(item, types)
         if not isinstance(item, dict) or not item:
             raise data_error("a record must be an object with at least one field", field="values")
         if binary := [name for name, value in item.items() if isinstance(value, bytes)]:

@@ -14,6 +14,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.doubts import Doubt, HeadedReply
+from molecule.component.mappings.empty_fields import for_update
 from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
@@ -218,6 +219,8 @@ class HttpRequest(CoreCapabilities, standard=True):
             self._method == "DELETE" and self._body is None
         ):
             source = visible if self._body else document
+            if self._method in ("PATCH", "PUT"):
+                source = for_update(source, self._body, context.names)
             body = body_value(self._body, source, context.names, headers)
             declared = scaled_type(self._body, source, context.names)
             content, headers = self._encoder.encode(body, headers, document, declared)

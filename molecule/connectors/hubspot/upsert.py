@@ -33,6 +33,7 @@ _EXAMPLE_ENTRY: Final = {
                 "accepts a contact's `email`, but not for changing only some of its properties."
             ),
             "values": sdk.record_batches.VALUES,
+            "partial": sdk.record_batches.PARTIAL,
         },
         connection=True,
         errors=f"{ERRORS} data: a rejected record. In a list, it becomes a dead letter instead.",
@@ -57,8 +58,9 @@ class HubSpotUpsert(sdk.Capabilities, standard=True):
         self._object = object_type(config, "object")
         self._id_property = config.text("id_property")
         self._reader = sdk.record_batches.RecordReader(
-            config, self._input, records_max=batches.RECORDS_MAX
+            config, self._input, records_max=batches.RECORDS_MAX, updates=True
         )
+        self.named_fields = self._reader.named_fields
         canonical = str.lower if self._id_property == "email" else str
         self.writes = sdk.record_batches.KeyedBatches(
             sdk.WriteKind.OVERWRITE, self._id_property, batches.PER_REQUEST, canonical, "properties"

@@ -13,6 +13,7 @@ from molecule.component.contract import (
     Request,
     StepContext,
 )
+from molecule.component.mappings.empty_fields import for_update
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import HIDES_KEYS, UNDECLARED
@@ -104,6 +105,8 @@ class ODataBatch(Capabilities, standard=True):
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Take the records from the document, which is a list or a single record."""
         visible = document.summarized()
+        if self._action == "update":
+            visible = for_update(visible, None, context.names)
         records = visible.value if isinstance(visible.value, list) else [visible.value]
         if len(records) > _RECORDS_MAX:
             raise StepError(

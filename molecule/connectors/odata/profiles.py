@@ -22,6 +22,7 @@ from molecule.connector_base.http.profile_records import (
     RecordFields,
     StepInputs,
     cursor_settings,
+    selected_fields,
 )
 from molecule.connector_base.http.stored_values import StoredValues
 from molecule.connector_base.support import saved_cursors
@@ -141,6 +142,7 @@ class _RecordStep:
             is_create=operation.binding["action"] == "create",
             assigned=(*self._key_names, self._changed),
         )
+        self._select = values.get("select")
         self._has_records = operation.binding["action"] != "delete"
         self._match, since = (
             config.optional_template(name) if name in config else None
@@ -197,7 +199,11 @@ class _RecordStep:
             is_record = is_record and _has_key(reply, self._key_names)
             record = reply.values[0] if is_record and reply.values else None
             reply = replace(reply, detail=reply.detail + self._stored.warning(sent, record, former))
-        return cast("Reply", self._record_fields.read_all(reply, request)) if is_record else reply
+        if not is_record:
+            return reply
+        options = [("select", self._select), *request.body.get("options", {}).items()]
+        selected = selected_fields(options) if sent is None else ()
+        return cast("Reply", self._record_fields.read_all(reply, request, selected))
 
     async def _former(self: Any, client: Any, request: Request, call: CallContext) -> Any:
         """Return the entity before an update, or None if the service does not show it."""

@@ -210,7 +210,7 @@ class ODataQuery(Capabilities, standard=True):
         following = {
             "headers": state["headers"],
             "next": link,
-            "options": {name: options[name] for name in window if name in options},
+            "options": {name: options[name] for name in (*window, "$select") if name in options},
             "progress": asdict(progress),
             "pages": pages,
             "count": count,

@@ -9,6 +9,7 @@ from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.conversions.exact_numbers import decimal_of
+from molecule.component.mappings.empty_fields import for_update
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.writes import APPENDS
@@ -97,6 +98,8 @@ class _EntityWrite:
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Evaluate the key and the properties."""
         visible = document.summarized()
+        if self._verb != "create":
+            visible = for_update(visible, self._body, context.names)
         entity = self._body.value(visible, context.names) if self._body else visible.value
         encode_entity(entity, self.resource.types, 4)  # Rejects values of the wrong type.
         return self.resource.prepare(self._verb, visible, context, entity=entity)

@@ -99,7 +99,8 @@ class SalesforceBulk(sdk.Capabilities, standard=True):
         self._wait_ms_max = config.duration_ms("wait_max")
         if self._every_ms <= 0:
             raise sdk.InvalidConfig("every: must be greater than 0")
-        self._reader = RecordReader(config, self._row, records_max=_RECORDS_MAX)
+        self._reader = RecordReader(config, self._row, records_max=_RECORDS_MAX, updates=is_update)
+        self.named_fields = self._reader.named_fields
 
     def _row(self, record: dict[str, Any]) -> dict[str, str]:
         if self._external_id:

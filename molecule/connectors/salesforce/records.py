@@ -14,6 +14,7 @@ from molecule.connectors.salesforce.client import (
 )
 from molecule.sdk.http import Response, unexpected_response
 from molecule.sdk.record_batches import (
+    PARTIAL,
     VALUES,
     KeyedBatches,
     RecordReader,
@@ -53,10 +54,11 @@ def _spec(
 ) -> sdk.Spec:
     body = {"is_list": False, "entries": [{"position": 0, "input": record, "record": record}]}
     rules = {} if action == "delete" else {"assignment_rules": ASSIGNMENT_RULES}
+    partial = {"partial": PARTIAL} if action in ("update", "upsert") else {}
     return sdk.Spec(
         title="Create or update records" if action == "upsert" else f"{action.title()} records",
         summary=summary,
-        fields={"object": OBJECT, **(fields or {}), "values": VALUES, **rules},
+        fields={"object": OBJECT, **(fields or {}), "values": VALUES, **partial, **rules},
         effect=None,
         connection=True,
         errors=f"{ERRORS} data: a rejected record. In a list, it becomes a dead letter instead.",
@@ -116,7 +118,11 @@ class _CollectionWrite:
 
     def __init__(self, config: sdk.Config) -> None:
         self._object = soql.check_name(config.text("object"), "object")
-        self._reader = RecordReader(config, self._checked, records_max=self._records_max)
+        updates = self._action in ("update", "upsert")
+        self._reader = RecordReader(
+            config, self._checked, records_max=self._records_max, updates=updates
+        )
+        self.named_fields = self._reader.named_fields
         self._headers = assignment_headers(config)
 
     def _keyed(self, kind: sdk.WriteKind, key: str, config: sdk.Config) -> sdk.Writes:

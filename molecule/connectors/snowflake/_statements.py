@@ -12,7 +12,14 @@ from molecule.connectors.snowflake._staging import StagedRows
 from molecule.connectors.snowflake._types import SEMI_STRUCTURED, ColumnType
 from molecule.connectors.snowflake.names import TableName, fold, quote
 from molecule.sdk import refused
-from molecule.sdk.warehouses import DELETED, HAS_DEFAULT, WriteMode, WritePlan, omitted_flag
+from molecule.sdk.warehouses import (
+    DELETED,
+    HAS_DEFAULT,
+    RESETTABLE,
+    WriteMode,
+    WritePlan,
+    omitted_flag,
+)
 
 UPDATE_CLAUSES_MAX: Final = 64
 """Rows that omit columns in more combinations are merged by several statements."""
@@ -32,6 +39,9 @@ class Statements:
         self.rebuilds = plan.resets_schema and self.columns != existing
         """Whether the table must be replaced, because it loses a column or a type changes."""
         self._sources = {name: f"S.C{at}" for at, name in enumerate(plan.batch_schema.names)}
+        for name in plan.resets:
+            default = plan.schema.field(name).metadata[RESETTABLE].decode()
+            self._sources[name] = f"COALESCE({self._sources[name]}, {default})"
 
     def _type_of(self, field: Any, existing: ColumnType | None) -> ColumnType:
         new = ColumnType.of(field.type)

@@ -19,7 +19,7 @@ from molecule.connectors.snowflake._successor import create_successor, table_kin
 from molecule.connectors.snowflake._types import ColumnType
 from molecule.connectors.snowflake.names import TableName, quote
 from molecule.sdk import ErrorClass, StepError, refused
-from molecule.sdk.warehouses import HAS_DEFAULT, WritePlan
+from molecule.sdk.warehouses import HAS_DEFAULT, RESETTABLE, WritePlan
 
 _FILTER_VALUES_MAX: Final = 1_000
 
@@ -162,8 +162,12 @@ class SnowflakeTable:
 
 def _field(column: Mapping[str, Any]) -> Any:
     field = ColumnType.parse(column["type"]).field(column["name"])
-    if column["default"] is not None:
-        field = field.with_metadata({**(field.metadata or {}), HAS_DEFAULT: b"true"})
+    if (default := column["default"]) is not None:
+        metadata = {**(field.metadata or {}), HAS_DEFAULT: b"true"}
+        # A stored row must keep its number.
+        if not default.upper().startswith("IDENTITY") and ".NEXTVAL" not in default.upper():
+            metadata[RESETTABLE] = default.encode()
+        field = field.with_metadata(metadata)
     return field.with_nullable(column["null?"] == "Y")
 
 

@@ -6,6 +6,8 @@ from typing import Any
 from molecule.component.batches.mapping import evaluate_column, map_rows
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
+from molecule.component.mappings.empty_fields import cleared_columns, has_absent_fields
+from molecule.component.mappings.named_fields import NamedFields
 from molecule.connectors.sql.bulk import tables
 from molecule.connectors.sql.bulk.request_rows import RequestRows
 from molecule.connectors.sql.dialects.base import check_column_name, is_column_name
@@ -14,7 +16,7 @@ from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import Expressions, data_error
 from molecule.model.document import Document
-from molecule.model.errors import InvalidConfig
+from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.records import source_versions
 from molecule.model.types.field_types import FieldTypes, unnest
 
@@ -25,8 +27,15 @@ class RowSource:
     """Builds rows for one document, or for a batch if all of its rows are certainly valid."""
 
     def __init__(
-        self, config: Config, *, has_match: bool = True, field: str = "values", version: str = ""
+        self,
+        config: Config,
+        *,
+        has_match: bool = True,
+        field: str = "values",
+        version: str = "",
+        updates: bool = False,
     ) -> None:
+        self._updates, self.named_fields = updates, NamedFields.of(config, field)
         named = dict.fromkeys(config.texts("match") if has_match else ())
         self.match = tuple(check_column_name(name, "match") for name in named)
         self.version = version and check_column_name(version, "source_version")
@@ -64,6 +73,8 @@ class RowSource:
     def rows(self, document: Document, context: StepContext) -> tuple[Row | list[Row], FieldTypes]:
         """Return the document's row or list of rows with their types, or raise a data error."""
         value, types = self._evaluate(document, context)
+        if self._updates:
+            value, types = cleared_columns(value, types)
         rows = list(map(self._checked, value)) if isinstance(value, list) else self._checked(value)
         return rows, types
 
@@ -82,6 +93,8 @@ class RowSource:
     ) -> Rows | None:
         """Return the rows of a batch, or None if `rows` must check each document."""
         bodies = rows = self._evaluate_batch(batch, context)
+        if bodies is not None and self._updates and has_absent_fields(bodies):
+            bodies = rows = _cleared(bodies)
         if bodies is not None and allows_lists:
             rows = RequestRows.of(bodies).rows
         if rows is None or self._key_columns(rows) is None:
@@ -102,9 +115,12 @@ class RowSource:
             types = unnest(declared)
         elif self._values is not None:
             value, types = self._values.typed(document, context.names)
+        if self.named_fields is not None:
+            value, types = self.named_fields.marked(value, types, document, context)
         return value, self._as_in_match(dict(types)) if types else types
 
-    def _evaluate_batch(self, rows: Rows, context: StepContext) -> Rows | None:
+    def _evaluate_batch(self, batch: Rows, context: StepContext) -> Rows | None:
+        rows = batch
         if self._expression is not None:
             column, errors = evaluate_column(self._expression, rows, context.names)
             if errors:
@@ -115,6 +131,10 @@ class RowSource:
             if outcome.errors:
                 return None
             rows = outcome.rows
+        if self.named_fields is not None:
+            if (marked := self.named_fields.marked_rows(rows, batch, context)) is None:
+                return None
+            rows = marked
         if rows.columns is not None:
             return rows.with_columns(self._as_in_match(dict(rows.columns)))
         return rows
@@ -161,3 +181,12 @@ class RowSource:
         resolved = column_names.resolve(self._required, fields)
         names = {field: name for name, field in resolved.items()}
         return {names.get(field, field): cell for field, cell in fields.items()}
+
+
+def _cleared(bodies: Rows) -> Rows | None:
+    """Return the bodies of an update, or None if a field of one is ambiguous."""
+    try:
+        results = list(map(cleared_columns, bodies.values(), bodies.row_types()))
+    except StepError:
+        return None
+    return bodies.with_typed_values([one for one, _ in results], [one for _, one in results])

@@ -3,6 +3,7 @@
 from molecule.component.config import Config
 from molecule.component.contract import Reply, Request, StepContext
 from molecule.component.data_flow import DataFlow
+from molecule.component.mappings import named_fields
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
 from molecule.connectors.sql import declared_writes, table_rules, time_rules
@@ -34,6 +35,7 @@ from molecule.model.errors import InvalidConfig
                 required=False,
                 or_expression=True,
             ),
+            "partial": named_fields.PARTIAL,
             "exactly_once": Field.boolean(
                 "Record the write's idempotency key (the effect key) in the database, in "
                 "the same transaction as the write, so that a retry cannot overwrite "
@@ -82,7 +84,8 @@ class SqlUpsert(TableWriteOperation, standard=True):
         version = config.optional_text("source_version") or ""
         if (remembers_deletes := config.boolean("remember_deletes")) and not version:
             raise InvalidConfig("remember_deletes: requires source_version")
-        super().__init__(config, RowSource(config, version=version))
+        super().__init__(config, RowSource(config, version=version, updates=True))
+        self.named_fields = self._source.named_fields
         self.data_flow = DataFlow(reads_document=not config.has("values"))
         self.writes = declared_writes.of_rows(
             WriteKind.OVERWRITE, self._target, self._source, remembers_deletes=remembers_deletes

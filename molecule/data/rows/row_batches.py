@@ -19,6 +19,7 @@ from molecule.model.codec import binary_properties
 from molecule.model.document import Batch, Document
 from molecule.model.errors import DamagedData
 from molecule.model.naming.ids import DocumentId
+from molecule.model.types.absent_fields import ABSENT
 from molecule.model.types.exact_equality import is_identical
 from molecule.model.types.field_types import (
     NO_TYPES,
@@ -42,7 +43,8 @@ class Rows:
     """A table of documents.
 
     If all values are objects with the same fields, `columns` has one column per field. Otherwise
-    `whole` holds the values. Either way, the columns carry the types of the fields.
+    `whole` holds the values, as it does if any has `absent_fields`. Either way, the columns carry
+    the types of the fields.
 
     A document's id is `parent`, a full stop and its entry in `ids`. Without `ids`, the entries are
     consecutive numbers that start at `first`. All documents have `media_type` and `properties`,
@@ -205,7 +207,7 @@ class Rows:
         if types is None:
             return self._with_inherited_types(values)
         names = tuple(values[0]) if set(map(type, values)) == {dict} else ()
-        if not names or not all(map(names.__eq__, map(tuple, values))):
+        if not names or ABSENT in types or not all(map(names.__eq__, map(tuple, values))):
             return replace(self, columns=None, whole=Column(values, declared=nest(types)))
         cells = zip(names, zip(*map(dict.values, values), strict=True), strict=True)
         return self.with_columns(
@@ -216,7 +218,8 @@ class Rows:
         """Return the same documents with other values, given the field types of each."""
         if not types or types.count(types[0]) == len(types):
             return self.with_values(values, types[0] if types else NO_TYPES)
-        columns = self.with_values(values, NO_TYPES).columns
+        has_absent = any(ABSENT in each for each in types)
+        columns = None if has_absent else self.with_values(values, NO_TYPES).columns
         if columns is None:
             return replace(self, columns=None, whole=_whole_column(values, types))
         return self.with_columns(

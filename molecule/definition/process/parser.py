@@ -19,6 +19,7 @@ from molecule.definition.analysis import (
     later_writes,
     progress_plan,
     record_flow,
+    record_origins,
     rereads,
     row_reports,
 )
@@ -209,6 +210,7 @@ class _ProcessParser:
             steps, shape = row_shape.apply(trigger, steps, self.steps)
         row_reports.connect(trigger, steps)
         later_writes.connect(steps)
+        record_origins.connect(trigger, steps)
         ordered_reads.connect(steps)
         definition = ProcessDefinition(
             ProcessName(name),

@@ -16,6 +16,7 @@ from typing import Any, Final, NamedTuple
 
 import orjson
 
+from molecule.model.types.absent_fields import ABSENT, shared_entry
 from molecule.model.types.exact_number import FLOATS
 
 FieldTypes = Mapping[str, str]
@@ -316,7 +317,11 @@ def _shared_fields(types: Sequence[str], values: Sequence[Any]) -> FieldTypes:
     ]
     shared = {}
     for name in dict.fromkeys(name for each in dict.fromkeys(types) for name in unnest(each)):
-        cells = [item.get(name) for _, item in objects]
-        if declared := shared_type([own.get(name, "") for own, _ in objects], cells):
+        if name == ABSENT:
+            declared = shared_entry(objects)
+        else:
+            cells = [item.get(name) for _, item in objects]
+            declared = shared_type([own.get(name, "") for own, _ in objects], cells)
+        if declared:
             shared[name] = declared
     return shared

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 import orjson
 
+from molecule.model.types.absent_fields import ABSENT
 from molecule.model.types.field_types import (
     BINARY,
     NO_TYPES,
@@ -82,6 +83,8 @@ class TypeSource:
                 fields[name], own = self.typed(name, cell)
             if own:
                 inherited[name] = own
+        if ABSENT in types and before.keys() <= output.keys():  # It is still the mapped record.
+            inherited[ABSENT] = types[ABSENT]
         return fields, types if inherited == types else inherited
 
     def typed(self, name: str, cell: Any, depth: int = 0) -> tuple[Any, str]:

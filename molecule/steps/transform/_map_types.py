@@ -11,6 +11,7 @@ from molecule.formats.schemas import field_lists
 from molecule.formats.schemas.conforming import Conformer
 from molecule.formats.schemas.mismatch import mismatch_error
 from molecule.model.errors import InvalidConfig
+from molecule.model.types.absent_fields import states_of
 from molecule.model.types.field_types import FIXED_SCALE, FieldTypes, item_type, nest, parse, unnest
 from molecule.model.types.shapes import Shape, object_of
 
@@ -84,6 +85,8 @@ class OutputTypes:
                 inner = unnest(declared.get(name, ""))
                 result[name], inner = self.convert(cell, inner, f"{path}.", (*location, name))
                 declared[name] = nest(inner)
+        for name in states_of(types).keys() - value.keys():  # An empty column has its type too.
+            declared[name] = self._types.get(prefix + name) or declared.get(name, "")
         return result, {name: one for name, one in declared.items() if one}
 
 

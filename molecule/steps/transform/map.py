@@ -12,6 +12,9 @@ from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.field_changes import FieldChanges
+from molecule.component.mappings import named_fields
+from molecule.component.mappings.empty_fields import has_absent_fields
+from molecule.component.mappings.named_fields import NamedFields
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
@@ -43,11 +46,13 @@ _FLAT_ROWS_MAX: Final = 100_000
         fields={
             "to": Field.mapping(
                 "Field names mapped to expressions or nested objects, or one expression "
-                "for the whole value. A name ending in `[]` is always a list, and a "
-                "field with no result is omitted.",
+                "for the whole value. A name ending in `[]` is always a list. A field without "
+                "a value is left out of JSON, has its column in a file, and is cleared by an "
+                "update.",
                 or_expression=True,
             ),
-            "merge": Field.boolean("Keep the existing fields that `to` does not set."),
+            "merge": Field.boolean("Keep the existing fields that `to` does not name."),
+            "partial": named_fields.PARTIAL,
             "schema": Field.schema("Schema to which the output is converted."),
             "types": Field.text_map(
                 "Output fields, such as `lines.price`, mapped to the type to which each is "
@@ -108,6 +113,8 @@ class Map(CoreCapabilities, standard=True):
         is_single_expression = config.is_one_expression("to")
         self._whole = config.expression("to") if is_single_expression else None
         self._fields = None if is_single_expression else config.expressions("to")
+        self._named = NamedFields(config.anything("to"), is_partial=config.anything("partial"))
+        self.named_fields = self._named
         self._merge = config.boolean("merge")
         self._flatten = config.texts("flatten")
         self._keep_empty = config.boolean("keep_empty")
@@ -161,7 +168,9 @@ class Map(CoreCapabilities, standard=True):
         """Emit the document with its new value or, with `flatten`, its rows."""
         if self._nesting:
             merged = self._nesting.merge(document, context.names)
-            return self._emit(document.with_value(*merged)) if merged else []
+            if not merged:
+                return []
+            return self._emit(document.with_value(*self._named.marked(*merged, document, context)))
         if not self._flatten:
             return self._emit(self._map(document, context))
         flat = _flat_rows(document.value, self._flatten, keep_empty=self._keep_empty)
@@ -205,13 +214,14 @@ class Map(CoreCapabilities, standard=True):
             types = own_types(value, declared)
         else:
             value, types = self._fields.typed(document, context.names)
+        value, types = self._named.marked(value, types, document, context)
         if not self._merge:
             return document.with_value(value, types)
         if document.fields is None or not isinstance(value, dict):
             raise data_error(
                 "merge: both the document and the result of `to` must be objects", field="merge"
             )
-        return document.with_fields(value, types)
+        return named_fields.merged(document, value, types)
 
     def run_scripts_ahead(
         self, documents: Sequence[Document], contexts: Sequence[StepContext]
@@ -236,11 +246,13 @@ class Map(CoreCapabilities, standard=True):
             classes = set(map(type, outcome.rows.whole.values if outcome.rows.whole else ()))
             if type(NOTHING) in classes or (self._merge and classes - {dict}):
                 return None  # `process` reports these rows.
-        if self._merge:
-            merged = merge_rows(without_failed(rows, outcome.errors), outcome.rows)
-            if merged is None:
-                return None
-            outcome = RowsOutcome(merged, outcome.errors)
+        inputs = without_failed(rows, outcome.errors)
+        mapped = self._named.marked_rows(outcome.rows, inputs, context)
+        if mapped is not None and self._merge:
+            mapped = _merged_rows(inputs, mapped)
+        if mapped is None:
+            return None
+        outcome = RowsOutcome(mapped, outcome.errors)
         return self._conform_rows(outcome, len(rows)) if self._conforms else outcome
 
     def _conform_rows(self, mapped: RowsOutcome, input_count: int) -> RowsOutcome:
@@ -253,7 +265,9 @@ class Map(CoreCapabilities, standard=True):
 
         fields = self.output_types.flat_shape if self.output_types else None
         is_nested = self.output_types is not None and fields is None
-        if is_nested or (result := convert_rows(rows, fields, self._schema)) is None:
+        if is_nested or has_absent_fields(rows):
+            return None
+        if (result := convert_rows(rows, fields, self._schema)) is None:
             return None
         converted, void = result[0], sorted(result[1])
         if self.output_types and self.output_types.scaled:
@@ -273,6 +287,16 @@ class Map(CoreCapabilities, standard=True):
                 errors[at] = error.with_traceback(None)
         values, declared = [value for value, _ in results], [types for _, types in results]
         return without_failed(rows, errors).with_typed_values(values, declared), errors
+
+
+def _merged_rows(rows: Rows, added: Rows) -> Rows | None:
+    if not has_absent_fields(added):
+        return merge_rows(rows, added)
+    documents = rows.documents()
+    if any(one.fields is None for one in documents):
+        return None
+    merged = list(map(named_fields.merged, documents, added.values(), added.row_types()))
+    return rows.with_typed_values([one.value for one in merged], [one.types for one in merged])
 
 
 def _flat_type(declared: str, path: Sequence[str]) -> str:

@@ -11,6 +11,7 @@ from molecule.connector_base.support.warehouses.changes import Changes
 from molecule.connector_base.support.warehouses.survey import Survey, TableInput
 from molecule.connector_base.support.warehouses.target import (
     DELETED,
+    RESETTABLE,
     TypeTable,
     WriteMode,
     omitted_flag,
@@ -52,6 +53,13 @@ class BatchConverter:
         self._defaulted, self._merges = defaulted, table.mode is WriteMode.MERGE
         self.omitted: set[str] = set()
         """The columns that a converted row leaves to the table."""
+        absent = [
+            one for one in defaulted if table.defaulted.intersection(layout.fields.get(one, ()))
+        ]
+        self.resets = tuple(
+            one for one in absent if RESETTABLE in layout.schema.field(one).metadata
+        )
+        self._omits_nulls = set(absent).difference(self.resets)
 
     def convert(self, changes: Changes, columns: Mapping[str, Column]) -> ConvertedBatch:
         """Convert changes, whose fields are `columns`."""
@@ -81,7 +89,10 @@ class BatchConverter:
         has_flag = self._merges or field.name in self._defaulted
         omits = is_unused = _flags((), len(rows))
         if has_flag and not is_key:
-            omits = pc.and_not(_lacks(rows, names), deleted)
+            lacks = _lacks(rows, names)
+            if field.name in self._omits_nulls and names:
+                lacks = _flags([one is None for one in columns[names[0]].values], len(rows))
+            omits = pc.and_not(lacks, deleted)
             is_unused = pc.or_(omits, deleted)
         if omits.true_count:
             self.omitted.add(field.name)
@@ -95,7 +106,7 @@ class BatchConverter:
                     problems.setdefault(at, (field.name, reason))
             if is_unused.true_count:
                 array = array.take(pc.if_else(is_unused, None, pa.arange(0, len(rows))))
-        if array.null_count and (is_key or not field.nullable):
+        if array.null_count and (is_key or not (field.nullable or field.name in self.resets)):
             for at in pc.indices_nonzero(pc.and_not(array.is_null(), is_unused)).to_pylist():
                 problems.setdefault(at, (field.name, _NO_VALUE))
         batch.arrays[field.name] = array

@@ -289,6 +289,7 @@ class TableLoad:
             rejections=rejections,
             report_rejections=report,
             partial=self._partial_columns(),
+            resets=self._converter.resets,
         )
         batch_schema = plan.batch_schema  # A cycle through the plan would keep the spilled files.
         names = batch_schema.names

@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from molecule.connector_base.support.warehouses.target import (
     HAS_DEFAULT,
+    RESETTABLE,
     SQL_TYPE,
     VERBATIM,
     TypeTable,
@@ -42,7 +43,7 @@ _TAG_LENGTH: Final = len(_PLAIN)
 
 def field(name: str, declared: str, types: TypeTable, *, is_integer: bool) -> Any:
     """Return the field for a column of an SQL type, which is empty if the values decide."""
-    metadata = {VERBATIM: b"", HAS_DEFAULT: b"", SQL_TYPE: declared.encode()}
+    metadata = {VERBATIM: b"", HAS_DEFAULT: b"", RESETTABLE: b"", SQL_TYPE: declared.encode()}
     if types.has_zero_dates:
         metadata[_HOLDS_ZERO_DATES] = b""
     return pa.field(name, pa.int64() if is_integer else pa.string(), metadata=metadata)

@@ -5,10 +5,12 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final, NamedTuple
 
 from molecule.component.contract import FailedRecord, JointPart
+from molecule.component.mappings import empty_fields
 from molecule.connector_base.support.warehouses.replication import ReplicatedTable, is_removal
 from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import Expression
+from molecule.model.errors import StepError
 from molecule.model.types.field_types import FieldTypes, unnest
 
 _UPSERTS: Final = ("snapshot", "insert", "update")
@@ -59,11 +61,12 @@ class ChangeReader:
     are_events: bool
     delete_when: Expression | None
 
-    def read(self, part: JointPart) -> Iterator[Changes]:
+    def read(self, part: JointPart, *, merges: bool) -> Iterator[Changes]:
         """Yield the changes in some documents."""
         source = ReplicatedTable.of(part.rows.properties)
-        for rows, origins in _flattened(part):
-            reasons = {}
+        are_events = self.are_events or bool(source and source.changes)
+        for given, origins in _flattened(part):
+            rows, reasons = given, {}
             if rows.columns is None:
                 values = enumerate(rows.values())
                 reasons = {at: _NOT_A_ROW for at, one in values if not _is_row(one)}
@@ -72,8 +75,26 @@ class ChangeReader:
                 result = self.delete_when.condition_over(rows, part.rows.properties, part.names)
                 deleted = [value is True for value in result.values]
                 reasons = {at: error.message for at, error in result.errors.items()} | reasons
+            if merges and empty_fields.may_have_absent_fields(rows):
+                rows = _cleared(rows, deleted, reasons, are_events=are_events)
             changes = _without(Changes(rows, origins, len(rows), deleted=deleted), reasons)
-            yield _of_events(changes) if self.are_events or (source and source.changes) else changes
+            yield _of_events(changes) if are_events else changes
+
+
+def _cleared(
+    rows: Rows, deleted: Sequence[bool], reasons: dict[int, str], *, are_events: bool
+) -> Rows:
+    """Return the rows with null for their empty fields, and add the ambiguous ones to `reasons`."""
+    values, types = list(rows.values()), list(rows.row_types())
+    for at, (value, own) in enumerate(zip(rows.values(), rows.row_types(), strict=True)):
+        try:
+            if are_events:
+                values[at] = empty_fields.cleared(value, own)
+            elif not (deleted and deleted[at]):
+                values[at], types[at] = empty_fields.cleared_columns(value, own)
+        except StepError as error:
+            reasons.setdefault(at, error.message)
+    return rows.with_typed_values(values, types)
 
 
 def _is_row(value: Any) -> bool:

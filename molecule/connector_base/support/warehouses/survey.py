@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from molecule.component.contract import JointPart, JointRows
+from molecule.component.mappings import empty_fields
 from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.connector_base.support.warehouses.changes import ChangeReader, Changes, failed_record
 from molecule.connector_base.support.warehouses.conversions import EXACT, Conversions
@@ -49,6 +50,8 @@ class TableInput:
     gap: str = ""
     """The reason why rows may be missing."""
     cached: list[Changes] | None = field(default_factory=list)
+    defaulted: set[str] = field(default_factory=set, kw_only=True)
+    """The fields whose nulls all stand for absent values, and so for their columns' defaults."""
 
 
 class Survey:
@@ -61,9 +64,10 @@ class Survey:
         for name, part in self._parts():
             table = self.tables[name] = self.tables.get(name) or self._new_table(name, part)
             table.gap = table.gap or rows.gap or _gap(part)
-            for changes in settings.reader.read(part):
+            for changes in settings.reader.read(part, merges=table.mode is WriteMode.MERGE):
                 table.key = table.key or changes.key
-                for column, values in changes.rows.fields().items():
+                table.defaulted.update(empty_fields.defaulted(changes.rows))
+                for column, values in empty_fields.with_all_columns(changes.rows).fields().items():
                     table.fields.setdefault(column, set()).add(
                         "" if values.declared == CALCULATED else values.declared
                     )
@@ -76,6 +80,9 @@ class Survey:
                     table.cached = None
                 else:
                     table.cached.append(changes)
+        for table in self.tables.values():
+            for changes in self.changes(table) if table.defaulted else ():
+                table.defaulted -= _with_explicit_nulls(changes.rows, table.defaulted)
 
     def changes(self, table: TableInput) -> Iterator[Changes]:
         """Yield the changes of one table, in order."""
@@ -84,7 +91,7 @@ class Survey:
             return
         for name, part in self._parts():
             if name == table.name:
-                yield from self.settings.reader.read(part)
+                yield from self.settings.reader.read(part, merges=table.mode is WriteMode.MERGE)
 
     def conversions(self, table: TableInput, column: str) -> Conversions:
         """Return the conversions that apply to one column."""
@@ -119,6 +126,15 @@ class Survey:
                 else:
                     positions = [part.positions[at] for at in own]
                     yield name, JointPart(part.rows.take(own), positions, part.names)
+
+
+def _with_explicit_nulls(rows: Rows, names: set[str]) -> set[str]:
+    absent, values = empty_fields.defaulted(rows), rows.values()
+    return {
+        name
+        for name in names
+        if sum(row.get(name, True) is None for row in values) > len(absent.get(name, ()))
+    }
 
 
 def _head(part: JointPart) -> Rows:

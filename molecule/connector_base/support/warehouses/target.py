@@ -26,6 +26,10 @@ with the type `numeric` is a decimal of any size.
 """
 HAS_DEFAULT: Final = b"molecule.default"
 """The metadata key, with any value, of a column that the table fills if a new row omits it."""
+RESETTABLE: Final = b"molecule.resettable"
+"""The metadata key, with any value, of such a column if the target can also set it to its default;
+see `WritePlan.resets`. In any other such column, a merge omits an absent value.
+"""
 GENERATED: Final = b"molecule.generated"
 """The metadata key, with any value, of a column that the table always computes. A plan has such a
 column only if it is part of a merge's key.
@@ -116,6 +120,8 @@ class WritePlan:
     out of that row's UPDATE or INSERT. A deleted key omits nothing. Nor does a row that follows a
     delete of its key in the same write: it has nulls instead.
     """
+    resets: tuple[str, ...] = field(default=(), kw_only=True)
+    """The `RESETTABLE` columns in which a null that is not omitted stands for the default."""
 
     @property
     def batch_schema(self) -> Any:

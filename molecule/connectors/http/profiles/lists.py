@@ -22,6 +22,7 @@ from molecule.connector_base.http.profile_records import (
     StepInputs,
     counted,
     cursor_settings,
+    selected_fields,
 )
 from molecule.connector_base.http.responses import body_errors
 from molecule.connector_base.http.responses.response_bodies import parse_body
@@ -116,6 +117,8 @@ class ProfileList(HttpPaginate, standard=True):
             page["searched"] = searched
         if query:
             page["path"] = _with_replaced(page["path"], query)
+        if selected := selected_fields([*inputs["params"].items(), *query]):
+            page["selected"] = selected
         if self.cursor is not None:
             # Each filter has its own cursor.
             page["load"]["request_digest"] = _with_digest(page["load"]["request_digest"], query)
@@ -127,7 +130,8 @@ class ProfileList(HttpPaginate, standard=True):
         if self._missing_if is not None and "pages" not in request.body:
             client = cast("HttpSender", _MissingCheck(client, self._missing_if))
         try:
-            reply = self._fields.read_all(await super().perform(client, request, call), request)
+            reply = await super().perform(client, request, call)
+            reply = self._fields.read_all(reply, request, request.body.get("selected"))
         except _NothingFoundError:
             reply = Reply((), f"{request.target}: nothing found")
         if searched := request.body.get("searched"):

@@ -10,6 +10,7 @@ from molecule.component.config import Config
 from molecule.component.contract import CallContext, NormalizesRequests, Reply, Request, StepContext
 from molecule.component.data_flow import READS_ONE
 from molecule.component.imported_api import ApiOperation, Declared
+from molecule.component.mappings.empty_fields import for_update
 from molecule.component.sync.sides import (
     PartlyWritten,
     SideFields,
@@ -23,7 +24,12 @@ from molecule.component.sync.sides import (
 from molecule.component.writes import APPENDS, Writes, WrittenRecord
 from molecule.connector_base.http.connector import Http
 from molecule.connector_base.http.messages import without_entries
-from molecule.connector_base.http.profile_records import RecordFields, StepInputs, counted
+from molecule.connector_base.http.profile_records import (
+    RecordFields,
+    StepInputs,
+    counted,
+    selected_fields,
+)
 from molecule.connector_base.http.stored_values import UNCHECKED, StoredValues
 from molecule.connectors.http.profiles.requests import step_config, with_key
 from molecule.connectors.http.request import HttpRequest
@@ -140,7 +146,9 @@ class RecordGet(_RecordStep, standard=True):
         """Return the record without its envelope."""
         record = await self._read(self._get, client, request, call)
         detail = f"{request.target}: {'found' if record else 'not found'}"
-        reply = self._fields.read_all(Reply((record.values,) if record else (), detail))
+        selected = selected_fields(request.body["inputs"]["params"].items())
+        reply = Reply((record.values,) if record else (), detail)
+        reply = self._fields.read_all(reply, selected=selected)
         if self._in_verify:
             return counted(reply)
         if not (record or self._is_optional):
@@ -212,6 +220,8 @@ class RecordWrite(_RecordStep, standard=True):
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request. One that builds on the current record is completed in `perform`."""
         names = context.names
+        if self._kind is WriteKind.UPDATE:
+            document = for_update(document, self._inputs.templates.get("values"), names)
         inputs = self._evaluated(document, names)
         if "values" in inputs:
             if self.sends_document and isinstance(document.value, Stored):
@@ -341,7 +351,9 @@ class RecordWrite(_RecordStep, standard=True):
 
     def _reply(self, request: Request, result: WriteResult, outcome: str) -> Reply:
         if isinstance(result, SyncRecord):
-            return self._fields.read_all(Reply((result.values,), f"{request.target}: {outcome}"))
+            # The response to a write may have only some fields.
+            reply = Reply((result.values,), f"{request.target}: {outcome}")
+            return self._fields.read_all(reply, selected=())
         value = with_values({}, {self._write.id_field: _id_of(request, result)})
         return Reply((value,), f"{request.target}: {outcome}")
 

@@ -6,8 +6,9 @@ from functools import partial
 from typing import Any
 
 from molecule.component.batches.contract import refuse_rows
+from molecule.component.mappings import empty_fields
 from molecule.connector_base.sql.encoded_bytes import is_unmarked_base64, marked_column, marked_row
-from molecule.connectors.sql.bulk import tables, versions
+from molecule.connectors.sql.bulk import column_defaults, tables, versions
 from molecule.connectors.sql.bulk.table_rows import TableRows
 from molecule.connectors.sql.bulk.table_writer import Refusals, TableWriter
 from molecule.connectors.sql.dialects.mysql.values import MARIADB_JSON
@@ -85,11 +86,20 @@ class TableWrite:
     async def fit(self, rows: Rows) -> TableRows:
         """Return rows converted for the writer, or raise an error with all that do not fit."""
         if len(rows) != 1:
-            return await tables.computed(len(rows), partial(self._fit, rows))
-        try:
-            return TableRows.of_row(self.fit_row(rows.values()[0], rows.types))
-        except StepError as error:
-            raise refuse_rows({0: error}) from None
+            fitted = await tables.computed(len(rows), partial(self._fit, rows))
+        else:
+            try:
+                fitted = TableRows.of_row(self.fit_row(rows.values()[0], rows.types))
+            except StepError as error:
+                raise refuse_rows({0: error}) from None
+        absent = empty_fields.defaulted(rows) if self.match_fields else {}
+        return await self.with_defaults(fitted, absent) if absent else fitted
+
+    async def with_defaults(self, rows: TableRows, absent: Mapping[str, list[int]]) -> TableRows:
+        """Return converted rows with the columns' defaults for these fields, at these indexes."""
+        columns = column_names.resolve(absent, self.writer.columns)
+        indexes = {column: absent[name] for name, column in columns.items()}
+        return await column_defaults.filled(self.writer, rows, indexes)
 
     def _fit(self, rows: Rows) -> TableRows:
         refused: Refusals = {}

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 from molecule.component.batches.contract import refuse_rows, refused_rows
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
+from molecule.component.mappings.empty_fields import with_all_columns
 from molecule.component.spec import Field
 from molecule.connectors.sql.bulk import effect_ledger, tables
 from molecule.connectors.sql.bulk.databases import EDITORS, WRITERS
@@ -193,6 +194,7 @@ class TargetTable:
         return plan
 
     def _add_changes(self, plan: _Plan, rows: Rows, load: str) -> None:
+        rows = with_all_columns(rows)
         # The load that creates a table gives it all of its fields, however late they come.
         is_new = all(name in plan.own and plan.own[name].load == load for name in plan.columns)
         adds = self.new_columns == "add" or is_new

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any, Final, NamedTuple, cast
 
 from molecule.component.contract import CallContext, Receipt
+from molecule.component.mappings.empty_fields import has_absent_fields
 from molecule.connector_base.support.pools import callers
 from molecule.connectors.sql.bulk import effect_ledger, tables, versions
 from molecule.connectors.sql.bulk.fitting import TableWrite
@@ -92,6 +93,8 @@ async def write_rows(
     """Write a few rows that have the same fields, or return None if the general path must."""
     shapes = tables.shapes(rows) if 0 < len(rows) <= tables.FEW_ROWS else ()
     if len(shapes) != 1 or table.creates or table.new_columns == "add":
+        return None
+    if table.key and has_absent_fields(rows):  # The general path finds the columns' defaults.
         return None
     write = _Write(table, next(iter(shapes)), rows, exactly_once)
     if callers.current().is_interactive:  # The next request should find the statement prepared.

@@ -87,6 +87,8 @@ class RowSender:
     """The columns of the key that must be compared more exactly than the table does."""
     on_progress: Callable[[], None] = lambda: None
     renumbered: Collection[str] = ()
+    resets: Collection[str] = ()
+    """The columns in which a null stands for the default."""
     rejected: list[RejectedRow] = field(default_factory=list)
     _rejected_bytes: int = 0
 
@@ -209,7 +211,17 @@ class RowSender:
             for name, flag in omits.items()
             if flag.true_count and flag.false_count
         }
-        return replace(await self.write.fit(Rows(len(batch), columns)), present=present)
+        rows = replace(await self.write.fit(Rows(len(batch), columns)), present=present)
+        absent = {
+            name: [
+                at
+                for at, value in enumerate(columns[name].values)
+                if value is None and (name not in present or present[name][at])
+            ]
+            for name in given
+            if name in self.resets
+        }
+        return await self.write.with_defaults(rows, absent) if any(absent.values()) else rows
 
     def _decode(self, array: Any) -> Column:
         column = _verbatim.decode(array)

@@ -247,6 +247,7 @@ class PlanTransaction:
             [column for column in key if column in table.collated],
             self.plan.before_commit,
             table.renumbered,
+            self.plan.resets,
         )
 
     async def _send(self, sender: RowSender, removal: Removal | None = None) -> int:
