@@ -6,6 +6,7 @@ from enum import Enum, auto
 from functools import cached_property
 from typing import Any, Final
 
+from molecule.model.errors import InvalidConfig
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.component.mappings.empty_fields import may_have_absent_fields
@@ -16,7 +17,14 @@ from molecule.expression.expression import Expression, Expressions
 from molecule.expression.field_paths import FieldPath
 from molecule.model.document import Document
 from molecule.model.types import absent_fields
-from molecule.model.types.absent_fields import ABSENT, EMPTY, PRESENT, UNCHANGED, states_of
+from molecule.model.types.absent_fields import (
+    ABSENT,
+    EMPTY,
+    PRESENT,
+    UNCHANGED,
+    is_ambiguous,
+    states_of,
+)
 from molecule.model.types.field_types import FieldTypes, nest, shared_fields, unnest
 from molecule.model.types.typed_values import unwrapped
 
@@ -77,10 +85,12 @@ class NamedFields:
     @classmethod
     def of(cls, config: Config, name: str) -> NamedFields | None:
         """Return the fields of a setting, with the step's `partial` if it has that."""
-        if not config.has(name):
-            return None
         is_partial = config.anything("partial") if "partial" in config else None
-        return cls(config.anything(name), is_partial=is_partial)
+        if config.has(name):
+            return cls(config.anything(name), is_partial=is_partial)
+        if is_partial is not None:
+            raise InvalidConfig(f"partial: requires `{name}`; move it to the `map` step")
+        return None
 
     @cached_property
     def _plans(self) -> Plans:
@@ -205,7 +215,9 @@ class NamedFields:
             value, rest = given.context.names.typed(path[0][1:], given.properties), path[1:]
             types = {}
         states = [
-            recorded or self._state_of_key(name, path, len(path) - left, given.context.step)
+            recorded
+            if recorded and not (self._is_partial is not None and is_ambiguous(recorded))
+            else self._state_of_key(name, path, len(path) - left, given.context.step)
             for left, recorded in _absent_keys(value, types, rest)
         ]
         return max((EMPTY, *states), key=absent_fields.caution)

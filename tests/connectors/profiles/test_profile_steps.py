@@ -97,7 +97,7 @@ async def test_create_sends_the_document_with_a_key_and_returns_the_record():
     )
     assert (method, body) == ("POST", {"ticket": {"subject": False, "extra": False}})
     assert uuid.UUID(path.removeprefix("/tickets?request="))
-    assert outcome.values == [EMPTY | {"id": 7, "subject": "Help"}]
+    assert outcome.values == [{"id": 7, "subject": "Help"}]
 
 
 async def test_create_returns_the_id_of_a_location():
@@ -238,7 +238,7 @@ async def test_a_test_case_answers_for_the_application():
         "add": [{"status": 201, "body": {"ticket": {"id": 2, "subject": "a"}}}],
     }
     case = {"name": "copy", "input": [{}], "answers": answers}
-    case["expect"] = {"documents": [EMPTY | {"id": 2, "subject": "a"}]}
+    case["expect"] = {"documents": [{"id": 2, "subject": "a"}]}
     files["tests/p.yaml"] = json.dumps({"process": "p", "cases": [case]}).encode()
     report = await suite.run(files, installed_components(), Limits())
     assert not report.findings
