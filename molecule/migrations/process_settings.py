@@ -2,10 +2,11 @@
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from molecule.definition.syntax.safe_yaml import YamlNode, as_node
+from molecule.expression.source_tree import Form, Term, parse
 
 type Value = str | int | bool
 
@@ -91,6 +92,14 @@ def steps_in(node: YamlNode) -> Iterator[YamlNode]:
         yield node
     for child in (*node.items.values(), *node.elements):
         yield from steps_in(child)
+
+
+def scalars(node: YamlNode | None) -> Iterator[str]:
+    """Yield the text of each scalar at any depth."""
+    if node is not None and node.kind == "scalar":
+        yield node.text
+    for child in (*node.items.values(), *node.elements) if node else ():
+        yield from scalars(child)
 
 
 def _has_no_schema(step: Part) -> bool:
@@ -215,17 +224,56 @@ def _may_lose_types(options: Part) -> bool:
     parts, source = _related_parts(options), str([one.plain() for one in options.related])
     stores = any(text(one, "type") in ("table.put", "site.send") for one in parts)
     has_variables = "$variables" in source or "$result" in source
-    return has_variables or (stores and any(map(_may_give_bytes, parts)))
+    rebuilding = (replace(options, node=one) for one in parts if _may_rebuild_text(one))
+    return (
+        has_variables
+        or (stores and any(map(_may_give_bytes, parts)))
+        or any(map(_output_types_matter, rebuilding))
+    )
 
 
-def _may_use_renamed_types(script: Part) -> bool:
-    later = [one for one in _others(script) if one.line >= script.node.line]
+def _may_rebuild_text(step: YamlNode) -> bool:
+    """Return whether a step may compute a string that is spelled like a typed input.
+
+    Matching by value gave such a string the input's type. Other results have their own type today.
+    """
+    to = step.items.get("to") if text(step, "type") == "map" else None
+    declared = step.items["types"].items if "types" in step.items else {}
+    fields = (to.items or {"": to}) if to else {}
+    nodes = [node for name, node in fields.items() if name not in declared]
+    nodes += filter(None, [step.items.get("path") if text(step, "type") == "split" else None])
+    return any(_may_be_typed_text(parse(one)) for node in nodes for one in scalars(node))
+
+
+def _may_be_typed_text(term: Term) -> bool:
+    if term.form is Form.CALL and term.text in _NOT_TEXT_FUNCTIONS:
+        return False
+    if term.form is Form.OPERATOR and term.text == "&":
+        return all(map(_fits_typed_text, term.operands))
+    is_text = term.form is Form.CALL and _TEXT_FUNCTIONS.fullmatch(term.text) is not None
+    is_unknown = term.form is Form.OPAQUE and not term.text
+    is_test = term.form is Form.OPERATOR and term.text in ("=", "!=", "<", "<=", ">", ">=", "in")
+    return is_text or is_unknown or (not is_test and any(map(_may_be_typed_text, term.operands)))
+
+
+def _fits_typed_text(part: Term) -> bool:
+    """Return False if a part of a concatenation cannot occur in a decimal, a time or a UUID."""
+    if part.form is Form.STRING:
+        return re.fullmatch(r"[-+.:0-9TZ]*", part.text) is not None
+    return part.text != "&" or _may_be_typed_text(part)
+
+
+def _output_types_matter(step: Part) -> bool:
+    """Return whether a step has typed input, and a later one may depend on its output's types."""
+    later = [one for one in _others(step) if one.line >= step.node.line]
     uses = (
-        "when" in one.items or text(one, "type") in _USING_TYPES or text(one, "type") in _WAREHOUSES
+        "when" in one.items
+        or text(one, "type") in (*_USING_TYPES, *_WAREHOUSES)
+        or text(one, "format") in ("parquet", "excel")
         for one in later
     )
-    is_called = text(script.process.items.get("trigger", script.node), "type") == "called"
-    return _has_typed_input(script) and (is_called or any(uses))
+    is_called = text(step.process.items.get("trigger", step.node), "type") == "called"
+    return _has_typed_input(step) and (is_called or any(uses))
 
 
 def _may_read_mapped_bytes(step: Part) -> bool:
@@ -284,6 +332,11 @@ _MAKING_BYTES: Final = (
     *_of("data", "decode", "compress", "decompress", "encrypt", "decrypt"),
     "pgp.",
 )
+_TEXT_FUNCTIONS: Final = re.compile(
+    r"\$(string|substring\w*|split|join|trim|pad|replace|match|lowercase|uppercase|formatNumber"
+    r"|parse|eval|base64decode|decodeUrl\w*)"
+)
+_NOT_TEXT_FUNCTIONS: Final = ("$number", "$length", "$count", "$exists", "$contains", "$boolean")
 _USING_TYPES: Final = (
     *("map", "filter", "decision", "route", "sort", "aggregate", "running_total"),
     *("sql.transform", "call"),
@@ -422,7 +475,7 @@ SETTINGS: Final = (
     # Without these, a process may write other values.
     Setting("keep_types", _OPTIONS, "by_value", held=("by_value",), matters=_may_lose_types),
     Setting(
-        "keep_types", ("script",), "by_value", held=("by_value",), matters=_may_use_renamed_types
+        "keep_types", ("script",), "by_value", held=("by_value",), matters=_output_types_matter
     ),
     Setting("types", ("sql.transform",), "values", held=("values",), matters=_has_typed_input),
     Setting(

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 from molecule.cli.client import output
+from molecule.model.runtime.versions import hold_actors
 
 if TYPE_CHECKING:
     from molecule.model.responses.processes import DeploymentShape
@@ -64,7 +65,8 @@ def _findings(deployment: "DeploymentShape") -> Iterator[str]:
             yield f"its trigger is {state} on {deployment['trigger_node']}"
     if deployment["paused"]:
         by = _describe_actor(deployment["paused_by"], deployment["pause_reason"])
-        yield f"the process was paused{by}. To resume it: molecule process resume {target}"
+        command = hold_actors.next_command(deployment["paused_by"], target)
+        yield f"the process was paused{by}. To resume it: {command}"
     if count := deployment.get("trigger_refusals"):
         refused_at = output.format_timestamp(deployment["trigger_last_refusal_at_ms"])
         cause = deployment["trigger_last_refusal"]

@@ -12,6 +12,7 @@ from molecule.cli.client.cluster_snapshot import ClusterSnapshot
 from molecule.cli.client.doctor_finding import HOUR_MS, Finding, format_duration
 from molecule.cli.client.output import pluralize
 from molecule.client import routes
+from molecule.model.runtime.versions import hold_actors
 from molecule.model.settings import optional_extras
 
 View = Mapping[str, Any]
@@ -97,7 +98,7 @@ def _overrides(snapshot: ClusterSnapshot) -> Iterator[Finding]:
                 f"{entry.get('pause_mode') or 'pause'} by {entry['paused_by']}: "
                 f"{entry['pause_reason']}"
             )
-            hint = f"molecule process resume {entry['process']} {where}"
+            hint = hold_actors.next_command(entry["paused_by"], f"{entry['process']} {where}")
             yield Finding(
                 "note", f"process {entry['environment']}/{entry['process']}", message, hint
             )

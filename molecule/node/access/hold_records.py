@@ -3,13 +3,9 @@
 from typing import Final
 
 from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState, Deployment
+from molecule.model.runtime.versions.hold_actors import ACTIVE_VERSION, EXECUTIONS
 from molecule.node.access.record_store import RecordKind
 from molecule.wire.v1 import commands_pb2 as c
-
-ACTIVE_VERSION: Final = "upgrade"
-"""The actor of the pause of a process whose active version is held."""
-EXECUTIONS: Final = "upgrade-review"
-"""The actor of the pause of a process that has unfinished executions of a held version."""
 
 _RELEASES: Final = RecordKind("released_hold", bool)
 

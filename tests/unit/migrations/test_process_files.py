@@ -199,6 +199,27 @@ def test_an_error_that_is_no_longer_tolerated_is_named(steps, caution):
     assert migrated(process(steps, 2)).changes == []
 
 
+@pytest.mark.parametrize(
+    ("mapping", "is_held"),
+    [
+        ("""to: {total: '$split(amount & "|x", "|")[0]'}""", True),
+        ("""to: {day: 'year & "-" & month & "-" & day'}""", True),
+        ("""to: '{"total": $trim(amount)}'""", True),
+        ("to: {total: $trim(amount)}, types: {total: decimal}", False),
+        ("to: {total: $number($trim(amount))}", False),
+        ("""to: {name: 'first & " " & last'}""", False),
+        ("""to: {is_open: '$trim(state) = "open"'}""", False),
+        ("to: {total: amount * 2}", False),
+    ],
+)
+def test_a_string_that_took_the_type_of_an_equal_input_holds_its_version(mapping, is_held):
+    steps = f"{{id: m, type: map, {mapping}}}"
+    compare = """{id: f, type: filter, if: 'total > "20"'}"""
+    assert bool(migrated(process(f"{READ}, {steps}, {compare}")).holds) == is_held
+    assert not migrated(process(f"{READ}, {steps}")).holds
+    assert not migrated(process(f"{steps}, {compare}", head=LISTEN)).holds
+
+
 def test_a_called_process_counts_for_the_types_of_its_caller():
     called = f"molecule: 1\nprocess: q\ntrigger: {{type: called}}\nsteps: [{READ}]\n"
     folder = {FILE: process(f"{{id: c, type: call, process: q}}, {TRANSFORM}", head=LISTEN)}

@@ -17,6 +17,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Deployment
 from molecule.definition import package as packages
 from molecule.model.errors import MoleculeError
 from molecule.model.naming.ids import VersionId
+from molecule.model.runtime.versions import hold_actors
 from molecule.node.access import hold_records
 from molecule.node.clocks.time_slices import in_slices
 from molecule.node.queries.deployed import held_versions
@@ -106,15 +107,14 @@ class VersionHolds:
     ) -> tuple[str, str]:
         """Return the actor and the reason of the pause that a process needs, if it needs one."""
         if hold := await self._hold(deployment, deployment.version):
-            return hold_records.ACTIVE_VERSION, hold
+            return hold_actors.ACTIVE_VERSION, hold
         if not hold_records.is_released(self._state(), deployment.environment, deployment.process):
             for version in sorted(unfinished):
                 if await self._hold(deployment, version):
-                    return hold_records.EXECUTIONS, (
+                    return hold_actors.EXECUTIONS, (
                         f"unfinished executions of version {short_version(version)} would continue "
-                        "without a removed setting, which `molecule upgrade preflight` names, and "
-                        "could write other values. Cancel them, or resume the process to let them "
-                        "continue"
+                        "with a change that `molecule upgrade preflight` names, and could write "
+                        "other values. Cancel them, or resume the process to let them continue"
                     )
         return "", ""
 

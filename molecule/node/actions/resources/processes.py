@@ -8,6 +8,7 @@ from molecule.config import Limits
 from molecule.model.errors import Conflict
 from molecule.model.naming.ids import ProcessName
 from molecule.model.operations import processes
+from molecule.model.runtime.versions import hold_actors
 from molecule.node.access import hold_records
 from molecule.node.actions import change_reason
 from molecule.node.operation_handlers import ActionCall, CatchUp, View, handles_action
@@ -68,7 +69,7 @@ class ProcessActions:
         if not (held := hold_records.paused_for(deployment)) or deployment.pause is None:
             return
         is_replaced = deployment.activated_at_ms > deployment.pause.at_ms
-        if held == hold_records.ACTIVE_VERSION and not is_replaced:
+        if held == hold_actors.ACTIVE_VERSION and not is_replaced:
             raise Conflict(f"the process cannot be resumed, because {deployment.pause.reason}")
         release = hold_records.release(resume.environment, resume.process, resume.actor)
         await self._propose(release, resume.process, within_s)

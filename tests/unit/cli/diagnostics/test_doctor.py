@@ -187,6 +187,21 @@ def test_orders_stopped_arriving(change: dict[str, Any], level: str, words: str)
     assert words in one.told
 
 
+@pytest.mark.parametrize(
+    ("actor", "command"),
+    [
+        ("node:upgrade", "molecule upgrade preflight"),
+        ("node:upgrade-review", "molecule process resume orders --environment prod"),
+        ("user:anna", "molecule process resume orders --environment prod"),
+    ],
+)
+def test_a_paused_process_names_the_command_that_ends_its_pause(actor: str, command: str) -> None:
+    healthy = HealthyCluster()
+    pause = {"paused": True, "paused_by": actor, "pause_reason": "why"}
+    healthy.cluster["processes"]["items"][0] |= pause
+    assert only_finding(healthy).then.startswith(command)
+
+
 def test_no_orders_is_no_fault_and_says_since_when() -> None:
     healthy = HealthyCluster()
     healthy.cluster["triggers"]["items"][0]["last_success_at_ms"] = NOW_MS - 7_200_000
