@@ -83,7 +83,7 @@ def migrate(
     `cascades` keeps the `sql.replace` of releases before 0.7.0. `urls` are those of each connection
     in all environments, if they are known.
     """
-    root = _load(folder[path])
+    root = load_stored(folder[path])
     if root is None or root.kind != "map":
         return MigratedFile(folder[path])
 
@@ -105,7 +105,7 @@ def migrate(
 
     with suppress(yaml.YAMLError, ValueError):
         editor = edit(folder[path])
-        if (edited := _load(editor.file.text)) is not None and edited.plain() == editor.expected:
+        if (edited := load_stored(editor.file.text)) is not None and edited.plain() == editor.expected:
             return editor.file
     # An unusual layout, such as a key without a colon, is given up so that the version still opens.
     return edit(_as_json(root)).file
@@ -135,7 +135,8 @@ def migrate_all(folder: Mapping[str, str], *, has_defaults_of_0_5: bool = False)
     }
 
 
-def _load(text: str) -> YamlNode | None:
+def load_stored(text: str) -> YamlNode | None:
+    """Parse a stored file, or return None if it is invalid."""
     return load(text.encode(), Findings("", limit=1), _LIMITS)
 
 
@@ -146,7 +147,7 @@ def _with_called(root: YamlNode, folder: Mapping[str, str]) -> list[YamlNode]:
         return [root]
     names = " ".join(str(one.plain()) for one in calls)
     files = (text for path, text in folder.items() if path.startswith("processes/"))
-    others = filter(None, map(_load, (text for text in files if "called" in text)))
+    others = filter(None, map(load_stored, (text for text in files if "called" in text)))
     return [root, *(one for one in others if process_settings.text(one, "process") in names)]
 
 

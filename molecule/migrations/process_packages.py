@@ -4,25 +4,27 @@ A migrated package has its files in today's language, and contains the stored pa
 only in memory.
 
 Some releases gave the same files other defaults, and recorded that by marks in the package's JSON.
-The first two marks are not part of the version's ID:
+The first three marks are not part of the version's ID:
 
 * `"defaults":"0.5.0"` selects that release's stricter defaults for language version 1.
 * `"cascades":true` lets `sql.replace` cascade, as it did before 0.7.0.
+* `"keys":"0.8.0"` says that the version may have stored keys, which `key_conditions` examines.
 * `"defaults":"language"` and `"reissued":true` only give the same files a second ID.
 """
 
 import functools
 import hashlib
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any, Final
 
 import orjson
 
-from molecule.migrations import process_files
+from molecule.migrations import key_conditions, process_files
 from molecule.migrations.process_files import Hold
 
 _RULES_OF_0_5: Final = 9
 _RULES_OF_0_7: Final = 11
+_RULES_OF_0_8: Final = 12
 
 # The keys of a package are sorted, so each mark is at its start or at its end.
 _UNMARKED: Final = b'{"file":'
@@ -30,32 +32,49 @@ _PINNED: Final = b'{"defaults":"0.5.0","file":'
 _REISSUED: Final = b'{"defaults":"language","file":'
 _REISSUED_PINNED: Final = b',"reissued":true}'
 _CASCADING: Final = b',"cascades":true}'
+_FORMER_KEYS: Final = b',"keys":"0.8.0"}'
+"""It follows the mark for cascades."""
 _MIGRATED: Final = b'{"migration":'
 _CASCADES_NOTE: Final = (
     "`sql.replace` now fails rather than cascade to a table that no later step fills; if another "
     "writer refills such a table, add `table_rules: cascade`"
 )
+_NEW_KEYS: Final = (
+    "may now give another key where a field is null or missing, so such a record could be sent "
+    f"again. Check those records, add the line `{key_conditions.CHECKED}` to the file, and apply it"
+)
 
 
-def with_marks(package: bytes, *, is_pinned: bool, cascades: bool) -> bytes:
+def with_marks(
+    package: bytes, *, is_pinned: bool, cascades: bool, has_former_keys: bool = False
+) -> bytes:
     """Return a package with these marks, in addition to those that it has."""
+    has_former_keys |= package.endswith(_FORMER_KEYS)
+    package = _without_end(package, _FORMER_KEYS)
     if is_pinned:
         package = _replace_start(package, _UNMARKED, _PINNED)
     if cascades and b"sql.replace" in package and not package.endswith(_CASCADING):
         package = package[:-1] + _CASCADING
+    if has_former_keys and key_conditions.may_have_any(package):
+        package = package[:-1] + _FORMER_KEYS
     return package
 
 
 def with_marks_of_age(package: bytes, put_at_ms: int, upgrades_at_ms: Mapping[int, int]) -> bytes:
     """Return a package with the marks that follow from the rules under which it was stored."""
     rules = max((one for one, at_ms in upgrades_at_ms.items() if at_ms <= put_at_ms), default=0)
-    return with_marks(package, is_pinned=rules == _RULES_OF_0_5, cascades=rules < _RULES_OF_0_7)
+    return with_marks(package, is_pinned=rules == _RULES_OF_0_5, cascades=rules < _RULES_OF_0_7, has_former_keys=rules <= _RULES_OF_0_8)
 
 
 def marks_of(package: bytes) -> tuple[bool, bool]:
     """Return whether a package has the defaults of 0.5.0, and whether its replacements cascade."""
     stored = as_stored(package)
-    return stored.startswith(_PINNED), stored.endswith(_CASCADING)
+    return stored.startswith(_PINNED), _without_end(stored, _FORMER_KEYS).endswith(_CASCADING)
+
+
+def has_former_keys(package: bytes) -> bool:
+    """Return whether a package has the mark of a version that may have stored keys."""
+    return as_stored(package).endswith(_FORMER_KEYS)
 
 
 def as_stored(package: bytes) -> bytes:
@@ -68,9 +87,7 @@ def as_stored(package: bytes) -> bytes:
 
 def as_built(package: bytes) -> bytes:
     """Return the bytes whose digest is the version's ID."""
-    stored = as_stored(package)
-    if stored.endswith(_CASCADING):
-        stored = stored.removesuffix(_CASCADING) + b"}"
+    stored = _without_end(_without_end(as_stored(package), _FORMER_KEYS), _CASCADING)
     return _replace_start(stored, _PINNED, _UNMARKED)
 
 
@@ -80,7 +97,8 @@ def may_be_old(package: bytes) -> bool:
         return False
     try:
         files = orjson.loads(package)["files"].items()
-        return package.endswith(_CASCADING) or any(process_files.may_be_old(*one) for one in files)
+        is_marked = package.endswith((_CASCADING, _FORMER_KEYS))
+        return is_marked or any(process_files.may_be_old(*one) for one in files)
     except orjson.JSONDecodeError, KeyError, AttributeError, TypeError:
         return False  # The package's decoder reports the damage.
 
@@ -117,11 +135,20 @@ def _migrate(package: bytes) -> bytes:
         for description, connection in one.holds
     ]
     notes += [f"{path}: {change}" for path, one in files.items() for change in one.changes]
-    if not notes and not holds:
+    keys = list(_unkept_keys(content["files"])) if has_former_keys(package) else []
+    if not notes and not holds and not keys:
         return package
     content["files"] |= {path: one.text for path, one in files.items()}
-    migration = {"stored": package.decode(), "notes": notes, "holds": holds}
+    notes += [f"{one} {_NEW_KEYS}" for one in keys]
+    migration = {"stored": package.decode(), "notes": notes, "holds": holds, "keys": keys}
     return orjson.dumps({"migration": migration} | content)
+
+
+def _unkept_keys(files: Mapping[str, str]) -> Iterator[str]:
+    for path, text in files.items():
+        is_examined = path.startswith("processes/") and key_conditions.CHECKED not in text
+        if is_examined and (root := process_files.load_stored(text)):
+            yield from (f"{one} of {path}" for one in key_conditions.find(root))
 
 
 def notes(package: bytes) -> list[str]:
@@ -131,7 +158,8 @@ def notes(package: bytes) -> list[str]:
 
 def may_be_held(package: bytes) -> bool:
     """Return whether a migrated package has a setting that holds it in some environment."""
-    return package.startswith(_MIGRATED) and bool(orjson.loads(package)["migration"]["holds"])
+    migration = orjson.loads(package)["migration"] if package.startswith(_MIGRATED) else {}
+    return bool(migration.get("holds") or migration.get("keys"))
 
 
 def hold(content: Mapping[str, Any], urls: Mapping[str, str]) -> str:
@@ -139,7 +167,8 @@ def hold(content: Mapping[str, Any], urls: Mapping[str, str]) -> str:
     known = {name: [url] for name, url in urls.items()}
     holds = (Hold(*one) for one in content.get("migration", {}).get("holds", ()))
     if not (settings := [one.description for one in holds if one.applies(known)]):
-        return ""
+        keys = content.get("migration", {}).get("keys")
+        return f"in {content['process']}, {' and '.join(keys)} {_NEW_KEYS}" if keys else ""
     return (
         f"this version of {content['process']} relies on {', '.join(settings)}, which this release "
         "has removed, so it could write other values. Export its files, delete the setting, and "
@@ -170,3 +199,7 @@ def restore(
 
 def _replace_start(package: bytes, old: bytes, new: bytes) -> bytes:
     return new + package[len(old) :] if package.startswith(old) else package
+
+
+def _without_end(package: bytes, mark: bytes) -> bytes:
+    return package.removesuffix(mark) + b"}" if package.endswith(mark) else package

@@ -115,3 +115,12 @@ def shortest_single(value: float) -> float:
         if struct.unpack("f", struct.pack("f", short))[0] == value:
             return short
     return value
+
+
+def differ_by_float_error(left: Any, right: Any) -> bool:
+    """Return whether two JSON numbers differ only in digits that float arithmetic gets wrong."""
+    if not (isinstance(left, float) or isinstance(right, float)):
+        return False
+    numbers = [one for one in (left, right) if isinstance(one, int | float | ExactNumber)]
+    digits = [f"{float(one):.15g}" for one in numbers if not isinstance(one, bool)]
+    return len(digits) == len((left, right)) and digits[0] == digits[1]

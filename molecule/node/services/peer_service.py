@@ -202,6 +202,7 @@ class PeerService(peer_pb2_grpc.PeerServicer):
             content=process_packages.as_built(content),
             has_language_defaults=not is_pinned,
             checks_cascades=not cascades,
+            has_current_keys=not process_packages.has_former_keys(content),
         )
 
     async def Group(self, request: p.GroupRequest, _context: Any) -> p.GroupReply:  # noqa: N802
@@ -387,7 +388,7 @@ class PeerClients:
             return content
         is_pinned, cascades = not reply.has_language_defaults, not reply.checks_cascades
         return await migrated(
-            process_packages.with_marks(content, is_pinned=is_pinned, cascades=cascades)
+            process_packages.with_marks(content, is_pinned=is_pinned, cascades=cascades, has_former_keys=not reply.has_current_keys)
         )
 
     async def package_of_any(self, voters: Iterable[str], request: p.PackageRequest) -> bytes:

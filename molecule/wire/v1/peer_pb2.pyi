@@ -1357,20 +1357,23 @@ class PackageReply(_message.Message):
     CONTENT_FIELD_NUMBER: _builtins.int
     HAS_LANGUAGE_DEFAULTS_FIELD_NUMBER: _builtins.int
     CHECKS_CASCADES_FIELD_NUMBER: _builtins.int
+    HAS_CURRENT_KEYS_FIELD_NUMBER: _builtins.int
     content: _builtins.bytes
     has_language_defaults: _builtins.bool
-    """The inverse of two marks of a process package; see molecule/migrations/process_packages.py."""
+    """The inverse of three marks of a process package; see molecule/migrations/process_packages.py."""
     checks_cascades: _builtins.bool
+    has_current_keys: _builtins.bool
     def __init__(
         self,
         *,
         content: _builtins.bytes = ...,
         has_language_defaults: _builtins.bool = ...,
         checks_cascades: _builtins.bool = ...,
+        has_current_keys: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["checks_cascades", b"checks_cascades", "content", b"content", "has_language_defaults", b"has_language_defaults"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["checks_cascades", b"checks_cascades", "content", b"content", "has_current_keys", b"has_current_keys", "has_language_defaults", b"has_language_defaults"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -60,6 +60,39 @@ def test_a_version_is_held_only_where_its_removed_setting_mattered():
     assert "`time_offsets: warn` in step keep of processes/p.yaml" in hold
 
 
+def keyed(key, mapped="id"):
+    mapping = f"{{id: m, type: map, merge: true, to: {{no: '{mapped}', other: $exists(id)}}}}"
+    return stored(f"{mapping}, {{id: new, type: dedup, key: '{key}'}}", 2)
+
+
+@pytest.mark.parametrize(
+    ("key", "mapped", "is_held"),
+    [
+        ('"p-" & (ref ?? id)', "id", True),
+        ("id & $exists(ref)", "id", True),
+        ("id & (ref = null)", "id", True),
+        ('state != "x" ? ref : id', "id", True),
+        ("no", '"p-" & (ref ?? id)', True),
+        ('"p-" & no', "ref ?? id", True),
+        ("$string($)", "id", True),
+        ("id", '"p-" & (ref ?? id)', False),
+        ("no", "ref ?? id", False),
+        ("ref ?? $sha256($string(body))", "id", False),
+        ('id & (suffix ?? "")', "id", False),
+        ('ref != null ? ref : id & "-" & suffix', "id", False),
+    ],
+)
+def test_a_stored_version_is_held_if_its_keys_cannot_be_kept(key, mapped, is_held):
+    content = keyed(key, mapped)
+    old, new = (process_packages.with_marks_of_age(content, at, {12: 1, 13: 9}) for at in (5, 10))
+    assert opened(old).version == digest(content)
+    assert ("`key` in step new of processes/p.yaml" in opened(old).hold) == is_held
+    assert package.may_be_held(process_packages.migrate(old)) == is_held
+    assert not opened(new).hold
+    checked = old.replace(b"molecule: 2", b"# keys: checked\\nmolecule: 2")
+    assert not opened(checked).hold
+
+
 def test_a_version_with_a_removed_value_opens_and_is_held():
     content = stored(UPSERT.replace("}", ", on_error: continue}"))
     assert not opened(content).hold

@@ -75,6 +75,9 @@ def _check_version(environment: str, outdated: held_versions.OutdatedVersion) ->
         return Check(name, None, message, advice)
     if not outdated.is_active:
         return Check(name, None, f"its unfinished executions run with migrated files: {lines}")
+    if outdated.hold and not outdated.refusals:
+        message = f"it is held until a new version replaces it: {lines}"
+        return Check(name, False, message, f"run {export}, add that line, and apply the files")
     if not outdated.refusals:
         advice = f"run `molecule process upgrade` on your files, or take them from {export}"
         return Check(name, None, f"it runs with migrated files: {lines}", advice)

@@ -337,7 +337,7 @@ async def test_a_volatile_execution_that_did_not_begin_is_refused_as_it_was() ->
 
 async def test_a_package_keeps_its_marks_between_nodes(monkeypatch) -> None:
     built, request = (
-        b'{"file":"p","files":{"processes/p.yaml":"molecule: 1 # sql.replace"}}',
+        b'{"file":"p","files":{"processes/p.yaml":"molecule: 1 # sql.replace, dedup ??"}}',
         p.PackageRequest(slot="package"),
     )
     unused: Any = None
@@ -348,8 +348,8 @@ async def test_a_package_keeps_its_marks_between_nodes(monkeypatch) -> None:
         return await clients.package("n1", request)
 
     monkeypatch.setattr(PeerService, "_caller", lambda _: "n2")
-    for is_pinned, cascades in itertools.product((False, True), repeat=2):
-        stored = process_packages.with_marks(built, is_pinned=is_pinned, cascades=cascades)
+    for is_pinned, cascades, keys in itertools.product((False, True), repeat=3):
+        stored = process_packages.with_marks(built, is_pinned=is_pinned, cascades=cascades, has_former_keys=keys)
         read = process_packages.migrate(stored)
         reply = await running(unused, AsyncMock(return_value=read)).Package(request, None)
         assert read != stored
