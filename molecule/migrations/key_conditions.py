@@ -54,9 +54,8 @@ def _with_mapped(keys: Iterator[str], maps: Sequence[YamlNode]) -> list[str]:
         read = " ".join(sources)
         reads_all = re.search(r"\$(?![\w.])|\*\*", read) is not None
         for name, node in (to.items or {"": to}).items():
-            if reads_all or (
-                read and re.search(rf"\b{re.escape(name.removesuffix('[]'))}\b", read)
-            ):
+            word = rf"\b{re.escape(name.removesuffix('[]'))}\b"
+            if reads_all or re.search(word, read):
                 sources += scalars(node)
     return sources
 

@@ -105,7 +105,9 @@ def migrate(
 
     with suppress(yaml.YAMLError, ValueError):
         editor = edit(folder[path])
-        if (edited := load_stored(editor.file.text)) is not None and edited.plain() == editor.expected:
+        if (
+            edited := load_stored(editor.file.text)
+        ) is not None and edited.plain() == editor.expected:
             return editor.file
     # An unusual layout, such as a key without a colon, is given up so that the version still opens.
     return edit(_as_json(root)).file

@@ -63,7 +63,12 @@ def with_marks(
 def with_marks_of_age(package: bytes, put_at_ms: int, upgrades_at_ms: Mapping[int, int]) -> bytes:
     """Return a package with the marks that follow from the rules under which it was stored."""
     rules = max((one for one, at_ms in upgrades_at_ms.items() if at_ms <= put_at_ms), default=0)
-    return with_marks(package, is_pinned=rules == _RULES_OF_0_5, cascades=rules < _RULES_OF_0_7, has_former_keys=rules <= _RULES_OF_0_8)
+    return with_marks(
+        package,
+        is_pinned=rules == _RULES_OF_0_5,
+        cascades=rules < _RULES_OF_0_7,
+        has_former_keys=rules <= _RULES_OF_0_8,
+    )
 
 
 def marks_of(package: bytes) -> tuple[bool, bool]:

@@ -12,7 +12,7 @@ import orjson
 
 from molecule.component.conversions.exact_numbers import decimal_of
 from molecule.model.sync.links import Values
-from molecule.model.types.exact_number import FLOATS, unspelled
+from molecule.model.types.exact_number import FLOATS, is_float_result_of, unspelled
 
 _STORED_LENGTH_MAX: Final = 200
 _SHORT_TYPES: Final = frozenset({int, *FLOATS, bool, type(None)})
@@ -55,6 +55,8 @@ def same(one: Any, other: Any) -> bool:
         return True
     if isinstance(one, float) and isinstance(other, float):
         return f"{one:.15g}" == f"{other:.15g}"  # Further digits are the noise of arithmetic.
+    if is_float_result_of(one, other) or is_float_result_of(other, one):
+        return True
     if isinstance(one, str) and isinstance(other, str):
         # Two strings are never compared as numbers, because "007" and "7" may be different codes.
         return (instant := instant_of(one)) is not None and instant == instant_of(other)

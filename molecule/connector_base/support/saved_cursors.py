@@ -17,7 +17,7 @@ from molecule.component.contract import CallContext
 from molecule.component.spec import Field
 from molecule.connector_base.support.cursor_values import NUMBER, TIME
 from molecule.definition.syntax import durations
-from molecule.model.codec import payload
+from molecule.model.codec import lossless_json, payload
 from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.naming.ids import EffectKey
 
@@ -78,7 +78,8 @@ class SavedCursor:
     """The stored state of a cursor. Each combination of a step's `values` has its own."""
 
     def __init__(self, step: str, values: Any, call: CallContext) -> None:
-        digest = hashlib.sha256(payload.encode_value(values)).hexdigest()[:_DIGEST_LENGTH]
+        content = payload.encode_value(lossless_json.normalize(values))
+        digest = hashlib.sha256(content).hexdigest()[:_DIGEST_LENGTH]
         self._name, self._call = f"{step}@{digest}", call
 
     async def read(self) -> dict[str, Any]:

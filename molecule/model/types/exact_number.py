@@ -117,10 +117,13 @@ def shortest_single(value: float) -> float:
     return value
 
 
-def differ_by_float_error(left: Any, right: Any) -> bool:
-    """Return whether two JSON numbers differ only in digits that float arithmetic gets wrong."""
-    if not (isinstance(left, float) or isinstance(right, float)):
+def is_float_result_of(approximate: Any, exact: Any) -> bool:
+    """Return whether a float is what float arithmetic makes of an exact result, such as 1 / 3."""
+    if not isinstance(approximate, float) or abs(approximate) > SAFE_INTEGER_MAX:
         return False
-    numbers = [one for one in (left, right) if isinstance(one, int | float | ExactNumber)]
-    digits = [f"{float(one):.15g}" for one in numbers if not isinstance(one, bool)]
-    return len(digits) == len((left, right)) and digits[0] == digits[1]
+    if isinstance(exact, bool) or not isinstance(exact, int | float | ExactNumber):
+        return False
+    rounded = float(f"{approximate:.15g}")
+    if isinstance(exact, ExactNumber):
+        return rounded == float(f"{float(exact):.15g}")
+    return bool(rounded == exact)

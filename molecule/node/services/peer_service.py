@@ -388,7 +388,12 @@ class PeerClients:
             return content
         is_pinned, cascades = not reply.has_language_defaults, not reply.checks_cascades
         return await migrated(
-            process_packages.with_marks(content, is_pinned=is_pinned, cascades=cascades, has_former_keys=not reply.has_current_keys)
+            process_packages.with_marks(
+                content,
+                is_pinned=is_pinned,
+                cascades=cascades,
+                has_former_keys=not reply.has_current_keys,
+            )
         )
 
     async def package_of_any(self, voters: Iterable[str], request: p.PackageRequest) -> bytes:

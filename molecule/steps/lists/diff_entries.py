@@ -17,8 +17,9 @@ import orjson
 
 from molecule.component.batches.external_sort import ExternalSort, Record
 from molecule.data.lists.list_builder import Spilled
-from molecule.model.codec import lossless_json, payload
+from molecule.model.codec import payload
 from molecule.model.document import DocumentRef
+from molecule.model.types.exact_number import ExactNumber, is_float_result_of
 
 Entry = Sequence[Any]
 """A document's key, its position, and its value and compared part as encoded by `to_text`."""
@@ -163,14 +164,21 @@ def are_equal_texts(left: str, right: str) -> bool:
     return left == right or are_equal(_from_text(left), _from_text(right))
 
 
-def are_equal(left: Any, right: Any) -> bool:
-    """Compare by JSON rules: 2.0 equals 2 but, unlike in Python, true does not equal 1."""
-    if left != right:
-        return False
-    if payload.encode_value(left) == payload.encode_value(right):
+def are_equal(new: Any, old: Any) -> bool:
+    """Compare by value: 2.0 equals 2, and a null field equals a missing one, but true is not 1."""
+    if new == old and payload.encode_value(new) == payload.encode_value(old):
         return True
-    plain, before = lossless_json.normalize(left), lossless_json.normalize(right)
-    return payload.encode_value(plain) == payload.encode_value(before)
+    return _have_same_value(new, old)
+
+
+def _have_same_value(new: Any, old: Any) -> bool:
+    if isinstance(new, dict) and isinstance(old, dict):
+        return all(_have_same_value(new.get(name), old.get(name)) for name in new.keys() | old)
+    if isinstance(new, list) and isinstance(old, list):
+        return len(new) == len(old) and all(map(_have_same_value, new, old))
+    if new != old:
+        return is_float_result_of(old, new)
+    return all(isinstance(new, kind) == isinstance(old, kind) for kind in (bool, ExactNumber))
 
 
 def _from_text(text: str) -> Any:

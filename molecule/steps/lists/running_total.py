@@ -19,7 +19,7 @@ from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.names import Names
-from molecule.model.codec import payload
+from molecule.model.codec import lossless_json, payload
 from molecule.model.document import Document
 from molecule.model.encoding import key_sets
 from molecule.model.errors import StepError
@@ -49,7 +49,8 @@ class _Totals:
 
 
 def _digest(value: Any) -> str:
-    return key_sets.digest(payload.encode_value(None if value is NOTHING else value)).hex()
+    plain = None if value is NOTHING else lossless_json.normalize(value)
+    return key_sets.digest(payload.encode_value(plain)).hex()
 
 
 @step(

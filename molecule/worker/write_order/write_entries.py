@@ -8,8 +8,8 @@ from typing import Final, NamedTuple
 
 import orjson
 
+from molecule.model.codec import lossless_json
 from molecule.model.records.write_claims import DIGEST_BYTES
-from molecule.model.types.exact_number import unspelled
 from molecule.model.types.loose_keys import loose_text
 from molecule.wire.v1.write_log_pb2 import WriteEntry
 
@@ -87,7 +87,15 @@ def _masked(content: bytes, loose: str) -> bytes:
 
 def checksum(value: object) -> int:
     """Return the form in which values are compared."""
-    return zlib.crc32(value if isinstance(value, bytes) else _encode(repr(unspelled(value))))
+    if isinstance(value, float | dict | list):
+        value = _sorted(lossless_json.normalize(value))
+    return zlib.crc32(value if isinstance(value, bytes) else _encode(repr(value)))
+
+
+def _sorted(value: object) -> object:
+    if isinstance(value, dict):
+        return {name: _sorted(value[name]) for name in sorted(value)}
+    return list(map(_sorted, value)) if isinstance(value, list) else value
 
 
 def encode(author: Author, records: Records, only: Sequence[int] | None = None) -> WriteEntry:

@@ -51,6 +51,23 @@ def test_true_differs_from_one_but_a_float_equals_its_integer() -> None:
     assert problems(FIND % ", compare: $", case) == []
 
 
+@pytest.mark.parametrize(
+    ("before", "now", "is_changed"),
+    [
+        ("{id: 1, a: null, b: {c: 1, d: 19.9}}", "{b: {d: 19.90, c: 1, e: null}, id: 1}", False),
+        ("{id: 1, total: 3.3000000000000003}", "{id: 1, total: 3.3}", False),
+        ("{id: 1, level: 0.30000000000000004}", "{id: 1, level: 0.3000000000000001}", True),
+        ("{id: 1, total: 3.3}", "{id: 1, total: '3.3'}", True),
+        ("{id: 1, note: ''}", "{id: 1, note: null}", True),
+        ("{id: 1, tags: [null]}", "{id: 1, tags: []}", True),
+    ],
+)
+def test_documents_are_compared_by_value(before: str, now: str, is_changed: bool) -> None:
+    effects = "[find, keep]" if is_changed else "[find]"
+    case = f"last: {{find: [{before}]}}\ninput: [{now}]\nexpect: {{effects: {effects}}}"
+    assert problems(FIND % "", case) == []
+
+
 def test_an_empty_list_removes_all_only_where_the_step_runs_for_it() -> None:
     case = "last: {find: [{id: 1}]}\ninput: [{id: 7}]\nexpect: {documents: [%s]}"
     steps = "- {id: none, type: filter, if: 'false'}\n" + FIND.lstrip("\n")

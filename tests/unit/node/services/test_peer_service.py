@@ -349,7 +349,9 @@ async def test_a_package_keeps_its_marks_between_nodes(monkeypatch) -> None:
 
     monkeypatch.setattr(PeerService, "_caller", lambda _: "n2")
     for is_pinned, cascades, keys in itertools.product((False, True), repeat=3):
-        stored = process_packages.with_marks(built, is_pinned=is_pinned, cascades=cascades, has_former_keys=keys)
+        stored = process_packages.with_marks(
+            built, is_pinned=is_pinned, cascades=cascades, has_former_keys=keys
+        )
         read = process_packages.migrate(stored)
         reply = await running(unused, AsyncMock(return_value=read)).Package(request, None)
         assert read != stored
