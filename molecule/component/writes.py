@@ -79,8 +79,6 @@ class Writes:
     """The column of each row by which the target itself leaves out an older source version."""
     remembers_deletes: bool = False
     """True if the cluster must also keep those versions, because a deleted row has none."""
-    keeps_omitted: bool = False
-    """True if the step sends `values` or else the document, and omitted fields stay unchanged."""
 
 
 APPENDS: Final = Writes(WriteKind.APPEND)

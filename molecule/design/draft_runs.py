@@ -76,7 +76,9 @@ def read(task: TaskInput, *, now_ms: int) -> DraftRun | list[Any]:
     environment = replace(environment, values={**environment.values, **(arguments["values"] or {})})
     if definition.options.missing_fields == "fail":
         # The designer reports such a field itself, and needs the input of the step that reads it.
-        definition = replace(definition, options=replace(definition.options, missing_fields="warn"))
+        definition = replace(
+            definition, options=replace(definition.options, missing_fields="report")
+        )
     process = suite.without_connections(repository, definition, environment, task.limits)
     return DraftRun(task, process, case, case_files.steps_by_name(definition))
 

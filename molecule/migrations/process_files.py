@@ -36,7 +36,17 @@ _OLD_ENTRIES: Final = (
     *((one.name, rf"""\s*["']?{value}\b""") for one in SETTINGS for value in one.respelled),
 )
 _MAY_BE_OLD: Final = re.compile(
-    r"\b(" + "|".join(rf"""{name}["']?\s*:{value}""" for name, value in _OLD_ENTRIES) + ")"
+    r"\b("
+    + "|".join(rf"""{name}["']?\s*:{value}""" for name, value in _OLD_ENTRIES)
+    + ")|"
+    + "|".join(removed_settings.WARNING_CODES)
+)
+_UPDATES: Final = re.compile(r".+\.(update|upsert)|salesforce\.bulk")
+_MAPPING_UPDATES: Final = (
+    "sql.upsert",
+    "hubspot.upsert",
+    "salesforce.update",
+    "salesforce.upsert",
 )
 _OTHER_DATABASES: Final = ("sqlite", "mysql", "mariadb", "sqlserver", "oracle")
 
@@ -159,7 +169,7 @@ class _Editor:
     expected: dict[str, Any]
     """The value that the edited text must have."""
 
-    def set(self, part: Part, keys: Sequence[str], value: Value) -> None:
+    def set(self, part: Part, keys: Sequence[str], value: Value | list[str]) -> None:
         self.file.text = yaml_editing.set_value(self.file.text, (*part.path, *keys), value)
         self._map((*part.path, *keys[:-1]))[keys[-1]] = value
         self.note(part, f"wrote `{'.'.join(keys)}: {_as_text(value)}`")
@@ -213,6 +223,39 @@ def _migrate_process(
                 _migrate_setting(editor, part, setting, old, urls)
         if cascades and part.type == "sql.replace" and "table_rules" not in part.node.items:
             editor.set(part, ("table_rules",), "cascade")
+    _migrate_accepted_warnings(editor, root)
+
+
+def _migrate_accepted_warnings(editor: _Editor, root: YamlNode) -> None:
+    """Delete the removed codes. Accepting `uncleared_field` stated that an update is partial."""
+    parts = [Part("", "", (), root, root), *_steps(root.items.get("steps"), ("steps",), root, "")]
+    keeping = [one.path for one in parts if "uncleared_field" in _accepted(one)]
+    last_map, partial = None, {}
+    for part in parts:
+        is_keeping = any(part.path[: len(path)] == path for path in keeping)
+        if part.type == "map":
+            last_map = part
+            partial |= {part.path: part} if part.path in keeping else {}
+        elif is_keeping and _UPDATES.fullmatch(part.type):
+            has_mapping = part.has("values") and part.type in _MAPPING_UPDATES
+            if mapping := part if has_mapping else last_map:
+                partial[mapping.path] = mapping
+    for part in partial.values():
+        if not part.has("partial"):
+            editor.set(part, ("partial",), value=True)
+    for part in parts:
+        codes = _accepted(part)
+        if (kept := [one for one in codes if one not in removed_settings.WARNING_CODES]) != codes:
+            editor.delete(part, "accept_warnings")
+            if kept:
+                editor.set(part, ("accept_warnings",), kept)
+
+
+def _accepted(part: Part) -> list[str]:
+    listed = part.node.items.get("accept_warnings")
+    if listed is None:
+        return []
+    return [one.text for one in (listed.elements if listed.kind == "list" else [listed])]
 
 
 def _migrate_setting(
@@ -305,5 +348,5 @@ def _migrate_connections(editor: _Editor, root: YamlNode, *, is_environment: boo
             editor.rename(Part(".".join(inner), "", inner, auth, root), "written", "encoding")
 
 
-def _as_text(value: Value | None) -> str:
+def _as_text(value: Value | list[str] | None) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)

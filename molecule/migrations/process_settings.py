@@ -410,8 +410,16 @@ SETTINGS: Final = (
         applies=lambda trigger: trigger.value("method") == "cdc",
     ),
     Setting("outage_wait", _OPTIONS, "0s", applies=_may_wait_for_target),
-    Setting("missing_fields", _OPTIONS, "warn", applies=_may_load),
     # Without these, a process gives the same result or fails with an error.
+    Setting(
+        "missing_fields",
+        _OPTIONS,
+        "warn",
+        applies=_may_load,
+        respelled={"warn": lambda _: None},
+        caution="a load now fails if its source lacks a field that a step reads; list an optional "
+        "one in `options.optional_fields`",
+    ),
     Setting(
         "if_error_detected",
         (),

@@ -127,6 +127,6 @@ class ProcessTranslator:
             skips = trigger["type"] == "schedule" and not is_dispatched
             process["options"] = {"overlap": "skip" if skips else "queue"}
         if trigger != _CALLED:  # Boomi reads an absent profile element as empty.
-            process.setdefault("options", {})["missing_fields"] = "warn"
+            process.setdefault("options", {})["missing_fields"] = "allow"
         process |= self._translation.process_fields.get(self._component.name, {})
         return process | {"steps": steps}

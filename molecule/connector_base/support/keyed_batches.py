@@ -40,7 +40,6 @@ class KeyedBatches:
             key_sources=tuple(sources) if mapped else (self.key,),
             key_kind=self.key.lower(),
             items=self,
-            keeps_omitted=self.kind is WriteKind.OVERWRITE,
         )
 
     def positions(self, body: Any) -> list[int]:

@@ -92,8 +92,7 @@ class _EntityWrite:
         self._body = config.optional_template("body")
         self.writes = APPENDS
         if self._verb != "create":
-            writes = declared_writes.of_entity(WriteKind.OVERWRITE, self.resource, config)
-            self.writes = replace(writes, keeps_omitted=True)
+            self.writes = declared_writes.of_entity(WriteKind.OVERWRITE, self.resource, config)
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Evaluate the key and the properties."""

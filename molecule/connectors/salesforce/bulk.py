@@ -85,9 +85,7 @@ class SalesforceBulk(sdk.Capabilities, standard=True):
         self._action = config.text("action")
         kind = sdk.WriteKind.DELETE if self._action == "delete" else sdk.WriteKind.OVERWRITE
         is_update = self._action in ("update", "upsert")
-        self.writes = sdk.Writes(
-            kind, (self._object.lower(),), by_row=True, keeps_omitted=is_update
-        )
+        self.writes = sdk.Writes(kind, (self._object.lower(),), by_row=True)
         self._external_id = config.optional_text("external_id")
         if (self._action == "upsert") != bool(self._external_id):
             raise sdk.InvalidConfig(
@@ -100,7 +98,6 @@ class SalesforceBulk(sdk.Capabilities, standard=True):
         if self._every_ms <= 0:
             raise sdk.InvalidConfig("every: must be greater than 0")
         self._reader = RecordReader(config, self._row, records_max=_RECORDS_MAX, updates=is_update)
-        self.named_fields = self._reader.named_fields
 
     def _row(self, record: dict[str, Any]) -> dict[str, str]:
         if self._external_id:

@@ -33,7 +33,6 @@ def of_rows(
         stored_keys=partial(match_keys.stored_keys, replace(table, version="")),
         version_column=source.version,
         remembers_deletes=bool(source.version) and (remembers_deletes or kind is WriteKind.DELETE),
-        keeps_omitted=kind is WriteKind.OVERWRITE,
     )
 
 

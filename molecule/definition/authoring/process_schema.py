@@ -270,7 +270,6 @@ _OPTIONS: Final[dict[str, Schema]] = {
     ),
     "missing_fields": _enum_schema(
         "fail",
-        "warn",
         "allow",
         doc="How to treat a load whose records all lack a field that the process reads.",
     ),

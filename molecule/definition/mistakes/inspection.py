@@ -13,7 +13,6 @@ from molecule.definition.mistakes import (
     absent_fields,
     literal_text,
     multiplied_rows,
-    omitted_fields,
     settings,
     value_checks,
 )
@@ -26,7 +25,6 @@ from molecule.definition.mistakes.sample_evaluation import (
     field_of,
     followed,
     items_of,
-    single,
     truth,
 )
 from molecule.definition.mistakes.settings import Mistake, Setting
@@ -38,7 +36,6 @@ from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression import source_tree
 from molecule.expression.expression import Expression
 from molecule.expression.names import Names
-from molecule.expression.nothing import NOTHING
 from molecule.expression.source_tree import Form
 from molecule.model.document import Document
 from molecule.model.types.typed_values import tagged
@@ -74,8 +71,6 @@ class ProcessFacts:
         self.optional_names = _optional_names(definition)
         self.step_ids = {step.id for step in definition.declared_steps()}
         self.accepted = {step.path: step.accepted_warnings for step in definition.declared_steps()}
-        self.existing_fields: set[tuple[str, str]] = set()
-        """The mapped fields, by step, that had a value or were read from null, so are no typos."""
 
 
 class Inspector:
@@ -90,7 +85,6 @@ class Inspector:
         self._seen: dict[tuple[Keys, str], set[int]] = defaultdict(set)
         self._rounding: dict[tuple[Keys, str], RoundingCheck] = {}
         self._mapper = _mapper_before(definition, step) if self._settings else None
-        self._omissions = omitted_fields.of_write(definition, step)
         self._repeats = repeated_reads.repeats(definition, step)
         outer = accumulate(step.path.split("/"), "{}/{}".format)
         self._accepted = {code for path in outer for code in process.accepted.get(path, ())}
@@ -100,14 +94,13 @@ class Inspector:
     @property
     def has_settings(self) -> bool:
         """Whether the step has anything to inspect."""
-        return bool(self._settings or self._omissions or self._repeats)
+        return bool(self._settings or self._repeats)
 
     def mistakes(self, samples: Sequence[Sample]) -> list[Mistake]:
         """Return the mistakes that these documents reveal, unless the process accepts them."""
         found: list[Mistake] = []
         samples = samples[: max(1, _EVALUATIONS_MAX // max(1, len(self._settings)))]
         selected = [(one, True) for one in samples]
-        own_values: dict[str, list[Any]] = {}
         is_field = settings.unless_read(self._settings, partial(_has_single_value, samples))
         for setting in self._settings:
             if len(found) >= _FOUND_MAX:
@@ -125,16 +118,11 @@ class Inspector:
                     if not any(one.is_likely and one.code not in self._accepted for one in own):
                         found += self._of_rounding(setting, part, selected)
                     found += value_checks.quoted_fields(reader, is_field)
-                    if setting.keys[:-1] in (("to",), ("values",)):
-                        own_values[setting.name] = results
-                        if _reads_from_null(evaluation):
-                            self.process.existing_fields.add((self._step.path, setting.name))
                     if setting.keys == ("by",):
                         found += _of_routes(self._step, results)
                     if setting.keys == ("when",):
                         pairs = zip(samples, map(truth, results), strict=False)
                         selected = [(x, holds is True) for x, holds in pairs if holds is not False]
-        found += self._of_write(selected, own_values)
         if self._repeats and sum(is_certain for _, is_certain in selected) > 1:
             found.append(multiplied_rows.mistake())
         return [one for one in dict.fromkeys(found) if one.code not in self._accepted]
@@ -165,32 +153,6 @@ class Inspector:
         if (key := (setting.keys, expression.source)) not in self._rounding:
             self._rounding[key] = RoundingCheck(setting, expression, self._step.when)
         yield from self._rounding[key].mistakes((one.document, one.names) for one, _ in selected)
-
-    def _of_write(
-        self, selected: Sequence[tuple[Sample, bool]], own_values: Mapping[str, list[Any]]
-    ) -> Iterator[Mistake]:
-        """Yield a warning for the fields that only some rows of a write have."""
-        if not (self._omissions and all(is_certain for _, is_certain in selected)):
-            return
-        consequence, fields = self._omissions
-        roots = (one.variables["$$"] for one, _ in selected)
-        rows = [x for root in roots for x in items_of(root) if isinstance(x, dict)]
-        existing, omitted = self.process.existing_fields, []
-        for field in fields:
-            if field.step is self._step:
-                values = [single(x) for x in own_values.get(field.name, ()) if x is not UNKNOWN]
-                has_value = [one is not NOTHING for one in values]
-            else:
-                has_value = [field.name in row for row in rows]
-            if any(has_value):
-                existing.add((field.step.path, field.name))
-                if consequence is omitted_fields.Consequence.CREATES_NO_COLUMN:
-                    continue  # A single value creates the column, and its position does not matter.
-            # A field that never has a value is reported as absent from the source instead.
-            if not all(has_value) and (field.step.path, field.name) in existing:
-                omitted.append(field)
-        if omitted:
-            yield omitted_fields.mistake(consequence, omitted)
 
     def _reader(self, setting: Setting, source: str) -> Reader:
         others = (one for one in self._settings if one.keys != setting.keys)
@@ -223,15 +185,6 @@ def _with_unknown_variables(sample: Sample, names: Sequence[str]) -> Sample:
     values = {name: field_of(known, name) for name in known}
     values |= {name.removesuffix("[]"): UNKNOWN for name in names}
     return sample._replace(variables={**sample.variables, "$variables": values})
-
-
-def _reads_from_null(evaluation: Evaluation) -> bool:
-    return any(
-        visit.operands[0] is None
-        for term, visits in evaluation.visits.items()
-        if term.form is Form.NAME
-        for visit in visits
-    )
 
 
 def _of_routes(step: StepNode, keys: list[Any]) -> Iterator[Mistake]:

@@ -10,7 +10,6 @@ from molecule.component.spec import FieldKind
 from molecule.definition.mistakes import (
     expression_forms,
     literal_text,
-    omitted_fields,
     settings,
     tested_decimals,
 )
@@ -23,7 +22,7 @@ from molecule.definition.syntax.safe_yaml import YamlNode, all_nodes
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.expression import Expression
 from molecule.model.errors import Finding
-from molecule.model.types.shapes import UNKNOWN, Kind, Shape
+from molecule.model.types.shapes import Kind, Shape
 
 _OLD_BOOLEANS: Final = {"yes": "true", "on": "true", "no": "false", "off": "false"}
 _SQL_PARTS: Final = re.compile(
@@ -58,15 +57,11 @@ def find(
     def is_field(step: StepNode, path: str) -> bool:
         return step.path in shapes() and _has_single_value(shapes()[step.path].value, path)
 
-    def input_of(step: StepNode) -> Shape:
-        return shapes()[step.path].value if step.path in shapes() else UNKNOWN
-
     findings = [_finding(definition.file, "", root, *one) for one in _of_schedule(root)]
     for where, node in all_nodes(root):
         if node.kind == "map" and (step := steps.get((node.line, node.column))):
             found = [*_of_settings(step, partial(is_field, step)), *_of_yaml(step, node)]
             found += _of_conditions(definition, step)
-            found += (((), x) for x in omitted_fields.by_declarations(definition, step, input_of))
             if step.capabilities.writes_store is Store.PROPERTIES and not may_read_properties():
                 found.append((("set",), _UNREAD_PROPERTIES))
             findings += (_finding(definition.file, where, node, *one) for one in found)

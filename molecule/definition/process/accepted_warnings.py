@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import Final
 
 from molecule.definition.process.model import ProcessDefinition
+from molecule.definition.syntax import removed_settings
 from molecule.definition.syntax.findings import did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
@@ -24,7 +25,9 @@ def check(node: YamlNode, where: str, reader: ValueReader) -> None:
     where = f"{where}.{FIELD}".removeprefix(".")
     for entry in _entries(node):
         if (code := reader.text(entry, where)) is not None and code not in _CODES:
-            hint = did_you_mean(code, _CODES, or_all=False)
+            hint = removed_settings.WARNING_CODES.get(code) or did_you_mean(
+                code, _CODES, or_all=False
+            )
             hint = hint or "copy the code from the brackets at the end of the warning"
             position = (entry.line, entry.column)
             reader.findings.refuse(position, where, f"unknown warning code {code}", hint)

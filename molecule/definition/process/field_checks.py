@@ -24,11 +24,9 @@ class FieldRead(NamedTuple):
     step: str
     is_conditional: bool
     has_default: bool = False
-    """True if the process allows for the field's absence, which therefore never fails a load."""
-    needs_column: bool = False
-    """For a field with a default, true if the process expects a table to have that column."""
-    alternatives: frozenset[FieldPath] = frozenset()
-    """The columns that stand in for it, as in `new_name ?? old_name`."""
+    """True if the process allows for the field's absence, so that only a header or a new spelling
+    shows its loss.
+    """
 
 
 @dataclass(slots=True, eq=False)
@@ -39,12 +37,18 @@ class FieldSource:
     """The first step that receives the list."""
     kind: SourceKind
     is_in_loop: bool
+    row: FieldPath = ()
+    """The path of the source's record in each document."""
     names: set[str] = field(default_factory=set)
     nested: set[FieldPath] = field(default_factory=set)
     defaulted: dict[FieldPath, set[str]] = field(default_factory=dict)
     """The names of the fields with a default, by the path of their object."""
     known: set[FieldPath] = field(default_factory=set)
     """Also has the optional fields. None of these can be the new name of another."""
+
+    def has_columns_at(self, parent: FieldPath) -> bool:
+        """Return whether the fields of this object are the columns of a table."""
+        return self.kind is SourceKind.TABLE and parent == self.row
 
 
 @dataclass(slots=True, eq=False)

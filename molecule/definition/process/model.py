@@ -346,7 +346,9 @@ class Options:
     outage_wait_ms: int = field(default=0, kw_only=True)
     """How long an execution without a waiting caller waits for an unreachable target."""
     missing_fields: str = field(default="fail", kw_only=True)
-    """How to treat a load whose records all lack a field that the process reads."""
+    """How to treat a load whose records all lack a field that the process reads. Only a draft run
+    has the value `report`, which records the field and continues.
+    """
     runs_at: tuple[str, ...] = field(default=(), kw_only=True)
     optional_fields: tuple[str, ...] = field(default=(), kw_only=True)
     dedup_window_ms: int = 0

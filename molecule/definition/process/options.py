@@ -5,8 +5,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from molecule.component.spec import Field
 from molecule.definition.process import deadline_option
 from molecule.definition.process.model import MaxFailed, Options, StepNode, TriggerNode
+from molecule.definition.syntax import removed_settings
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
 from molecule.expression.expression import Expression, Expressions, together
@@ -16,7 +18,7 @@ _FAILOVER: Final = ("resume", "restart", "hold", "fail")
 _SITE_PATTERN: Final = re.compile(r"[a-z0-9*?-]{1,63}")
 _DURABILITY: Final = ("durable", "volatile")
 _ISOLATION: Final = ("shared", "process")
-_MISSING_FIELDS: Final = ("fail", "warn", "allow")
+_MISSING_FIELDS: Final = ("fail", "allow")
 OPTION_NAMES: Final = (
     "failover",
     "hold_for",
@@ -70,6 +72,8 @@ def read_options(node: YamlNode | None, reader: ValueReader) -> Options:
         what = "spilling to disk is not supported; lists between steps are kept in memory"
         hint = "remove it; stream large files with `large: true`, split and foreach"
         reader.findings.add(node.keys[_SPILL], f"options.{_SPILL}", what, hint)
+    choices = {"missing_fields": Field.choice("", _MISSING_FIELDS, required=False)}
+    node = removed_settings.without_removed_values(node, choices, "options", reader.findings)
     return _OptionsParser(reader, node.items).options()
 
 

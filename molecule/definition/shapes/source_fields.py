@@ -22,7 +22,6 @@ from molecule.definition.process.model import (
 )
 from molecule.definition.process.state_usage import expressions_in
 from molecule.definition.shapes import flow
-from molecule.expression import field_paths
 from molecule.expression.compiled.syntax import DOCUMENT
 from molecule.expression.field_paths import FieldPath, Need, paths_read
 from molecule.model.naming import renamed_fields
@@ -69,11 +68,6 @@ class _Planner:
         self._shapes = flow.follow(definition, {}).inputs if definition.declares_shapes() else {}
         settings = [(step.when, step.config) for step in definition.all_steps()]
         self._tested = {path for path, need in _reads(settings) if need is Need.OPTIONAL}
-        self._tested_for_existence = {
-            path
-            for expression in expressions_in(settings)
-            for path in field_paths.tested_for_existence(expression.source)
-        }
         self._declared = tuple(f"{name}." for name in definition.options.optional_fields)
 
     def kind_of(self, reader: StepNode | TriggerNode) -> SourceKind:
@@ -89,7 +83,9 @@ class _Planner:
         at = start
         for step in steps:
             if at.kind is not None:
-                source = at.source or FieldSource(step.path, at.kind, is_in_loop)
+                source = at.source or FieldSource(
+                    step.path, at.kind, is_in_loop, (at.envelope,) if at.envelope else ()
+                )
                 own = FieldCheck(source)
                 if at.check is None or step.when:
                     self.checks[step.path] = own
@@ -128,20 +124,10 @@ class _Planner:
         expression: str,
     ) -> None:
         """Add the fields whose default would hide that the source has renamed or removed them."""
-        alternatives = field_paths.alternatives(expression)
         for path, _ in paths_read(expression):
             if path not in self._tested or not self._is_checked(at, path):
                 continue
-            others = alternatives.get(path, ())
-            columns = frozenset(x for x in others if len(x) == 1 and x[0] not in at.computed)
-            if path not in reads or len(columns - {path}) < len(reads[path].alternatives):
-                reads[path] = FieldRead(
-                    step.path,
-                    is_conditional=True,
-                    has_default=True,
-                    needs_column=path not in self._tested_for_existence,
-                    alternatives=columns - {path},
-                )
+            reads.setdefault(path, FieldRead(step.path, is_conditional=True, has_default=True))
             parent, name = path[:-1], path[-1]
             source.defaulted.setdefault(parent, set()).add(name)
             # Two fields that a schema declares are different fields, however they are spelled.
@@ -208,8 +194,15 @@ class _Planner:
             may_pass = step.on_error is OnError.CONTINUE or step.when_empty is WhenEmpty.HAND_ON
             return _mixed(read) if step.when or may_pass else read
         if step.capabilities.compares_baseline and not at.computed:
-            return _mixed(_Position(at.kind, envelope="value"))
-        return _mixed(_Position(at.kind)) if _unwraps(step, at) else _Position()
+            return _Position(at.kind, envelope="value")
+        if not _unwraps(step, at):
+            return _Position()
+        is_row = (
+            at.envelope
+            and step.config.expression(step.capabilities.result_setting).source.strip()
+            == at.envelope
+        )
+        return _Position(at.kind) if is_row else _mixed(_Position(at.kind))
 
 
 def _mixed(at: _Position) -> _Position:

@@ -45,6 +45,7 @@ FIELDS: Final = {
 _VALUES: Final = {
     "ambiguous_dates": ("warn", "write `allow` to let the database choose the order, or `fail`"),
     "if_duplicate": ("warn", "write `skip`"),
+    "missing_fields": ("warn", "delete the line, and list optional fields in `optional_fields`"),
     "rounding": ("warn", "write `allow`"),
     "shape": (
         "auto",
@@ -55,6 +56,15 @@ _VALUES: Final = {
     ),
 }
 """The removed value of each field that stays, with its upgrade step."""
+
+WARNING_CODES: Final = {
+    "omitted_column": "delete the code, because a file now has a column for each mapped field",
+    "uncleared_field": (
+        "delete the code, and set `partial: true` on the mapping if an update must leave a field "
+        "alone whose key the input lacks"
+    ),
+}
+"""The upgrade step for each removed code of `accept_warnings`."""
 
 
 def is_removed(node: YamlNode, name: str) -> bool:

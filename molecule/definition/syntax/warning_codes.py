@@ -1,6 +1,6 @@
 """The codes of the warnings about a possible wrong result, which a strict environment refuses.
 
-Invariant: a released code is never renamed or removed, because process files name it.
+Process files name the codes, so a removed one needs an entry in `removed_settings.py`.
 """
 
 from enum import StrEnum, auto
@@ -59,11 +59,9 @@ class WarningCode(StrEnum):
     MISREAD_NUMBER = auto()
     MISREAD_YAML = auto()
     MULTIPLIED_ROWS = auto()
-    OMITTED_COLUMN = auto()
     SCHEMA_MISMATCH = auto()
     SKIPPED_NOT_FOUND = auto()
     STALE_RECORD = auto()
-    UNCLEARED_FIELD = auto()
     UNMATCHED_KEYS = auto()
     UNSET_VARIABLE = auto()
     VALUE_NOT_STORED = auto()

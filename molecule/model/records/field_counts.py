@@ -64,7 +64,7 @@ class MissingField(NamedTuple):
     def describe(self) -> str:
         """Return a clause for a warning or an error."""
         hint = f"; its new name may be `{self.new_name}`" if self.new_name else ""
-        if self.has_default:
+        if self.has_default and self.evidence is not Evidence.CERTAIN:
             hint += (
                 "; the step treats it as empty or uses its default, which can overwrite stored "
                 "values, so correct the step or the source, or list the field in "

@@ -164,12 +164,12 @@ async def test_an_allowed_date_is_read_in_the_servers_order(server):
     assert stored == ["2027-03-01", "2027-03-25"]
 
 
-@pytest.mark.parametrize(("missing", "expected"), [("warn", [(1, None)]), ("fail", [])])
+@pytest.mark.parametrize(("missing", "expected"), [("allow", [(1, None)]), ("fail", [])])
 async def test_rows_that_lack_a_mapped_column_are_written_only_by_choice(server, missing, expected):
     await server.run("DROP TABLE IF EXISTS t", "CREATE TABLE t (id int PRIMARY KEY, v int)")
     read = "{id: r, type: sql.query, connection: db, statement: 'SELECT 1 AS id, 9 AS price'}"
     write = f"{{id: w, connection: db, type: {UPSERT}, values: {{id: id, v: cost}}}}"
     process = f"options: {{missing_fields: {missing}}}\nsteps: [{read}, {write}]"
     load = Load(process, {"db": ("sql", server.settings())})
-    assert "`price`" in (await load.outcome()).error + load.warnings
+    assert ("`price`" in (await load.outcome()).error) is (missing == "fail")
     assert list(map(tuple, (await server.run("SELECT * FROM t"))[0])) == expected

@@ -294,3 +294,34 @@ def test_the_command_names_the_lines_that_need_a_decision(tmp_path):
             language_upgrade.upgrade(tmp_path)
         assert "time_offsets was removed" in failure.value.why
         assert "time_offsets: warn" in file.read_text()
+
+
+MAP = {"id": "m", "type": "map", "to": {"a": "b"}}
+SAVE = {"id": "s", "type": "sql.upsert"}
+KEEPS, PARTIAL, VALUES = (
+    {"accept_warnings": ["uncleared_field"]},
+    {"partial": True},
+    {"values": {"a": "b"}},
+)
+
+
+@pytest.mark.parametrize("flow_style", [True, False])
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ({"steps": [MAP | KEEPS, SAVE]}, {"steps": [MAP | PARTIAL, SAVE]}),
+        ({"steps": [MAP, MAP, SAVE | KEEPS]}, {"steps": [MAP, MAP | PARTIAL, SAVE]}),
+        ({**KEEPS, "steps": [MAP, SAVE | VALUES]}, {"steps": [MAP, SAVE | VALUES | PARTIAL]}),
+        (
+            {"steps": [MAP | {"accept_warnings": ["omitted_column", "shared_table"]}]},
+            {"steps": [MAP | {"accept_warnings": ["shared_table"]}]},
+        ),
+        ({"options": {"missing_fields": "warn"}, "steps": []}, {"steps": []}),
+    ],
+)
+def test_the_choice_to_keep_old_values_becomes_partial(old, new, flow_style):
+    process = json.loads(json.dumps({"molecule": 2, **old}))
+    text = yaml.safe_dump(process, default_flow_style=flow_style, sort_keys=False)
+    migrated = process_files.migrate_all({FILE: text})[FILE]
+    assert yaml.safe_load(migrated) == {"molecule": 2, **new}
+    assert migrated.startswith(text[:11])

@@ -214,7 +214,6 @@ class RecordWrite(_RecordStep, standard=True):
             key_sources=(self._inputs.templates["record_id"],),
             is_partial=True,
             key_kind=name,
-            keeps_omitted=not is_delete,
         )
 
     def prepare(self, document: Document, context: StepContext) -> Request:

@@ -2,8 +2,6 @@
 
 Invariant: a field that any record of a list has is not missing, however the list is divided into
 batches, filtered or iterated later.
-
-Invariant: a field with a default never fails a load.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -125,7 +123,7 @@ def _suspect_defaulted(source: FieldSource, head: Part) -> list[FieldPath]:
     suspects = []
     for parent, defaulted in source.defaulted.items():
         present = field_search.first_names(head, parent, _SAMPLES_MAX)
-        is_header = source.kind is SourceKind.TABLE and not parent
+        is_header = source.has_columns_at(parent)
         for name in defaulted - present:
             path = (*parent, name)
             if is_header or _new_spelling(source, path, present):
@@ -176,7 +174,7 @@ def _account(
         else:
             missing = _judge(run, source, path, reads[path], owners)
         run.ledger.count(source.step, missing.count_name, owners.count)
-        if missing.evidence is Evidence.CERTAIN and not missing.has_default:
+        if missing.evidence is Evidence.CERTAIN:
             certain.append(missing)
         is_list = sequence.documents.count > 1 and CHECKED not in run.ledger.counts[source.step]
         if missing.is_suspect or (is_list and not reads[path].is_conditional):
@@ -195,7 +193,7 @@ def _judge(
     unread = sorted([name for name in shared if (*parent, name) not in source.known])
     name, is_renamed = renamed_fields.guess(path[-1], tuple(unread[:_CANDIDATES_MAX]))
     evidence = Evidence.RENAMED if is_renamed else Evidence.NONE
-    if source.kind is SourceKind.TABLE and not parent:
+    if source.has_columns_at(parent):
         evidence = Evidence.CERTAIN
     elif source.kind is not SourceKind.EVENTS and (is_renamed or not read.is_conditional):
         if _is_conclusive(run, source, field, owners.count, is_renamed=is_renamed):
@@ -214,14 +212,15 @@ def _judge_defaulted(
 ) -> MissingField:
     """Judge a field that may be optional, so that a similar name or a long list is no proof."""
     parent, field = path[:-1], ".".join(path)
-    is_column = source.kind is SourceKind.TABLE and not parent
-    if name := _new_spelling(source, path, owners.names):
-        evidence = Evidence.CERTAIN if is_column else Evidence.RENAMED
-        return MissingField(field, read.step, ".".join((*parent, name)), evidence, has_default=True)
-    has_alternative = any(other in owners.names for (other,) in read.alternatives)
-    if is_column and read.needs_column and not has_alternative:
+    if source.has_columns_at(parent):
         return _judge(run, source, path, read, owners)._replace(has_default=True)
-    return MissingField(field, has_default=True)
+    if not (name := _new_spelling(source, path, owners.names)):
+        return MissingField(field, has_default=True)
+    is_certain = source.kind is not SourceKind.EVENTS and _is_conclusive(
+        run, source, field, owners.count, is_renamed=True
+    )
+    evidence = Evidence.CERTAIN if is_certain else Evidence.RENAMED
+    return MissingField(field, read.step, ".".join((*parent, name)), evidence, has_default=True)
 
 
 def _is_conclusive(

@@ -4,8 +4,8 @@ import pytest
 
 from molecule.config import Limits
 from molecule.definition.authoring.lint import lint
-from tests.unit.definition.mistakes.test_omitted_fields import repository
-from tests.unit.rehearsal.case_runner import REGISTRY
+from molecule.definition.imported import catalog
+from tests.unit.rehearsal.case_runner import CONNECTIONS, REGISTRY
 
 CODE = "multiplied_rows"
 HOURLY = "{type: schedule, every: 1h}"
@@ -69,6 +69,21 @@ INTENDED = {
     "source of a join": [LIST, JOIN % READ],
     "accepted": [LIST, QUERY % f", accept_warnings: [{CODE}]"],
 }
+
+
+def repository(steps):
+    process = f"molecule: 2\nprocess: p\ntrigger: {{type: manual}}\nsteps: [{', '.join(steps)}]"
+    connectors = {"redmine": "http", "erp": "odata", "crm": "hubspot"}
+    return {
+        **CONNECTIONS,
+        **{
+            f"connections/{name}.yaml": f"connection: {name}\nconnector: {connector}\n".encode()
+            for name, connector in connectors.items()
+        },
+        "connections/disk.yaml": b"connection: disk\nconnector: file\n",
+        "connectors/redmine.yaml": catalog.content("redmine"),
+        "processes/p.yaml": process.encode(),
+    }
 
 
 def linted(steps, trigger=HOURLY):

@@ -77,17 +77,10 @@ def test_an_optional_field_is_no_alarm(steps, rows, batch_rows):
     assert (finish.state, warnings) == ("COMPLETED", [])
 
 
-@pytest.mark.parametrize(
-    ("options", "expected"),
-    [
-        ("missing_fields: warn", [WARNING]),
-        ("missing_fields: allow", []),
-        ("missing_fields: fail, optional_fields: [unit_cost]", []),
-    ],
-)
-def test_options_let_the_load_complete(options, expected):
+@pytest.mark.parametrize("options", ["missing_fields: allow", "optional_fields: [unit_cost]"])
+def test_options_let_the_load_complete(options):
     _, finish, warnings = load(MAP, RENAMED, options=options)
-    assert (finish.state, warnings) == ("COMPLETED", expected)
+    assert (finish.state, warnings) == ("COMPLETED", [])
 
 
 def test_a_header_a_similar_name_or_many_records_are_proof():
@@ -128,26 +121,25 @@ def city(expression):
         ("$trim(Ort) ?? null", "id,Stadt", "Stadt"),
         ("Ort ? Ort : null", "id,Stadt", "Stadt"),
         ("Ort ?? id", "id,ORT", "ORT"),
-        ("$exists(Ort) ? Ort : null", "id,ORT", "ORT"),
+        ("$exists(Ort) ? Ort : null", "id,Stadt", "Stadt"),
     ],
 )
 def test_a_default_does_not_hide_a_lost_column(expression, header, new_name, batch_rows):
     text = header + "\n1,Bonn" * 30
-    _, finish, (warning,) = run(f"{CSV}, {city(expression)}", text, batch_rows=batch_rows)
-    assert finish.state == "COMPLETED"
-    assert warning.startswith(
-        f"no record has the field `Ort`, which step m reads; its new name may be `{new_name}`; "
-        "the step treats it as empty or uses its default"
+    execution, finish, _ = run(f"{CSV}, {WRITE}, {city(expression)}", text, batch_rows=batch_rows)
+    assert (finish.state, finish.failure.code) == ("FAILED", "missing_field")
+    assert finish.failure.message == (
+        f"no record has the field `Ort`, which step m reads; its new name may be `{new_name}`. "
+        "Correct the step or the source, or list the field in `options.optional_fields`"
     )
+    assert not [note for note in execution.kept.notes if note.type == "target.put"]
 
 
 @pytest.mark.parametrize(
     ("steps", "header", "options"),
     [
         (city("Ort ?? null"), "id,Ort", ""),
-        (city("Ort ?? Stadt ?? null"), "id,Stadt", ""),
-        (city("Ort ?? ORT"), "id,Ort", ""),
-        (city("$exists(Ort) ? Ort : null"), "id,Stadt", ""),
+        (city("Ort ?? Stadt"), "id,Stadt", "optional_fields: [Ort]"),
         (city("Ort ?? null"), "id,Stadt", "optional_fields: [Ort]"),
         (city("Ort ?? null"), "id,Stadt", "missing_fields: allow"),
         (f"{{id: d, type: decision, if: id = 'x', then: [{city('Ort ?? null')}]}}", "id,PLZ", ""),
@@ -158,8 +150,8 @@ def test_a_column_that_may_be_absent_is_no_alarm(steps, header, options):
     assert (finish.state, warnings) == ("COMPLETED", [])
 
 
-def test_a_table_that_lacks_all_alternatives_is_reported():
-    assert len(run(f"{CSV}, {city('Ort ?? Stadt ?? null')}", "id,PLZ\n1,2\n")[2]) == 2
+def test_another_column_does_not_stand_in_for_a_lost_one():
+    assert "`Ort`" in run(f"{CSV}, {city('Ort ?? Stadt')}", "id,Stadt\n1,2\n")[1].failure.message
 
 
 @pytest.mark.parametrize("batch_rows", [4, 100])
@@ -180,7 +172,7 @@ def test_only_a_new_spelling_shows_that_json_has_lost_a_field_with_a_default(
     expression, rows, new_name, batch_rows
 ):
     _, finish, warnings = load(city(expression), rows, batch_rows=batch_rows)
-    assert finish.state == "COMPLETED"
+    assert finish.state == ("FAILED" if new_name else "COMPLETED")
     assert [f"may be `{new_name}`" in one for one in warnings] == [True] * bool(new_name)
 
 
