@@ -15,10 +15,11 @@ from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error, format_value
 from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidConfig
-from molecule.model.types import type_names
+from molecule.model.types import time_zones, type_names
 from molecule.model.types.conversions import cell_converter
 from molecule.model.types.field_types import Family, FieldType, parse
 from molecule.model.types.inference import InferenceTable, Values, infer
+from molecule.model.types.long_fractions import shortened
 
 DUCKDB_NAMES: Final = re.compile(
     r"BOOLEAN|INTEGER|BIGINT|HUGEINT|DOUBLE|VARCHAR|DATE|TIME|TIMESTAMP|TIMESTAMPTZ|UUID|JSON"
@@ -195,7 +196,7 @@ def _number_converter(name: str, kind: str, places: int) -> Callable[[Any], str]
     """Return a converter that rejects numbers which the database would silently round."""
 
     def convert(value: Any) -> str:
-        number = decimal_of(value)
+        number = decimal_of(shortened(value, places))
         if number is None or not _fits_decimal_places(number, places):
             where = f"columns.{name}"
             raise data_error(f"{where}: {format_value(value)} is not a valid {kind}", field=where)
@@ -205,7 +206,7 @@ def _number_converter(name: str, kind: str, places: int) -> Callable[[Any], str]
 
 
 def _date_converter(name: str, kind: str) -> Callable[[Any], str]:
-    """Return a converter that rejects dates which do not start with a four-digit year."""
+    """Return a converter that rejects dates which lack a four-digit year or a needed zone."""
 
     def convert(value: Any) -> str:
         text = _text(value)
@@ -215,6 +216,12 @@ def _date_converter(name: str, kind: str) -> Callable[[Any], str]:
                 f"{where}: {format_value(value)} is not a valid {kind}; the date must have the "
                 "form YYYY-MM-DD",
                 field=where,
+            )
+        if kind == "TIMESTAMPTZ" and time_zones.lacks_zone(text):
+            raise data_error(
+                f"columns.{name}: {format_value(value)} has no time zone; name its zone in a map, "
+                f'as in `{name}: $instant({name}, "Europe/Berlin")`',
+                field=f"columns.{name}",
             )
         return text
 

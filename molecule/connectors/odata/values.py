@@ -15,6 +15,7 @@ from molecule.expression.template import format_scalar
 from molecule.model.codec import lossless_json
 from molecule.model.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
 from molecule.model.types.field_types import CALCULATED, FieldTypes, nest
+from molecule.model.types.long_fractions import as_float, is_long_result
 
 ETAG: Final = "_etag"
 NEXT_LINK: Final = "@odata.nextLink"
@@ -92,6 +93,8 @@ def to_wire(value: Any, types: Types, version: int, path: str = "") -> Any:
     if isinstance(value, bytes):
         raise data_error(f"{path or 'body'}: bytes cannot be sent; encode them as Base64 first")
     type_ = types.get(path, "") or types.get(without_envelopes(path), "")
+    if type_ in ("Double", "Single") or is_long_result(value):
+        value = as_float(value)
     if value is None or not type_ or (type_ in ("Double", "Single") and value in _NOT_FINITE):
         return value
     if type_ in _NUMBERS:

@@ -57,6 +57,7 @@ from molecule.model.effect import Blame, ErrorClass
 from molecule.model.errors import InvalidConfig, MoleculeError, StepError
 from molecule.model.naming.ids import EffectKey
 from molecule.model.settings.optional_extras import install_hint
+from molecule.model.types.time_zones import read_zone
 from molecule.support.call_timeouts import CallTimeout, time_limit
 
 if TYPE_CHECKING:
@@ -174,6 +175,13 @@ def _server(settings: Config) -> str:
                 "`SESSION_CONTEXT(N'molecule_writer')` (SQL Server).",
                 default="molecule",
             ).only_for(url=_SERVERS),
+            "time_zone": Field.text(
+                "IANA time zone of the times without an offset that go to a column with a zone. "
+                "Without it, such a time is refused unless the step names its zone.",
+                required=False,
+            )
+            .only_for(url=_SERVERS)
+            .added_in("0.9.0"),
             "pool": Field.integer(
                 "Maximum database connections per worker.",
                 default=_POOL_DEFAULT,
@@ -226,6 +234,7 @@ class Sql:
             has_zero_dates=isinstance(self.dialect, Sqlite),
             has_unbounded_decimals=not isinstance(self.dialect, Mysql),
         )
+        self.time_zone = read_zone(settings.optional_text("time_zone"))
         self.slots = SlotPool(settings.integer("pool"))
         self.configured_rows_max = (
             settings.integer("rows_max") if settings.has("rows_max") else None

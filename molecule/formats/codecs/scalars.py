@@ -16,6 +16,7 @@ from molecule.formats.codecs.errors import Misfit
 from molecule.formats.schemas.scalars import expectation
 from molecule.model.types.conversions import converter
 from molecule.model.types.exact_number import exact_fraction, exact_integer, shortest_single
+from molecule.model.types.long_fractions import as_float, shortened
 from molecule.model.types.shapes import scalar
 
 Convert = Callable[[Any], Any]
@@ -99,7 +100,7 @@ def integer_converter(bits: int, *, is_signed: bool = True) -> Convert:
 def to_unscaled(value: Any, precision: int, scale: int) -> int:
     """Return a decimal's digits as an integer."""
     expected = f"at most {precision - scale} digits before the point and {scale} after"
-    numerator, denominator = to_decimal(value, expected).as_integer_ratio()
+    numerator, denominator = to_decimal(shortened(value, scale), expected).as_integer_ratio()
     unscaled, remainder = divmod(numerator * 10**scale, denominator)
     if remainder or abs(unscaled) >= 10**precision:
         raise Misfit(value, expected)
@@ -126,7 +127,8 @@ def from_scaled_bytes(content: bytes, scale: int) -> int | float | str:
 
 
 def to_double(value: Any) -> float:
-    """Accept a number that keeps its digits as a 64-bit float, or the name of a special value."""
+    """Accept a JSON fraction, any number that a 64-bit float holds, or a special value's name."""
+    value = as_float(value)
     if isinstance(value, float) or value in _NOT_FINITE.values():
         return float(value)
     number = to_decimal(value, "a number")

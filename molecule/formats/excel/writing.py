@@ -4,6 +4,7 @@ Strings are always written as text, so external data can never become a formula.
 would truncate, round or alter raises a data error. Equal documents produce equal bytes.
 
 A decimal, date or timestamp of the source becomes such a cell, or text if Excel cannot hold it.
+A calculated fraction is rounded to Excel's 15 digits.
 """
 
 import datetime as dt
@@ -23,7 +24,9 @@ from molecule.formats.excel.cells import DIGITS
 from molecule.formats.excel.layout import COLUMNS_MAX, ROWS_MAX, ExcelLayout
 from molecule.formats.excel.workbook import missing_library_error
 from molecule.formats.writers import excel_sheet
-from molecule.model.types.field_types import Family, parse
+from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.field_types import CALCULATED, Family, parse
+from molecule.model.types.long_fractions import is_long_result
 
 _TEXT_LENGTH_MAX: Final = 32_767
 _UNWRITABLE: Final = re.compile("[\x00\ufffe\uffff\ud800-\udfff]")
@@ -91,9 +94,12 @@ class _Writer:
             for at, name in enumerate(names):
                 if (value := row.get(name)) is None:
                     continue
+                declared = types.get(name, "")
+                if isinstance(value, float | ExactNumber) and kinds.get(name) != "text":
+                    value = _shortened(value, declared)
                 is_text = not self._layout.has_source_types and isinstance(value, str)
                 kind = kinds.get(name, "text" if is_text else "")
-                if not kind and name in types and (source := _KINDS.get(parse(types[name]).family)):
+                if not kind and declared and (source := _source_kind(declared)):
                     try:
                         self._write(line, at, value, source)
                         continue
@@ -130,6 +136,19 @@ class _Writer:
             self._sheet.write_rich_string(line, column, "<", "r", text[2:])
         else:
             self._sheet.write_string(line, column, text)
+
+
+def _source_kind(declared: str) -> str | None:
+    return "number" if declared == CALCULATED else _KINDS.get(parse(declared).family)
+
+
+def _shortened(value: float | ExactNumber, declared: str) -> float | ExactNumber:
+    is_result = is_long_result(value, declared) or (
+        declared == CALCULATED and isinstance(value, float)
+    )
+    if not is_result or not 0 < abs(float(value)) < 10**DIGITS:
+        return value
+    return float(f"{Decimal(str(value)):.{DIGITS}g}")
 
 
 def _kind_of(value: Any) -> str:

@@ -20,7 +20,7 @@ from molecule.expression.expression import data_error
 from molecule.formats.layouts import ParquetLayout
 from molecule.formats.parquet_database import ParquetDatabase, error_summary
 from molecule.formats.writers.callback_file import CallbackFile
-from molecule.formats.writers.parquet_arrays import arrow_type, exact_array
+from molecule.formats.writers.parquet_arrays import arrow_type, exact_array, with_shorter_fractions
 from molecule.formats.writers.parquet_schema import choose_columns, fields_of
 
 _GROUP_ROWS_MAX: Final = 122_880
@@ -112,6 +112,7 @@ def _array(
     cells: Column, column: sql_columns.Column, type_: Any, database: Callable[[], ParquetDatabase]
 ) -> Any:
     """Convert a column. DuckDB reads the other spellings of a layout's type, such as `yes`."""
+    cells = with_shorter_fractions(cells, type_)
     checks_text = type_ == pa.string() and column.kind != "VARCHAR"
     if not checks_text and (array := exact_array(cells, type_)) is not None:
         return array

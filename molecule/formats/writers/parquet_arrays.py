@@ -10,8 +10,9 @@ from molecule.component.conversions.sql_columns import json_text
 from molecule.data.rows import json_nulls
 from molecule.data.rows.arrow_arrays import characters, pa, pc
 from molecule.data.rows.columns import Column, Kind
-from molecule.model.types.exact_number import FLOATS
+from molecule.model.types.exact_number import FLOATS, ExactNumber
 from molecule.model.types.field_types import Family, parse
+from molecule.model.types.long_fractions import as_float, is_long_fraction, shortened
 
 DECIMAL_DIGITS_USUAL: Final = 38
 """Most programs read no wider decimals."""
@@ -59,6 +60,16 @@ def exact_array(column: Column, type_: Any) -> Any | None:
         return None
 
 
+def with_shorter_fractions(column: Column, type_: Any) -> Column:
+    """Drop the last digits that long fractions may always lose in a column of this type."""
+    if column.kind is not Kind.ANY or not any(map(is_long_fraction, column.values)):
+        return column
+    if pa.types.is_decimal(type_):
+        typed = zip(column.values, column.value_types(), strict=True)
+        return Column([shortened(value, type_.scale, own) for value, own in typed])
+    return Column(list(map(as_float, column.values))) if type_ == pa.float64() else column
+
+
 def decimal_digits(column: Column) -> tuple[int, int] | None:
     """Return the most digits before and after the point, or None if a value is no decimal."""
     texts = _texts(_as_decimals(column))
@@ -73,11 +84,12 @@ def decimal_digits(column: Column) -> tuple[int, int] | None:
 def _as_decimals(column: Column) -> Column:
     if column.kind is Kind.TEXT:
         return column
-    cells = (
-        format(Decimal(repr(float(one))), "f") if isinstance(one, float) else one
-        for one in column.values
-    )
+    cells = (_plain(one) if isinstance(one, float | ExactNumber) else one for one in column.values)
     return Column([None if cell is None else str(cell) for cell in cells], Kind.TEXT)
+
+
+def _plain(number: float | ExactNumber) -> str:
+    return format(Decimal(number if isinstance(number, str) else repr(float(number))), "f")
 
 
 def _converted(column: Column, type_: Any) -> Any | None:

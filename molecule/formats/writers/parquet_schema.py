@@ -1,11 +1,13 @@
 """Choose the type of each column of a Parquet file, after seeing all its values.
 
 The layout decides first. Otherwise a column has its type at the source, widened if a value needs
-it. If no such type holds all values exactly, the type follows from their JSON types.
+it. Fractions and calculated numbers are decimals. If no such type holds all values exactly,
+the type follows from their JSON types.
 """
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
+from typing import Final
 
 from molecule.component.conversions import sql_columns
 from molecule.data.rows.columns import Column
@@ -17,8 +19,12 @@ from molecule.formats.writers.parquet_arrays import (
     DECIMAL_DIGITS_MAX,
     DECIMAL_DIGITS_USUAL,
 )
-from molecule.model.types.field_types import Family, have_form, parse, widest
+from molecule.model.types.field_types import CALCULATED, Family, have_form, parse, widest
 from molecule.model.types.inference import Values
+from molecule.model.types.long_fractions import PLACES_KEPT
+
+_USUAL_DECIMAL: Final = f"DECIMAL({DECIMAL_DIGITS_USUAL},{PLACES_KEPT})"
+_USUAL_TYPE: Final = parquet_arrays.arrow_type(_USUAL_DECIMAL)
 
 
 def fields_of(rows: Rows) -> Mapping[str, Column]:
@@ -40,7 +46,13 @@ def choose_columns(
                 kinds[name] = kinds.get(name, Values.NONE) | column.classes
                 declared.setdefault(name, set()).update(column.mixed or (column.declared,))
     types = {name: widest(one - {""}) for name, one in declared.items()}
-    if not layout.has_source_types:
+    if layout.has_source_types:
+        types |= {
+            name: CALCULATED
+            for name, kind in types.items()
+            if not kind and _has_fractions(kinds[name])
+        }
+    else:
         # Values alone cannot tell bytes from base64 text, or a JSON null from a missing value.
         kept = (Family.BINARY, Family.JSON)
         types = {name: kind for name, kind in types.items() if parse(kind).family in kept}
@@ -52,6 +64,10 @@ def choose_columns(
     ]
     _check_names([column.name for column in columns])
     return columns
+
+
+def _has_fractions(seen: Values) -> bool:
+    return seen in Values.NUMBER and bool(seen & (Values.FLOAT | Values.LONG_FRACTION))
 
 
 def _check_names(names: list[str]) -> None:
@@ -76,7 +92,7 @@ def _source_types(
     fits = {
         name: _Fit(kind)
         for name, kind in declared.items()
-        if parse(kind).family not in (Family.UNKNOWN, Family.TEXT)
+        if kind == CALCULATED or parse(kind).family not in (Family.UNKNOWN, Family.TEXT)
     }
     for rows in batches() if fits else ():
         for name, column in rows.fields().items():
@@ -90,12 +106,16 @@ class _Fit:
 
     def __init__(self, declared: str) -> None:
         self.declared = declared
-        self._source = parse(declared)
+        self._is_calculated = declared == CALCULATED
+        # The files of later runs get the same type, unless a value needs more digits.
+        self._source = parse(_USUAL_DECIMAL if self._is_calculated else declared)
         self._whole = self._fraction = 0
 
     def add(self, column: Column) -> bool:
         """Widen the type for these values; return False if no type of its family holds them."""
         family = self._source.family
+        if self._is_calculated:
+            return self._add_decimals(column)
         if not column.declared and not have_form(family, column.values):
             return False
         if family is Family.DECIMAL:
@@ -107,6 +127,7 @@ class _Fit:
         return False
 
     def _add_decimals(self, column: Column) -> bool:
+        column = parquet_arrays.with_shorter_fractions(column, _USUAL_TYPE)
         if (digits := parquet_arrays.decimal_digits(column)) is None:
             return False
         self._whole, self._fraction = max(self._whole, digits[0]), max(self._fraction, digits[1])

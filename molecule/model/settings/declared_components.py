@@ -7,9 +7,29 @@ from typing import Final
 
 COMPONENTS: Final[dict[str, int]] = {}
 
-FIELDS: Final[dict[tuple[str, str], int]] = {}
+FIELDS: Final[dict[tuple[str, str], int]] = {
+    ("delta.write", "time_zone"): 13,
+    ("hubspot.upsert", "partial"): 13,
+    ("iceberg.write", "time_zone"): 13,
+    ("map", "partial"): 13,
+    ("salesforce.update", "partial"): 13,
+    ("salesforce.upsert", "partial"): 13,
+    ("snowflake.write", "time_zone"): 13,
+    ("sql.call", "time_zone"): 13,
+    ("sql.delete", "time_zone"): 13,
+    ("sql.execute", "time_zone"): 13,
+    ("sql.insert", "time_zone"): 13,
+    ("sql.lookup", "time_zone"): 13,
+    ("sql.query", "time_zone"): 13,
+    ("sql.replace", "time_zone"): 13,
+    ("sql.upsert", "partial"): 13,
+    ("sql.upsert", "time_zone"): 13,
+    ("sql.write", "time_zone"): 13,
+}
 
-ENVIRONMENT_FIELDS: Final[dict[tuple[str, str], int]] = {}
+ENVIRONMENT_FIELDS: Final[dict[tuple[str, str], int]] = {
+    ("sql", "time_zone"): 13,
+}
 
 EXTRA_MODULES: Final[dict[str, tuple[str, ...]]] = {
     "amqp": ("aio_pika",),

@@ -3,7 +3,7 @@
 A converter raises `ValueError` with the expectation. Numbers become JSON numbers, dates and times
 ISO 8601 strings, and bytes base64 strings.
 
-Invariant: no converter rounds or truncates.
+Invariant: no converter rounds or truncates, except as `long_fractions` allows.
 """
 
 import base64
@@ -18,6 +18,7 @@ from typing import Any, Final
 from molecule.model.types import field_types
 from molecule.model.types.exact_number import FLOATS, ExactNumber, exact_fraction, exact_integer
 from molecule.model.types.field_types import Family
+from molecule.model.types.long_fractions import as_float, shortened
 
 Converter = Callable[[Any], Any]
 
@@ -144,12 +145,12 @@ def _number(value: Any) -> int | float | ExactNumber:
 
 
 def _float(value: Any) -> Any:
-    return value if value in _NOT_FINITE else _number(value)
+    return value if value in _NOT_FINITE else _number(as_float(value))
 
 
 def _sized_decimal(size: int, scale: int) -> Converter:
     def convert(value: Any) -> Any:
-        number = _number(value)
+        number = _number(shortened(value, scale))
         digits = str(number)
         if "e" in digits:
             digits = format(Decimal(digits), "f")

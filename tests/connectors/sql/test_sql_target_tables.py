@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from decimal import Decimal
 
 import pytest
 
@@ -46,7 +47,7 @@ async def test_created_columns_hold_every_kind_of_value(db):
         assert "created table t" in await detail(client, "insert", row | {"j": [1]}, create=True)
         (stored,) = await query(client, "SELECT * FROM t")
     assert stored.pop("j") in ([1], "[1]")
-    assert stored | {"share": float(stored["share"]), "huge": int(stored["huge"])} == row
+    assert stored | {"share": float(stored["share"]), "huge": Decimal(stored["huge"])} == row
 
 
 async def test_match_becomes_a_primary_key_that_tells_similar_strings_apart(db):
@@ -135,8 +136,10 @@ async def test_ignore_drops_neither_a_match_column_nor_a_whole_row(db):
         ("timestamp(3) with time zone", [], ("timestamptz", "DATETIME(6)", "TEXT")),
         ("character varying(8)[]", [], ("varchar(8)[]", "JSON", "JSON")),
         ("integer, other text", ["1"], ("text", "LONGTEXT", "TEXT")),
-        ("", [1, None, 1.5], ("numeric", "DOUBLE", "NUMERIC")),
-        ("", [1, ExactNumber("0.10000000000000000001")], ("numeric", "LONGTEXT", "TEXT")),
+        ("", [1, None, 1.5], ("numeric", "DECIMAL(65,30)", "NUMERIC")),
+        ("", [1.5, 1e-40], ("numeric", "DOUBLE", "NUMERIC")),
+        ("", [ExactNumber("9" * 36)], ("numeric", "LONGTEXT", "TEXT")),
+        ("", [1, ExactNumber("0.10000000000000000001")], ("numeric", "DECIMAL(65,30)", "TEXT")),
     ],
 )
 async def test_types_come_from_an_allow_list_or_from_the_values(declared, values, expected):

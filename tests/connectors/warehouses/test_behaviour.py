@@ -10,6 +10,8 @@ import pytest
 
 from molecule.connector_base.support.warehouses import survey
 from molecule.connectors.snowflake import _results as snowflake_results
+from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.field_types import CALCULATED
 from molecule.sdk import StepError, testing, warehouses
 from tests.connectors import delta_lakes, iceberg_lakes, snowflake_server
 from tests.connectors.warehouses import memory
@@ -119,6 +121,37 @@ async def test_a_row_with_a_value_that_does_not_fit_is_set_aside(table):
     assert await table.tuples() == [(1, 7, "1.50", None, "2026-01-01T00:00:00+00:00")]
 
 
+@pytest.mark.parametrize("first", [3, "3.00"])
+async def test_a_calculated_column_takes_later_fractions_and_quotients(table, first):
+    values = [first, 3.3, ExactNumber("0." + "6" * 33 + "7")]
+    for at, value in enumerate(values):
+        assert await table.refused([{"id": at, "v": value}], types={"v": CALCULATED}) == {}
+    assert [row["v"] for row in await table.rows()] == [
+        "3.000000000000000000",
+        "3.300000000000000000",
+        "0.666666666666666667",
+    ]
+
+
+async def test_only_a_declared_float_or_a_number_beyond_the_decimals_makes_a_float_column(table):
+    rows = [{"id": 1, "f": ExactNumber("0." + "3" * 34), "tiny": 1e-40, "x": 0.5}]
+    assert await table.refused(rows, types={"f": "double precision"}) == {}
+    assert await table.refused([{"id": 2, "x": 0.00012345678901234567}]) == {}
+    assert await table.tuples() == [
+        (1, 1 / 3, 1e-40, "0.500000000000000000"),
+        (2, None, None, "0.000123456789012346"),
+    ]
+
+
+async def test_a_local_time_needs_its_zone(table):
+    await table.write([{"id": 1, "at": "2026-07-01T06:15:00Z"}], types={"at": "timestamptz"})
+    rows = [{"id": 2, "at": "2026-07-01 08:15"}]
+    (failed,) = (await table.write(rows)).failed_records
+    assert "`time_zone: Europe/Berlin`" in failed.message
+    assert await table.refused(rows, time_zone="Europe/Berlin") == {}
+    assert {row["at"] for row in await table.rows()} == {"2026-07-01T06:15:00+00:00"}
+
+
 async def test_untyped_values_choose_their_columns_and_later_fields_are_added(table):
     nested = {"tags": ["a", None], "n": 1}
     await table.write([{"id": 1, "zip": "007", "x": 1, "o": nested}, {"id": 2, "x": 0.5}])
@@ -126,9 +159,13 @@ async def test_untyped_values_choose_their_columns_and_later_fields_are_added(ta
     assert await table.refused(rows) == {1: "id"}
     assert await table.refused([{"id": 5, "new": 1}, {"id": 6}], new_columns="fail") == {0: "new"}
     first, *others = await table.tuples()
-    assert first[:3] == (1, "007", 1.0)
+    assert first[:3] == (1, "007", "1.000000000000000000")
     assert first[3] in (nested, '{"tags":["a",null],"n":1}')
-    assert others == [(2, None, 0.5, None, None), (3, "8", None, None, True), (6, *[None] * 4)]
+    assert others == [
+        (2, None, "0.500000000000000000", None, None),
+        (3, "8", None, None, True),
+        (6, *[None] * 4),
+    ]
 
 
 async def test_a_repeated_write_changes_nothing_even_after_later_ones(table):

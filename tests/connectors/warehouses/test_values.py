@@ -110,7 +110,7 @@ async def test_random_changes_give_the_table_of_their_source(monkeypatch, group_
                 del row[omitted := draw.choice("ab")]
                 source[key] = source[key] | row
                 events.append(change("update", row, unchanged=[omitted]))
-        assert await table.refused(events, changes=True) == {}
+        assert await table.refused(events, changes=True, columns=dict.fromkeys("ab", "float")) == {}
         assert await table.rows() == [source[key] for key in sorted(source)]
 
 

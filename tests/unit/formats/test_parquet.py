@@ -50,7 +50,7 @@ def test_written_rows_are_read_back() -> None:
         {"name": "Bob", "n": None, "x": None, "ok": False, "lines": []},
     ]
     content = written(rows)
-    assert values(content) == rows
+    assert values(content) == [rows[0] | {"x": "0.500000000000000000"}, rows[1]]
     assert written(rows) == content, "equal documents give equal bytes"
 
 

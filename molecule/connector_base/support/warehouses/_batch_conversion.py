@@ -122,6 +122,7 @@ class BatchConverter:
         if values.kind is Kind.TEXT and (strings := array_of(values)) is not None:
             values = ArrowColumn(strings, Kind.TEXT, values.declared)
         conversions = self._survey.conversions(self._table, field.name)
+        values = conversions.fitted(values, field.type, is_key=is_key)
         if altered := conversions.replacements(values, declared, value_type(field, declared)):
             cells = [altered.get(at, value) for at, value in enumerate(values.values)]
             values = Column.of_typed(cells, values.value_types())

@@ -36,6 +36,7 @@ _EXACT: Final = decimal.Context(prec=200)
 _EPOCH: Final = dt.datetime.fromisoformat("1970-01-01")
 _SECOND: Final = dt.timedelta(seconds=1)
 _SINGLE: Final = struct.Struct("<f")
+NO_ZONE: Final = "has no time zone"
 _OUT_OF_RANGE: Final = "is out of range"
 _ROUNDED: Final = "would be rounded"
 
@@ -243,7 +244,7 @@ def _date(value: Any) -> dt.date:
 def _timestamp(type_: Any, digits: int | None, value: Any) -> int:
     moment, fraction = _moment(value)
     if bool(moment.tzinfo) != bool(type_.tz):
-        raise Unfit("has a time zone" if moment.tzinfo else "has no time zone")
+        raise Unfit("has a time zone" if moment.tzinfo else NO_ZONE)
     return _ticks(type_, digits, moment.replace(tzinfo=None), fraction)
 
 

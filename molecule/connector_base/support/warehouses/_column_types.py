@@ -16,9 +16,9 @@ from molecule.connector_base.support.warehouses.target import SQL_TYPE, TypeTabl
 from molecule.data.rows.arrow_arrays import pa
 from molecule.data.rows.columns import Column
 from molecule.model.types import field_types
-from molecule.model.types.exact_number import ExactNumber
-from molecule.model.types.field_types import Family, FieldType
+from molecule.model.types.field_types import CALCULATED, Family, FieldType
 from molecule.model.types.inference import InferenceTable, Values, infer
+from molecule.model.types.long_fractions import PLACES_KEPT, is_long_result
 
 UNIT_DIGITS: Final = {"s": 0, "ms": 3, "us": 6, "ns": 9}
 _USUAL_SCALE: Final = 18
@@ -28,7 +28,6 @@ _WHOLE_DIGITS: Final = 20
 """The digits before the point that a column of rounded decimals has at least."""
 _DECIMAL128_DIGITS: Final = 38
 _INT64_DIGITS: Final = 19
-_INT64: Final = range(-(2**63), 2**63)
 _PLAIN: Final = {
     Family.BOOLEAN: pa.bool_(),
     Family.INTEGER: pa.int64(),
@@ -58,7 +57,6 @@ _INFERRED: Final[InferenceTable[Family]] = (
     (Family.TEXT, Values.TEXT),
     (Family.BOOLEAN, Values.BOOLEAN),
     (Family.INTEGER, Values.INT64),
-    (Family.FLOAT, Values.INT64 | Values.FLOAT),
     (Family.DECIMAL, Values.NUMBER),
     (Family.BINARY, Values.BYTES),
     (Family.TEXT, Values.SCALAR),
@@ -114,7 +112,9 @@ class TypeChoice:
 
     def _declared_type(self) -> FieldType:
         named = {"jsonb" if one[-1] in "]}" else one for one in self.declared if one}
-        parsed = field_types.parse(field_types.widest(named))
+        if (declared := field_types.widest(named)) == CALCULATED:
+            return FieldType(Family.DECIMAL)
+        parsed = field_types.parse(declared)
         if parsed.family is Family.DECIMAL and (parsed.size or 0) > self.types.decimal_digits_max:
             parsed = FieldType(Family.DECIMAL)
         is_lacking = parsed == FieldType(Family.DECIMAL) and not self.types.has_unbounded_decimals
@@ -134,11 +134,8 @@ class TypeChoice:
     def observe(self, column: Column) -> None:
         classes = column.classes
         self._seen |= classes
-        if self._declared_type().family is Family.DECIMAL:
-            self._digits.update(filter(None, map(_digits_of, column.values)))
-        elif infer(classes & Values.NUMBER, _INFERRED) is Family.DECIMAL:
-            numbers = filter(_needs_decimal, column.values)
-            self._digits.update(filter(None, map(_digits_of, numbers)))
+        if self._declared_type().family is Family.DECIMAL or classes in Values.NUMBER:
+            self._digits.update(filter(None, map(_digits_of, _deciding(column, classes))))
 
     def field(self, name: str) -> Any | None:
         """Return the Arrow field, or None if there are only nulls of an unknown type."""
@@ -154,6 +151,8 @@ class TypeChoice:
             if not self._seen and not any(self.declared):
                 return None
             family = infer(self._seen, _INFERRED)
+            if family is Family.DECIMAL and self._needs_float():
+                family = Family.FLOAT
         if family in self.types.as_text:
             return pa.field(name, pa.string())
         is_fine = self.types.has_nanoseconds and (size or 0) > UNIT_DIGITS["us"]
@@ -176,6 +175,14 @@ class TypeChoice:
                 type_ = _PLAIN.get(family, pa.string())
         return pa.field(name, type_)
 
+    def _needs_float(self) -> bool:
+        """Return whether the values are floats, of which some are beyond any usable decimal."""
+        digits_max = self.types.decimal_digits_max
+        return self._seen in Values.SAFE_INTEGER | Values.FLOAT and any(
+            before > digits_max - _USUAL_SCALE or before < -ROUNDED_SCALE_MIN
+            for before, _ in self._digits
+        )
+
     def _best_scale(self) -> int:
         """Return the scale that holds the most values."""
         is_decimal = self._declared_type().family is Family.DECIMAL
@@ -193,8 +200,16 @@ class TypeChoice:
         return max(scales, key=fitting) if has_fractions or any(self.declared) else 0
 
 
-def _needs_decimal(value: Any) -> bool:
-    return type(value) is ExactNumber or (type(value) is int and value not in _INT64)
+def _deciding(column: Column, classes: Values) -> list[Any]:
+    """Return the values whose digits decide a decimal's scale."""
+    if classes is Values.SAFE_INTEGER:
+        return [max(filter(None, column.values), key=abs, default=0)]
+    if Values.LONG_FRACTION not in classes:
+        return column.values
+    return [
+        f"{Decimal(value):.{PLACES_KEPT}f}" if is_long_result(value, declared) else value
+        for value, declared in zip(column.values, column.value_types(), strict=True)
+    ]
 
 
 def _digits_of(value: Any) -> tuple[int, int] | None:

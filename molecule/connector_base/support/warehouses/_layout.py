@@ -19,7 +19,7 @@ from molecule.connector_base.support.warehouses.target import (
 )
 from molecule.data.rows.arrow_arrays import pa
 from molecule.model.types import field_types
-from molecule.model.types.exact_number import FLOATS
+from molecule.model.types.exact_number import FLOATS, ExactNumber
 
 _RESERVED = "_molecule_"
 
@@ -122,8 +122,8 @@ def _choose(
         if column in computed and not given and not any(seen):
             if not computed[column]:
                 continue
-            if computed[column] <= {int, *FLOATS}:
-                given = [field_types.Family.FLOAT.value]
+            if computed[column] <= {int, *FLOATS, ExactNumber}:
+                given = [field_types.CALCULATED]
         choices[column] = TypeChoice(
             types, set(given[:1]) or seen, survey.conversions(table, column)
         )

@@ -23,6 +23,9 @@ _UNBOUNDED: Final = field_types.FieldType(Family.DECIMAL)
 _UNBOUNDED_FIX: Final = (
     "; to keep any number, set `unbounded_decimals: text` and reload or recreate the table"
 )
+_ZONE_FIX: Final = (
+    "; name a zone in which this time exists, as in `time_zone: UTC` or `time_zone: Europe/Berlin`"
+)
 _CLASSES: Final = {pa.bool_(): bool, pa.float64(): float, pa.int64(): int}
 
 
@@ -55,6 +58,8 @@ def to_array(
             reasons[index] = f"the value {unfit}, and the column's type is {name}"
             if value == "":
                 reasons[index] += "; if an empty string means no value, map it to null"
+            elif str(unfit) == _cells.NO_ZONE:
+                reasons[index] += _ZONE_FIX
             elif (
                 pa.types.is_decimal(field.type) and field_types.parse(own or declared) == _UNBOUNDED
             ):

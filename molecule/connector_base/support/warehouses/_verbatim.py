@@ -22,14 +22,16 @@ from molecule.data.rows.columns import Column, Kind
 from molecule.model.codec import payload
 from molecule.model.types import field_types
 from molecule.model.types.exact_number import FLOATS
-from molecule.model.types.field_types import Family
+from molecule.model.types.field_types import CALCULATED, Family
 
 WIDEST_DECIMAL: Final = "numeric(65,30)"
 """The type for a plain `numeric` in a database that has none."""
 _HOLDS_ZERO_DATES: Final = b"molecule.zero_dates"
 _MARK: Final = "\0"
 _PLAIN, _JSON, _JSON_NULL, _BYTES = "\0v", "\0j", "\0n", "\0b"
+_CALCULATED: Final = "\0c"
 _TYPES: Final = {
+    _CALCULATED: CALCULATED,
     _PLAIN: "",
     _JSON: "jsonb",
     _JSON_NULL: "jsonb not null",
@@ -79,10 +81,9 @@ def without_booleans(column: Column) -> Column:
 
 def encode(column: Column, declared: str) -> tuple[Array, dict[int, str]]:
     """Work like `to_array`."""
-    is_plain = all(
-        _tag(own or declared) == _PLAIN for own in {*(column.mixed or [column.declared])}
-    )
-    if is_plain and (array := _at_once(column)) is not None:
+    tags = {_tag(own or declared) for own in {*(column.mixed or [column.declared])}}
+    is_uniform = tags in ({_PLAIN}, {_CALCULATED})
+    if is_uniform and (array := _at_once(column, *tags)) is not None:
         return array, {}
     cells: list[bytes | None] = []
     reasons = {}
@@ -95,22 +96,27 @@ def encode(column: Column, declared: str) -> tuple[Array, dict[int, str]]:
     return pa.array(cells, pa.string()), reasons
 
 
-def _at_once(column: Column) -> Array | None:
-    if column.kind is Kind.TEXT:
+def _at_once(column: Column, tag: str) -> Array | None:
+    if column.kind is Kind.TEXT and tag == _PLAIN:
         array = array_of(column)
         return None if array is None or b"\0" in characters(array) else array
-    if not set(map(type, column.values)) <= {bool, int, *FLOATS, type(None)}:
+    is_scalar = set(map(type, column.values)) <= {bool, int, *FLOATS, type(None)}
+    if not is_scalar and (
+        column.kind is not Kind.TEXT or any("," in one for one in column.values if one)
+    ):
         return None
     try:
         cells = pc.split_pattern(pa.array([column.json[1:-1]], pa.string()), ",").flatten()
     except TypeError:  # An integer has more than 64 bits.
         return None
-    tagged = pc.binary_join_element_wise(text(_PLAIN), cells, text(""))
+    tagged = pc.binary_join_element_wise(text(tag), cells, text(""))
     return pc.if_else(pc.equal(cells, text("null")), text(None), tagged)[: len(column.values)]
 
 
 @lru_cache(maxsize=1_024)
 def _tag(declared: str) -> str:
+    if declared == CALCULATED:
+        return _CALCULATED
     family = field_types.parse(declared.rstrip("[]")).family
     general = f"{family}[]" if declared.endswith("[]") else family
     return next((tag for tag, type_ in _TYPES.items() if type_ == general), _PLAIN)

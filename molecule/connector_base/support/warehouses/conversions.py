@@ -8,13 +8,15 @@ import re
 from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Any, Final
+from zoneinfo import ZoneInfo
 
 from molecule.component.config import Config
 from molecule.component.spec import Field
 from molecule.connector_base.support.warehouses.target import match_column
 from molecule.data.rows.columns import Column, Kind
-from molecule.model.types import field_types
-from molecule.model.types.field_types import Family
+from molecule.model.types import field_types, time_zones
+from molecule.model.types.field_types import CALCULATED, Family
+from molecule.model.types.long_fractions import PLACES_KEPT, as_float, is_long_fraction, shortened
 
 ROUNDED_SCALE_MIN: Final = 9
 """A column with fewer decimal places would lose too much, so it refuses what it cannot hold."""
@@ -32,6 +34,11 @@ CONVERSION_FIELDS: Final = {
         ("round", "fail", "text"),
         default="round",
     ),
+    "time_zone": Field.text(
+        "IANA time zone of the times without an offset that go to a column with a zone. Without "
+        "it, their rows fail.",
+        required=False,
+    ).added_in("0.9.0"),
 }
 _BOUNDED_DIGITS_MAX: Final = 38
 _ROUNDING: Final = decimal.Context(prec=200, rounding=decimal.ROUND_HALF_UP)
@@ -44,21 +51,44 @@ class Conversions:
     zero_dates: str = "fail"
     unbounded_decimals: str = "fail"
     key: tuple[str, ...] = ()
+    zone: ZoneInfo | None = None
 
     @classmethod
     def of(cls, config: Config) -> Conversions:
         """Read the fields of a write."""
         return cls(
-            config.text("zero_dates"), config.text("unbounded_decimals"), config.texts("key")
+            config.text("zero_dates"),
+            config.text("unbounded_decimals"),
+            config.texts("key"),
+            time_zones.read_zone(config.optional_text("time_zone")),
         )
 
     def for_column(self, name: str, key: Collection[str]) -> Conversions:
         """Return the conversions of one column of a table with this key."""
         if match_column(name, (*self.key, *key)) is None:
             return self
-        return (
-            Conversions(unbounded_decimals="text") if self.unbounded_decimals == "text" else EXACT
-        )
+        decimals = "text" if self.unbounded_decimals == "text" else "fail"
+        return Conversions(unbounded_decimals=decimals, zone=self.zone)
+
+    def fitted(self, column: Column, type_: Any, *, is_key: bool) -> Column:
+        """Return the same values in the form that an Arrow type takes, which is not reported.
+
+        A local time gets its offset, and a long fraction drops the digits that it may always lose.
+        """
+        from molecule.data.rows.arrow_arrays import pa
+
+        if pa.types.is_timestamp(type_) and type_.tz and self.zone is not None:
+            values = [_with_offset(value, self.zone) for value in column.values]
+        elif is_key or column.kind is not Kind.ANY or not any(map(is_long_fraction, column.values)):
+            return column
+        elif pa.types.is_floating(type_):
+            values = [as_float(one) for one in column.values]
+        elif pa.types.is_decimal(type_):
+            typed = zip(column.values, column.value_types(), strict=True)
+            values = [shortened(value, type_.scale, own) for value, own in typed]
+        else:
+            return column
+        return Column.of_typed(values, column.value_types())
 
     def clears_zero_dates(self, type_: Any) -> bool:
         """Return whether zero dates become null in a column of this Arrow type."""
@@ -81,21 +111,43 @@ class Conversions:
             return {at: None for at, one in values if type(one) is str and ZERO_DATE.fullmatch(one)}
         own_types = set(column.mixed or [column.declared])
         rounded_types = {one for one in own_types if self.rounds(one or declared, type_)}
-        if not rounded_types or not _may_exceed(column, type_.scale):
+        rounds_floats = (
+            column.kind is Kind.ANY
+            and not declared
+            and self.rounds(CALCULATED, type_)
+            and type_.scale >= PLACES_KEPT
+        )
+        if not (rounded_types or rounds_floats) or not _may_exceed(column, type_.scale):
             return {}
         unit = decimal.Decimal((0, (1,), -type_.scale))
         typed = enumerate(zip(column.values, column.value_types(), strict=True))
         return {
             at: rounded
             for at, (value, own) in typed
-            if own in rounded_types and (rounded := _rounded(value, unit))
+            if (own in rounded_types or (rounds_floats and not own and _is_usual_float(value)))
+            and (rounded := _rounded(value, unit))
         }
 
 
 EXACT: Final = Conversions()
 
 
+def _with_offset(value: Any, zone: ZoneInfo) -> Any:
+    """Leave a time that does not exist as it is, so that its row fails."""
+    try:
+        return (isinstance(value, str) and time_zones.with_offset(value, zone)) or value
+    except ValueError:
+        return value
+
+
+def _is_usual_float(value: Any) -> bool:
+    """Return whether rounding to 18 places leaves at least nine digits of a float."""
+    return isinstance(value, float) and abs(value) >= 10 ** (ROUNDED_SCALE_MIN - PLACES_KEPT - 1)
+
+
 def _is_unbounded(declared: str) -> bool:
+    if declared == CALCULATED:
+        return True
     family, digits, _ = field_types.parse(declared)
     return family is Family.DECIMAL and (digits is None or digits > _BOUNDED_DIGITS_MAX)
 

@@ -16,7 +16,6 @@ from molecule.data.rows.row_batches import Rows
 from molecule.expression.names import Names, error_in
 from molecule.model.document import Document
 from molecule.model.errors import StepError
-from molecule.model.types.field_types import CALCULATED
 
 _CACHED_BYTES_MAX: Final = BATCH_BYTES
 
@@ -68,9 +67,7 @@ class Survey:
                 table.key = table.key or changes.key
                 table.defaulted.update(empty_fields.defaulted(changes.rows))
                 for column, values in empty_fields.with_all_columns(changes.rows).fields().items():
-                    table.fields.setdefault(column, set()).add(
-                        "" if values.declared == CALCULATED else values.declared
-                    )
+                    table.fields.setdefault(column, set()).add(values.declared)
                 for omitted in changes.unchanged.values():
                     for column in omitted:
                         table.fields.setdefault(column, set())

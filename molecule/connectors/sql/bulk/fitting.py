@@ -15,11 +15,12 @@ from molecule.connectors.sql.dialects.mysql.values import MARIADB_JSON
 from molecule.connectors.sql.dialects.value_conversion import json_text
 from molecule.connectors.sql.schema import column_names
 from molecule.connectors.sql.schema.precision import Precision
-from molecule.data.rows.columns import Column
+from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error
 from molecule.model.errors import StepError
 from molecule.model.runtime.failures.failure_causes import FailureCause
+from molecule.model.types.exact_number import ExactNumber
 from molecule.model.types.field_types import NOT_NULL, Family, FieldTypes, parse
 
 
@@ -75,6 +76,8 @@ class TableWrite:
                 self._warn_of_base64(name)
             if source in types and self._holds_json(name):
                 value = _copied_json(name, value, types[source])
+            if type(value) is ExactNumber:
+                value = self._shortened(name, value, types.get(source, ""))
             limit = self._limit(name)
             if limit is not None and (error := limit.error(name, value)):
                 raise error
@@ -107,6 +110,9 @@ class TableWrite:
         def convert(name: str, column: Column) -> Column:
             if name == self.writer.version and self.writer.has_text_versions:
                 tables.converted_values(column.values, partial(versions.checked, name), refused)
+            if column.kind is Kind.ANY and ExactNumber in map(type, column.values):
+                shorten = partial(self._shortened, name)
+                column = Column(list(map(shorten, column.values, column.value_types())))
             if limit := self._limit(name):
                 refused.update(limit.errors(name, column) | refused)
             if name in self.json_columns:
@@ -195,6 +201,14 @@ class TableWrite:
             fix = f"its case makes it ambiguous with {' and '.join(similar)}, so rename the field"
         message = f"{name}: the table has no such column; {fix}"
         return data_error(message, field=name, column=name, cause=FailureCause.MISSING_COLUMN)
+
+    def _shortened(self, name: str, value: Any, declared: str) -> Any:
+        """Drop the last digits of a long fraction, unless two keys could then become one."""
+        limit = self.writer.precision_of(self.writer.columns[name])
+        if limit is None or limit.shorten is None or name == self.writer.version:
+            return value
+        is_key = name in column_names.resolve(self.match_fields, self.writer.columns).values()
+        return value if is_key else limit.shorten(value, declared)
 
     def _limit(self, name: str) -> Precision | None:
         """Return the limit to enforce on a column's values."""

@@ -70,7 +70,7 @@ class _Part:
         self.rows = Rows(len(values)).with_typed_values(values, types)
 
     @with_time_rules
-    async def fit(self, write: TableWrite) -> Reply:
+    async def fit(self, _client: Sql, write: TableWrite) -> Reply:
         """Convert and lock the rows, and return the warnings."""
         try:
             rows = await write.fit(self.rows)
@@ -84,7 +84,9 @@ class _Part:
         return Reply(detail=write.detail())
 
     @with_time_rules
-    async def check_deleted(self, parts: Sequence["_Part"], missed: Counter[int]) -> Reply:
+    async def check_deleted(
+        self, _client: Sql, parts: Sequence["_Part"], missed: Counter[int]
+    ) -> Reply:
         """Find the rows that the table has kept, and return the warnings."""
         writer, keys = self.fitted.writer, self.fitted.rows
         # Another change of the request may have written the row after its deletion.
@@ -208,10 +210,10 @@ async def _write(
             opened = await part.action.table.join(client, connection, call)
             if len(changes) > 1 and not await opened.writer.can_roll_back():
                 raise refuse_batches("the table may have no transactions")
-            details.append((await part.fit(opened)).detail)
+            details.append((await part.fit(client, opened)).detail)
         missed = await _apply(parts, is_one_change=len(changes) == 1)
         for part in (one for one in parts if missed and one.action.deletes):
-            details.append((await part.check_deleted(parts, missed)).detail)
+            details.append((await part.check_deleted(client, parts, missed)).detail)
         receipts = {at: one for part in parts for at, one in part.receipts(changes, missed).items()}
     for at in done:
         count = changes[at].row_count

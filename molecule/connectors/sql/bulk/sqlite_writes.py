@@ -44,9 +44,10 @@ class SqliteWriter(TableWriter):
         return f"{versions.SQLITE_FUNCTION}({stored}, {given})"
 
     def precision_of(self, declared: str) -> Precision | None:
-        """Return the limit of a float column. SQLite ignores the sizes of all other types."""
-        is_float = declared.startswith(("REAL", "FLOA", "DOUB"))
-        return precision.floating(declared, is_single=False) if is_float else None
+        """Return the limit of a column that holds floats. SQLite ignores the sizes of all types."""
+        if declared.startswith(("REAL", "FLOA", "DOUB")):
+            return precision.floating(declared, is_single=False)
+        return precision.numeric_affinity(declared) if declared.startswith(("NUM", "DEC")) else None
 
     def converter(self, name: str, column: Column) -> Callable[[Any], Any] | None:
         """Return the function that converts a column's values, if they need one."""

@@ -9,7 +9,6 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import partial
-from itertools import starmap
 from typing import TYPE_CHECKING, Final
 
 from molecule.component.batches.contract import refuse_rows, refused_rows
@@ -39,7 +38,6 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming import execution_ids
 from molecule.model.types.exact_number import SAFE_INTEGER_MAX
-from molecule.model.types.field_types import CALCULATED
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
@@ -74,8 +72,6 @@ class _Plan:
     own: dict[str, OwnType] = field(default_factory=dict)
     added: dict[str, OwnType] = field(default_factory=dict)
     widened: dict[str, OwnType] = field(default_factory=dict)
-    text_decimals: dict[str, str] = field(default_factory=dict)
-    """The fields with calculated decimals that would get a text column, by column."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -218,12 +214,10 @@ class TargetTable:
             needed = OwnType.of(values, load) if current is None else current.widened(values, load)
             if needed != current:
                 changes[name] = needed
-                if needed.name is Guess.TEXT and CALCULATED in (values.mixed or [values.declared]):
-                    plan.text_decimals[name] = source
 
     async def _change(self, client: Sql, call: CallContext, rows: Rows, plan: _Plan) -> list[str]:
         """Make the planned changes that are still needed, and return a description of each."""
-        notes, warnings = [], list(starmap(_text_decimal_warning, plan.text_decimals.items()))
+        notes = []
         if plan.added:
             async with self._editing(client, call, rows) as (editor, latest):
                 notes += await self._add(editor, latest)
@@ -238,7 +232,7 @@ class TargetTable:
                     raise
                 # A view may depend on the column. The write refuses the values that do not fit.
                 notes.append(f"could not widen {name}: {error.message}")
-        return notes + warnings
+        return notes
 
     @asynccontextmanager
     async def _editing(
@@ -270,15 +264,6 @@ class TargetTable:
         return [f"added columns: {', '.join(plan.added)}"]
 
 
-def _text_decimal_warning(column: str, source: str) -> str:
-    # The type stays, because the readers of existing jobs may rely on getting strings.
-    return (
-        f"warning: the column {column} was created as text, because its calculated decimals are "
-        f"strings; add `types: {{{source}: decimal}}` to a map, and change the column's type in "
-        "the database"
-    )
-
-
 def _with_widening_fix(error: StepError, plan: _Plan) -> StepError:
     """Explain why a step that widens columns has left the column of a refused value as it is."""
     if plan.editor is None or not plan.editor.can_widen:
@@ -305,10 +290,10 @@ async def widen(editor: TableEditor, name: str, old: OwnType, new: OwnType) -> l
         new = new.guessed(Guess.JSON if new.name is Guess.JSON else Guess.MIXED)
     elif (
         old.name in (Guess.INTEGER, "bigint")
-        and new.name is Guess.FRACTION
+        and new.name in (Guess.DECIMAL, Guess.FRACTION)
         and await editor.has_value(name, is_long)
     ):
-        new = new.guessed(combine(Guess.FRACTION, Guess.LARGE_INTEGER))
+        new = new.guessed(combine(Guess(new.name), Guess.LARGE_INTEGER))
     await editor.widen(name, old, new)
     return [f"widened {name} to {new.name}"]
 

@@ -1,7 +1,7 @@
 """Send bytes for the placeholders of binary columns, in databases that report no parameter types.
 
 Any other placeholder receives bytes as base64 text, which a text column or a function may expect.
-The placeholders of date columns are found in the same way, to check them for ambiguous dates.
+The placeholders of date columns are found in the same way, to apply the step's time rules.
 """
 
 import re
@@ -39,6 +39,12 @@ _LIST_TOKEN: Final = re.compile(rf":?{_NAME}|\S")
 _Tables = Mapping[str, Mapping[str, bool]]
 """Whether each column of each table has the wanted type."""
 _DATE_TYPES: Final = ("date", "timestamp", "smalldatetime")
+_ZONED_TYPES: Final = {
+    **dict.fromkeys(("mysql", "mariadb"), re.compile(r"timestamp")),
+    "mssql": re.compile(r"datetimeoffset"),
+    "oracle": re.compile(r"timestamp.* time zone"),
+}
+_DATE_START: Final = re.compile(r"\d{4}[-/.]\d\d?[-/.]\d")
 
 
 async def fit_parameters(
@@ -49,9 +55,10 @@ async def fit_parameters(
 ) -> Sequence[Mapping[str, Any]]:
     """Return rows of parameters with bytes in place of the base64 strings for binary columns.
 
-    Raises a data error for a date that the step's `ambiguous_dates` refuses.
+    Raises a data error for a date that the step's time rules refuse.
     """
     await _check_dates(dialect, connection, statement, rows)
+    rows = await _with_zones(dialect, connection, statement, rows)
     if not any(is_encoded_bytes(value) for row in rows for value in row.values()):
         return rows
     binary = await _placeholders_of(dialect, connection, statement, dialect.is_binary_type)
@@ -79,6 +86,32 @@ async def _check_dates(
         )
         for name in sorted(dates & suspects.keys()):
             time_rules.check_date(name, suspects[name])
+
+
+async def _with_zones(
+    dialect: Dialect,
+    connection: "AsyncConnection",
+    statement: Statement,
+    rows: Sequence[Mapping[str, Any]],
+) -> Sequence[Mapping[str, Any]]:
+    if (zoned_type := _ZONED_TYPES.get(connection.dialect.name)) is None:
+        return rows
+
+    def is_local(name: str, value: Any) -> bool:
+        is_date = isinstance(value, str) and _DATE_START.match(value) is not None
+        return is_date and time_rules.needs_zone(name, value)
+
+    if not any(is_local(*item) for row in rows for item in row.items()):
+        return rows
+    zoned = await _placeholders_of(
+        dialect, connection, statement, lambda declared: bool(zoned_type.match(declared))
+    )
+
+    def instants(row: Mapping[str, Any]) -> dict[str, str]:
+        names = (name for name in zoned if is_local(name, row[name]))
+        return {at: dialect.time_parameter(time_rules.with_zone(at, row[at])) for at in names}
+
+    return [{**row, **instants(row)} for row in rows] if zoned else rows
 
 
 async def _placeholders_of(

@@ -14,12 +14,14 @@ from typing import Any, Final
 import orjson
 
 from molecule.connector_base.sql.encoded_bytes import restore_bytes
+from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.dialects.base import check_storable
 from molecule.connectors.sql.dialects.error_causes import with_nulls_hint
 from molecule.expression.expression import data_error
 from molecule.model.codec import lossless_json
 from molecule.model.runtime.failures.failure_causes import FailureCause
 from molecule.model.types.exact_number import ExactNumber, unspelled
+from molecule.model.types.long_fractions import as_float, is_long_result, shortened
 
 INT64: Final = range(-(2**63), 2**63)
 _NONE: Final[AbstractSet[str]] = frozenset()
@@ -27,6 +29,8 @@ _MODIFIERS: Final = re.compile(r"\((-?\d+)(?:, ?(-?\d+))?\)")
 _FRACTION: Final = re.compile(r":\d\d[.,](\d+)")
 _EXPONENT_MAX: Final = 2_000
 """No column has more digits. The limit keeps `1e999999999` from being expanded."""
+_PLACES_MAX: Final = 30
+"""Every database takes a decimal parameter with so many places."""
 _EXCERPT_LENGTH: Final = 40
 
 
@@ -76,6 +80,8 @@ def column_value(name: str, value: Any, declared: str, kinds: ColumnTypes) -> An
         return _parse_timestamp(name, value, declared, in_utc=False).date()
     if kind in kinds.timestamps or kind in kinds.zoned_timestamps:
         text = _timestamp_text(name, value, declared)
+        if kind in kinds.zoned_timestamps or kind.endswith("local time zone"):
+            text = _timestamp_text(name, time_rules.with_zone(name, str(value).strip()), declared)
         return f"{text}+00:00" if kind in kinds.zoned_timestamps else text
     return str(value)
 
@@ -87,7 +93,10 @@ def statement_values(values: Mapping[str, Any], *, exact_fractions: bool) -> dic
     round the amount. Queries do without it, because it would turn computed numbers into strings.
     """
     converted = {}
-    for name, value in values.items():
+    for name, given in values.items():
+        value = given
+        if is_long_result(given):
+            value = shortened(given, _PLACES_MAX) if exact_fractions else as_float(given)
         if isinstance(value, dict | list):
             raise data_error(
                 f"{name}: only PostgreSQL accepts a list or an object as a parameter; pass "

@@ -21,6 +21,7 @@ from molecule.connector_base.support import saved_cursors
 from molecule.connector_base.support.cursor_values import NOT_FINITE, NUMBER, TIME, is_future
 from molecule.connector_base.support.saved_cursors import CursorSettings, SavedCursor, cursor_text
 from molecule.connectors.sql.dialects.base import Dialect, check_column_name, statement_error
+from molecule.connectors.sql.time_rules import CURSOR_PARAMETERS
 from molecule.data.rows.columns import Column
 from molecule.migrations import sql_cursors
 from molecule.model.errors import InvalidConfig
@@ -38,8 +39,7 @@ FIELDS: Final = {
     **saved_cursors.FIELDS,
 }
 
-_BOUND: Final = "molecule_cursor"
-_FLOOR: Final = "molecule_floor"
+_BOUND, _FLOOR = CURSOR_PARAMETERS
 _ROWVERSION_BYTES: Final = 8
 _RECENT_VALUES_MAX: Final = 2_000
 _RECENT_ROWS_MAX: Final = 100_000

@@ -5,14 +5,18 @@ Invariant: a source's type name is only looked up. Only known words and digits r
 
 import re
 from collections.abc import Mapping
+from decimal import Decimal
 from enum import StrEnum
 from functools import lru_cache
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from molecule.connector_base.sql.encoded_bytes import restore_bytes
 from molecule.data.rows.columns import Column
 from molecule.model.types import field_types
+from molecule.model.types.exact_number import ExactNumber, exact_fraction, exact_integer
+from molecule.model.types.field_types import CALCULATED
 from molecule.model.types.inference import InferenceTable, Values, infer
+from molecule.model.types.long_fractions import is_long_result
 
 
 class Spellings(NamedTuple):
@@ -29,6 +33,8 @@ _BIGINT: Final = Spellings("bigint", "BIGINT", "INTEGER")
 _BOOLEAN: Final = Spellings("boolean", "BOOLEAN", "BOOLEAN")
 _BYTES: Final = Spellings("bytea", "LONGBLOB", "BLOB")
 _JSON: Final = Spellings("jsonb", "JSON", "JSON")
+_DECIMAL: Final = Spellings("numeric", "DECIMAL(65,30)", "NUMERIC")
+_LONG_DECIMAL: Final = Spellings("numeric", "DECIMAL(65,30)", "TEXT")
 _FRACTION: Final = Spellings("numeric", "DOUBLE", "NUMERIC")
 _LONG_NUMBER: Final = Spellings("numeric", "LONGTEXT", "TEXT")
 _NAMES: Final[Mapping[str, Spellings]] = {
@@ -38,7 +44,7 @@ _NAMES: Final[Mapping[str, Spellings]] = {
         "integer,int,int4,usmallint": Spellings("integer", "INT", "INTEGER"),
         "bigint,int8,uinteger,oid": _BIGINT,
         "ubigint,hugeint,uhugeint": Spellings("numeric(39,0)", "DECIMAL(39,0)", "TEXT"),
-        "numeric,decimal": Spellings("numeric", "DECIMAL(65,30)", "TEXT"),
+        "numeric,decimal": _LONG_DECIMAL,
         "real,float4,float": Spellings("real", "DOUBLE", "REAL"),
         "double precision,double,float8": Spellings("double precision", "DOUBLE", "REAL"),
         "boolean,bool": _BOOLEAN,
@@ -72,6 +78,9 @@ _MYSQL_DIGITS_MAX: Final = 65
 _MYSQL_SCALE_MAX: Final = 30
 _SQLITE_DIGITS_MAX: Final = 15
 _SECOND_DIGITS_MAX: Final = 6
+_DIGITS: Final = re.compile(r"-?(?:0|[1-9][0-9]*)(\.[0-9]+)?")
+_USUAL_FLOATS: Final = (1e-13, 1e35)
+"""All 17 digits of a float in this range fit MySQL's widest decimal."""
 
 
 class Guess(StrEnum):
@@ -82,7 +91,12 @@ class Guess(StrEnum):
     INTEGER = "integer"
     LARGE_INTEGER = "large integer"
     """A 64-bit integer that a float would round."""
+    DECIMAL = "decimal"
+    """Numbers that both a float and MySQL's widest decimal hold."""
     FRACTION = "fraction"
+    """Floats, of which some are too large or too small for that decimal."""
+    LONG_DECIMAL = "long decimal"
+    """Numbers that this decimal holds, of which some are too long for a float."""
     LONG_NUMBER = "long number"
     BYTES = "bytes"
     TEXT = "text"
@@ -100,7 +114,9 @@ _GUESSED: Final = {
     Guess.BOOLEAN: _BOOLEAN,
     Guess.INTEGER: _BIGINT,
     Guess.LARGE_INTEGER: _BIGINT,
+    Guess.DECIMAL: _DECIMAL,
     Guess.FRACTION: _FRACTION,
+    Guess.LONG_DECIMAL: _LONG_DECIMAL,
     Guess.LONG_NUMBER: _LONG_NUMBER,
     Guess.BYTES: _BYTES,
     Guess.TEXT: _TEXT,
@@ -112,26 +128,68 @@ _INFERRED: Final[InferenceTable[Guess]] = (
     (Guess.BOOLEAN, Values.BOOLEAN),
     (Guess.INTEGER, Values.SAFE_INTEGER),
     (Guess.LARGE_INTEGER, Values.INT64),
-    (Guess.FRACTION, Values.SAFE_INTEGER | Values.FLOAT),
-    (Guess.LONG_NUMBER, Values.NUMBER),
+    (Guess.DECIMAL, Values.SAFE_INTEGER | Values.FLOAT),
+    (Guess.LONG_DECIMAL, Values.NUMBER),
     (Guess.BYTES, Values.BYTES),
     (Guess.TEXT, Values.TEXT),
     (Guess.MIXED, Values.SCALAR),
     (Guess.JSON, Values.ANY),
 )
-_HELD: Final = dict(_INFERRED)
+_BEYOND_DECIMAL: Final = {Guess.DECIMAL: Guess.FRACTION, Guess.LONG_DECIMAL: Guess.LONG_NUMBER}
+_HELD: Final = dict(_INFERRED) | {
+    wide: dict(_INFERRED)[usual] for usual, wide in _BEYOND_DECIMAL.items()
+}
 
 
 def guess(column: Column) -> Guess:
-    """Return the type that holds all values of a column."""
+    """Return the type that holds all values of a column. A calculated value may be a fraction."""
+    held = guess_of_numbers(column)
+    is_whole = held in (Guess.INTEGER, Guess.LARGE_INTEGER)
+    return combine(held, Guess.DECIMAL) if is_whole and column.declared == CALCULATED else held
+
+
+def guess_of_numbers(column: Column) -> Guess:
+    """Return the narrowest type for the values, among which a calculated string is a number."""
     if column.has_tags:
         column = Column(list(map(restore_bytes, column.values)))
-    return infer(column.classes, _INFERRED)
+    classes = column.classes
+    if Values.LONG_FRACTION in classes or (
+        Values.TEXT in classes and CALCULATED in (column.mixed or [column.declared])
+    ):
+        column = Column(list(map(_as_number, column.values, column.value_types())))
+        classes = column.classes
+    held = infer(classes, _INFERRED)
+    is_beyond = held in _BEYOND_DECIMAL and not _fit_mysql(column.values, held)
+    return _BEYOND_DECIMAL[held] if is_beyond else held
 
 
 def combine(first: Guess, second: Guess) -> Guess:
     """Return the narrowest type that holds both. The order of combining does not matter."""
-    return infer(_HELD[first] | _HELD[second], _INFERRED)
+    held = infer(_HELD[first] | _HELD[second], _INFERRED)
+    is_beyond = not {first, second}.isdisjoint(_BEYOND_DECIMAL.values())
+    return _BEYOND_DECIMAL.get(held, held) if is_beyond else held
+
+
+def _as_number(value: Any, declared: str) -> Any:
+    if is_long_result(value, declared):
+        # A column drops the last digits of a quotient, so they must not decide its type.
+        magnitude = Decimal(value).adjusted()
+        return 0.5 if magnitude < _SQLITE_DIGITS_MAX else ExactNumber(f"1e{magnitude}")
+    if type(value) is str and declared == CALCULATED and (digits := _DIGITS.fullmatch(value)):
+        return exact_fraction(value) if digits[1] else exact_integer(value)
+    return value
+
+
+def _fit_mysql(numbers: list[Any], held: Guess) -> bool:
+    if held is Guess.DECIMAL:
+        smallest, largest = _USUAL_FLOATS
+        numbers = [one for one in numbers if one and not smallest <= abs(one) < largest]
+    for number in (Decimal(str(one)) for one in numbers if one):
+        significant = len(bytes(number.as_tuple().digits).rstrip(b"\0"))
+        whole = number.adjusted() + 1
+        if whole > _MYSQL_DIGITS_MAX - _MYSQL_SCALE_MAX or significant - whole > _MYSQL_SCALE_MAX:
+            return False
+    return True
 
 
 @lru_cache(maxsize=1_024)

@@ -86,7 +86,7 @@ class OracleEditor(_FixedTypeEditor):
 
 def _spellings(type_: OwnType) -> _Spellings:
     name = "double precision" if type_.name is Guess.FRACTION else type_.spellings.postgresql
-    if type_.name is Guess.LONG_NUMBER:
+    if type_.name in (Guess.LONG_DECIMAL, Guess.LONG_NUMBER):
         return _TEXT
     if name.startswith("json") or name.endswith("[]"):
         return _JSON

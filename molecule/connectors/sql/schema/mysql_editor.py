@@ -11,6 +11,8 @@ from molecule.connectors.sql.schema.widening import OwnType
 _KEY_CHARACTERS: Final = 700
 """An index entry has at most 3,072 bytes, and a character up to four."""
 _IRRELEVANT: Final = re.compile(r"(?<=int)\(\d+\)| collate .*")
+_PADDED: Final = (Guess.DECIMAL, Guess.LONG_DECIMAL)
+"""The types that append zeros to a number."""
 _ALIASES: Final = {"boolean": "tinyint", "json": "longtext"}
 
 
@@ -45,10 +47,14 @@ class MysqlEditor(TableEditor):
         )
         modify, update = f"ALTER TABLE {self.target} MODIFY", f"UPDATE {self.target} SET {column} ="  # noqa: S608 - quoted names
         is_timestamp = old.name.startswith("timestamp") and isinstance(new.name, Guess)
-        if old.name == Guess.BOOLEAN or is_timestamp or new.name is Guess.JSON:
+        is_padded = old.name in _PADDED and new.spellings.mysql in ("LONGTEXT", "JSON")
+        if old.name == Guess.BOOLEAN or is_timestamp or is_padded or new.name is Guess.JSON:
             await run(f"{modify} {self.definition(name, old.guessed(Guess.MIXED), key)}")
         if old.name == Guess.BOOLEAN:
             await run(f"{update} IF({column} = '1', 'true', 'false') WHERE {column} IN ('0', '1')")
+        if is_padded:
+            trimmed = f"TRIM(TRAILING '.' FROM TRIM(TRAILING '0' FROM {column}))"
+            await run(f"{update} {trimmed} WHERE LOCATE('.', {column})")
         if is_timestamp:
             iso = f"REPLACE(REPLACE({column}, ' ', 'T'), '.000000', '')"
             await run(f"{update} CONCAT({iso}, '{'+00:00' * old.name.endswith('tz')}')")

@@ -17,6 +17,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.runtime.failures.failure_causes import FailureCause
 from molecule.model.types.exact_number import FLOATS
+from molecule.model.types.long_fractions import as_float, is_long_result, shortened
 
 _FLOAT_DIGITS: Final = 15
 """A float's further digits are an artefact of binary arithmetic, as in 0.1 + 0.2."""
@@ -45,6 +46,8 @@ class Precision:
     cause: FailureCause = FailureCause.LOSS
     with_rounding: Precision | None = None
     """The limit that remains if the column may round."""
+    shorten: Callable[[Any, str], Any] | None = None
+    """Drops the last digits that a long fraction of a given type may always lose."""
 
     def error(self, name: str, value: Any) -> StepError | None:
         """Return the error for a value that does not fit, or for such an element of an array."""
@@ -97,6 +100,20 @@ def decimal(label: str, scale: int, digits: int | None = None) -> Precision:
         loss,
         _contains(too_fine, b"9e", b".e", *too_large),
         with_rounding=Precision(label, overflow, _contains(b"9e", b".e", *too_large)),
+        shorten=lambda value, declared: shortened(value, scale, declared),
+    )
+
+
+@cache
+def numeric_affinity(label: str) -> Precision:
+    """Return the limit of a SQLite column that stores each fraction as a float."""
+    return Precision(
+        label,
+        lambda _: None,
+        lambda _: False,
+        shorten=lambda value, declared: (
+            as_float(value) if is_long_result(value, declared) else value
+        ),
     )
 
 
@@ -126,7 +143,7 @@ def floating(label: str, *, is_single: bool) -> Precision:
         safe = _SINGLE_DIGITS if is_single else _FLOAT_DIGITS
         return b"9e" in outline or b"9" * (safe + 1) in outline
 
-    return Precision(label, loss, may_lose)
+    return Precision(label, loss, may_lose, shorten=lambda value, _: as_float(value))
 
 
 @cache

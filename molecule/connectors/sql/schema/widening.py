@@ -15,7 +15,8 @@ from molecule.connectors.sql.schema.column_types import Guess, Spellings
 from molecule.data.rows.columns import Column
 from molecule.model.codec import lossless_json
 from molecule.model.types import field_types
-from molecule.model.types.field_types import Family
+from molecule.model.types.field_types import CALCULATED, Family
+from molecule.model.types.inference import Values
 
 _COMMENT: Final = re.compile(r"molecule: (guessed|copied) ([a-z0-9_ ,()\[\]]+), load ([0-9a-f]+)")
 _LITERAL: Final = re.compile(r"-?(?:0|[1-9][0-9]{0,99})(?:\.[0-9]{1,99})?|true|false")
@@ -83,6 +84,8 @@ class OwnType:
         is_untyped = (
             given is None and load == self.load and column_types.guess(column) != Guess.NULL
         )
+        if is_untyped and column.declared == CALCULATED and family is Family.INTEGER:
+            return self.guessed(_wider_guess(Guess.INTEGER, column, is_new=True))
         if is_untyped and field_types.have_form(family, column.values):
             given = column_types.from_declared(family.value)
         elif is_untyped and family not in (Family.UNKNOWN, Family.JSON, Family.BINARY):
@@ -95,7 +98,10 @@ class OwnType:
 
 
 def _wider_guess(current: Guess, column: Column, *, is_new: bool) -> Guess:
-    given = column_types.guess(column)
+    if current is Guess.TEXT and column.classes is Values.TEXT:
+        return current
+    # Queries rely on the type after the first load, so from then on only a value widens it.
+    given = column_types.guess(column) if is_new else column_types.guess_of_numbers(column)
     if Guess.BYTES in (current, given):
         return current
     wider = column_types.combine(current, given)

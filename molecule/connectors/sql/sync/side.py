@@ -7,6 +7,7 @@ from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple, Protocol, Self
+from zoneinfo import ZoneInfo
 
 from molecule.component.batches.contract import refused_rows
 from molecule.component.config import Config
@@ -59,6 +60,7 @@ if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection
 
 _TIME_RULES: Final = time_rules.TimeRules(refuses_ambiguous_dates=True)
+_READING_RULES: Final = replace(_TIME_RULES, requires_zone=False)
 _ROUND_TRIPS_MAX: Final = 250
 """The writes per transaction, in a database where each may need a round trip."""
 _PARENTS_MAX: Final = 500
@@ -70,6 +72,7 @@ class _Client(Protocol):
     """The part of `Sql` that a side uses. That class imports this module."""
 
     dialect: Dialect
+    time_zone: ZoneInfo | None
 
     def read_only(self, call: CallContext) -> AbstractAsyncContextManager["AsyncConnection"]: ...
 
@@ -268,7 +271,7 @@ class SqlSide(SyncSide):
         try:
             # With `is_once`, a table that cannot roll back leaves the outcome unknown.
             async with client.write_transaction(replace(call, is_once=True)) as connection:
-                with time_rules.following(_TIME_RULES):
+                with time_rules.following(_TIME_RULES.on(client)):
                     queries = await self._open(client, connection)
                     due = await self._kept.checked(queries, writes)
                     if isinstance(children := queries.children, ChildTables):
@@ -293,7 +296,7 @@ class SqlSide(SyncSide):
     @asynccontextmanager
     async def _reading(self, client: _Client, call: CallContext) -> AsyncIterator[TableQueries]:
         async with client.read_only(call) as connection:
-            with time_rules.following(_TIME_RULES):
+            with time_rules.following(_READING_RULES.on(client)):
                 yield await self._open(client, connection)
 
     async def _open(self, client: _Client, connection: "AsyncConnection") -> TableQueries:

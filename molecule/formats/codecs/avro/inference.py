@@ -22,6 +22,7 @@ from molecule.formats.codecs.errors import Misfit
 from molecule.model.types.exact_number import FLOATS
 from molecule.model.types.field_types import Family, nest, parse, unnest, widest
 from molecule.model.types.inference import InferenceTable, Values, classify, infer
+from molecule.model.types.long_fractions import is_long_fraction, is_long_result
 
 _BRANCHES: Final = ("boolean", "number", "string")
 _INFERRED: Final[InferenceTable[tuple[str, ...]]] = (
@@ -59,6 +60,8 @@ class _Candidate:
     def holds(self, values: list[Any]) -> bool:
         if self._has_year and any(map(times.is_distant, values)):
             return False  # Some readers, such as fastavro, would fail on the file.
+        if self._family is Family.FLOAT and any(map(_needs_decimal, values)):
+            return False
         check = self._widen if self._family is Family.DECIMAL else self._write
         try:
             for value in values:
@@ -147,6 +150,10 @@ class _Position:
         if is_field or type(None) in self._classes:
             return ["null", *branches]
         return branches if len(branches) > 1 else branches[0]
+
+
+def _needs_decimal(value: Any) -> bool:
+    return is_long_fraction(value) and not is_long_result(value)
 
 
 def _items(values: list[Any]) -> list[Any]:

@@ -51,6 +51,8 @@ def column_value(name: str, value: Any, declared: str) -> Any:
         return "true" if value else "false"
     if kind == "date" or kind in _TIMESTAMP_TYPES:
         time_rules.check_date(name, str(value))
+    if kind == "timestamp":
+        value = time_rules.with_zone(name, str(value))
     if kind in _TIMESTAMP_TYPES and isinstance(value, str):
         return to_utc(value, modifiers(declared)[0] or 0)
     if kind == "date" and (day := _DAY_OF_TIMESTAMP.fullmatch(str(value))):

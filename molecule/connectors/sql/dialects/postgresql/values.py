@@ -28,6 +28,9 @@ _DATE_TYPES: Final = frozenset(
     {"date", "timestamp", "timestamptz", "daterange", "tsrange", "tstzrange"}
     | {"datemultirange", "tsmultirange", "tstzmultirange"}
 )
+_ZONED_TYPES: Final = frozenset({"timestamptz", "tstzrange", "tstzmultirange"})
+_ELEMENT: Final = re.compile(r'[^][(){},"\s][^][(){},"]*')
+"""A time in the text form of an array or a range."""
 _LIST_DEPTHS: Final = {"point": 1, "line": 1, "tid": 1, "lseg": 2, "box": 2, "circle": 2}
 """The types that are written as lists of numbers, and how deeply those lists are nested."""
 _WITH_OFFSET: Final = re.compile(
@@ -99,8 +102,15 @@ def _scalar_text(name: str, value: str | float, type_: PostgresqlType) -> str:
         return str(to_integer(name, value, type_.label))
     if type_.name == "pg_lsn" and isinstance(value, int):
         return f"{value >> 32:X}/{value & 0xFFFFFFFF:X}"
-    if (type_.element or type_).name in _DATE_TYPES:
+    kind = (type_.element or type_).name
+    if kind in _DATE_TYPES:
         time_rules.check_date(name, text)
+    if type_.name == "timestamptz":
+        return time_rules.with_zone(name, text, takes_names=True)
+    if kind in _ZONED_TYPES:
+        return _ELEMENT.sub(lambda one: time_rules.with_zone(name, one[0], takes_names=True), text)
+    if type_.name == "timetz":
+        return time_rules.time_of_day_with_zone(name, text)
     return _in_utc(name, text) if type_.name == "timestamp" else text
 
 
@@ -111,9 +121,10 @@ def takes_as_written(column: Column, type_: PostgresqlType) -> bool:
     content = column.characters
     if b"\0" in content or (b"\\" in content and rb"\u0000" in content):
         return False
-    return (type_.element or type_).name not in _DATE_TYPES or not time_rules.needs_date_check(
-        column
-    )
+    kind = (type_.element or type_).name
+    if (kind in _ZONED_TYPES or kind == "timetz") and time_rules.may_lack_zone(column):
+        return False
+    return kind not in _DATE_TYPES or not time_rules.needs_date_check(column)
 
 
 def _in_utc(name: str, text: str) -> str:
