@@ -1,11 +1,16 @@
-"""Give equal decimals or instants one key, as `=` does, for the steps that group or match."""
+"""Give equal numbers or instants one key, as `=` does, for the steps that group or match."""
 
-from typing import Any
+from typing import Any, Final
 
 from molecule.component.conversions.exact_numbers import decimal_of
-from molecule.data.rows.columns import Column
+from molecule.data.rows.columns import Column, Kind
 from molecule.expression.dates import instant_order
-from molecule.model.types.field_types import is_decimal, is_timestamp
+from molecule.model.types.exact_number import FLOATS, ExactNumber
+from molecule.model.types.field_types import Family, is_decimal
+from molecule.model.types.quantities import MONEY, is_quantity, quantity
+
+_FRACTIONS: Final = frozenset({*FLOATS, ExactNumber})
+_MIDNIGHT: Final = "T00:00:00.000000000"
 
 
 def decimal_key(value: Any) -> str | None:
@@ -16,28 +21,49 @@ def decimal_key(value: Any) -> str | None:
     return f"{whole}.{fraction}".rstrip("0").removesuffix(".")
 
 
+def instant_key(value: Any) -> str | None:
+    """Return the one spelling of an ISO 8601 timestamp, which at midnight is that of its date."""
+    is_timestamp = isinstance(value, str) and value[13:14] == ":"
+    rank = instant_order.rank(value) if is_timestamp else None
+    return rank and rank.removesuffix(_MIDNIGHT)
+
+
+def number_key(value: Any, declared: str) -> str | None:
+    """Return the key of a JSON fraction, a decimal or a quantity. An integer is its own key."""
+    if type(value) in _FRACTIONS or is_decimal(declared):
+        return decimal_key(value)
+    number = quantity(value, declared) if declared else None
+    return None if number is None else decimal_key(format(number, "f"))
+
+
 def decimal_keys(column: Column) -> list[str | None] | None:
-    """Return the key of each value whose type is decimal, or None if no value has that type."""
-    types = {*(column.mixed or [column.declared])}
-    decimals = set(filter(is_decimal, types))
-    if not decimals:
+    """Return the `number_key` of each value, or None if it is quick to see that none has one."""
+    is_typed = any(is_decimal(one) or is_quantity(one) for one in _types(column))
+    if not is_typed and (
+        column.kind is not Kind.ANY or _FRACTIONS.isdisjoint(map(type, column.values))
+    ):
         return None
-    pairs = zip(column.values, column.value_types(), strict=True)
-    return [decimal_key(value) if declared in decimals else None for value, declared in pairs]
+    return list(map(number_key, column.values, column.value_types()))
+
+
+def may_have_timestamps(column: Column) -> bool:
+    """Return False if it is quick to see that no value has an `instant_key`."""
+    if column.kind is Kind.ANY:
+        return str in map(type, column.values)
+    return column.kind is Kind.TEXT and b":" in column.characters
 
 
 def value_keys(column: Column) -> list[str | None] | None:
-    """Like `decimal_keys`, but also give each typed timestamp the key of its instant."""
+    """Like `decimal_keys`, but also give each timestamp the key of its instant."""
     keys = decimal_keys(column)
-    if not (timed := set(filter(is_timestamp, {*(column.mixed or [column.declared])}))):
+    if not may_have_timestamps(column):
         return keys
-    keys = keys or [None] * len(column.values)
-    cells = zip(column.values, column.value_types(), keys, strict=True)
-    return [instant_order.rank(value) if type_ in timed else key for value, type_, key in cells]
+    instants = list(map(instant_key, column.values))
+    return [key or other for key, other in zip(keys, instants, strict=True)] if keys else instants
 
 
 def spelled_alike(column: Column) -> Column:
-    """Spell the equal strings among a column's typed values alike, and leave all other values."""
+    """Spell equal decimal strings and timestamps alike, and leave all other values."""
     if (keys := value_keys(column)) is None:
         return column
     pairs = zip(keys, column.values, strict=True)
@@ -45,7 +71,22 @@ def spelled_alike(column: Column) -> Column:
 
 
 def as_keys(column: Column) -> Column:
-    """Return a column in which each decimal or typed timestamp is the string of its key."""
+    """Return a column in which each fraction, decimal or timestamp is the string of its key."""
     if (keys := value_keys(column)) is None:
         return column
     return Column([key or value for key, value in zip(keys, column.values, strict=True)])
+
+
+def with_plain_amounts(column: Column) -> Column:
+    """Return a column in which each amount of `money` is a decimal string."""
+    if MONEY not in _types(column):
+        return column
+    values, types = list(column.values), list(column.value_types())
+    for at, declared in enumerate(types):
+        if declared == MONEY and (amount := quantity(values[at], MONEY)) is not None:
+            values[at], types[at] = format(amount, "f"), Family.DECIMAL.value
+    return Column.of_typed(values, types)
+
+
+def _types(column: Column) -> set[str]:
+    return {*(column.mixed or [column.declared])}

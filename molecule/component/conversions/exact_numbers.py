@@ -12,12 +12,13 @@ from decimal import Context, Decimal, DecimalException, Inexact, InvalidOperatio
 from functools import reduce
 from typing import Any, Final
 
-from molecule.model.types.exact_number import SAFE_INTEGER_MAX, ExactNumber, exact_integer
+from molecule.model.types.exact_number import ExactNumber, exact_integer
 
 _DECIMAL_STRING: Final = re.compile(r"-?[0-9]{1,400}(?:\.[0-9]{1,400})?")
 _EXACT: Final = Context(prec=2_000, traps=[Inexact, InvalidOperation, Overflow])
 """Precise enough to add the largest and the smallest double-precision number exactly."""
-_ROUNDED: Final = Context(prec=28)
+_TEXT_QUOTIENT: Final = Context(prec=28)
+_QUOTIENT: Final = Context(prec=34)
 
 
 def decimal_of(value: Any) -> Decimal | None:
@@ -31,6 +32,8 @@ def decimal_of(value: Any) -> Decimal | None:
             # `repr` gives the shortest digits for this float, which are the ones originally
             # written.
             return Decimal(repr(value))
+        case ExactNumber():
+            return Decimal(value)
         case str() if _DECIMAL_STRING.fullmatch(value):
             return Decimal(value)
         case _:
@@ -40,7 +43,7 @@ def decimal_of(value: Any) -> Decimal | None:
 def is_number(value: Any) -> bool:
     """Return whether `decimal_of` accepts the value."""
     if isinstance(value, str):
-        return _DECIMAL_STRING.fullmatch(value) is not None
+        return type(value) is ExactNumber or _DECIMAL_STRING.fullmatch(value) is not None
     return isinstance(value, int | float) and not isinstance(value, bool)
 
 
@@ -53,18 +56,12 @@ def exact_sum(numbers: Iterable[Decimal]) -> Decimal:
 
 
 def quotient(number: Decimal, count: int, *, as_text: bool) -> int | float | str:
-    """Return `number / count` as a string of up to 28 digits, or as a JSON number.
-
-    The number is the nearest float, unless that would change the digits before the point.
-    """
-    result = _ROUNDED.divide(number, Decimal(count))
+    """Return `number / count` as a string of up to 28 digits, or as a JSON number of up to 34."""
     if as_text:
-        return format(result, "f")
+        return format(_TEXT_QUOTIENT.divide(number, Decimal(count)), "f")
     if number == int(number) and int(number) % count == 0:
         return exact_integer(int(number) // count)
-    if abs(result) > SAFE_INTEGER_MAX:
-        return document_value(result, as_text=False)
-    return int(result) if result == int(result) else float(result)
+    return document_value(_QUOTIENT.divide(number, Decimal(count)), as_text=False)
 
 
 def document_value(number: Decimal, *, as_text: bool) -> int | float | str:

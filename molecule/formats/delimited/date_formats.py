@@ -11,7 +11,10 @@ from typing import Final
 _MONTHS: Final = (
     "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
 )  # fmt: skip
-_CENTURY: Final = 2000
+_CENTURY: Final = 100
+_WRITTEN_FIRST_YEAR: Final = 2000
+"""Without `first_year`, a two-digit year is written only for the hundred years from this one."""
+FIRST_YEARS: Final = range(1, 9901)
 _HALF_DAY: Final = 12
 _TOKENS: Final[Mapping[str, tuple[str, str]]] = {
     "YYYY": ("year", "[0-9]{4}"),
@@ -35,10 +38,15 @@ _PIECE: Final = re.compile(r"([A-Za-z])\1*|[^A-Za-z]+")
 _DATE_PARTS: Final = frozenset({"year", "month", "day"})
 
 
+class UnknownCentury(ValueError):
+    """A date has a two-digit year, and its format has no `first_year`."""
+
+
 class DateFormat:
     """A date pattern. The constructor raises `ValueError` if the pattern is invalid."""
 
-    def __init__(self, pattern: str, *, has_time: bool) -> None:
+    def __init__(self, pattern: str, *, has_time: bool, first_year: int | None = None) -> None:
+        self._first_year = first_year
         self.pattern = pattern
         self._pieces = [match[0] for match in _PIECE.finditer(pattern)]
         for piece in self._pieces:
@@ -62,6 +70,9 @@ class DateFormat:
 
     def parse(self, text: str) -> datetime:
         """Return the local time in `text`. Raises `ValueError` if it is malformed or impossible."""
+        return self._parse(text, self._first_year)
+
+    def _parse(self, text: str, first_year: int | None) -> datetime:
         match = self._regex.fullmatch(text)
         if match is None:
             raise ValueError(text)
@@ -69,6 +80,10 @@ class DateFormat:
             _TOKENS[token][0]: _part(token, digits)
             for token, digits in zip(self._tokens, match.groups(), strict=True)
         }
+        if "YY" in self._tokens:
+            if first_year is None:
+                raise UnknownCentury(text)
+            parts["year"] = first_year + (parts["year"] - first_year) % _CENTURY
         if "half" in parts:
             parts["hour"] = parts["hour"] % _HALF_DAY + parts.pop("half")
         return datetime(tzinfo=None, **parts)  # noqa: DTZ001 - the pattern has no time zone
@@ -78,7 +93,7 @@ class DateFormat:
         text = "".join(
             _token_text(piece, moment) if piece in _TOKENS else piece for piece in self._pieces
         )
-        if self.parse(text) != moment:
+        if self._parse(text, self._first_year or _WRITTEN_FIRST_YEAR) != moment:
             raise ValueError(text)
         return text
 
@@ -89,8 +104,6 @@ def _part(token: str, text: str) -> int:
             return _MONTHS.index(text.lower()) + 1
         case "A":
             return _HALF_DAY if text.lower() == "pm" else 0
-        case "YY":
-            return _CENTURY + int(text)
         case "SSS":
             return int(text) * 1000
         case _:
@@ -104,7 +117,7 @@ def _token_text(token: str, moment: datetime) -> str:
         case "A":
             return "PM" if moment.hour >= _HALF_DAY else "AM"
         case "YY":
-            number = moment.year % 100
+            number = moment.year % _CENTURY
         case "SSS":
             number = moment.microsecond // 1000
         case "h" | "hh":

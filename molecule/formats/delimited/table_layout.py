@@ -5,12 +5,12 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from molecule.formats.column_kinds import cell_kind, read_kinds
-from molecule.formats.delimited.date_formats import DateFormat
+from molecule.formats.delimited.date_formats import FIRST_YEARS, DateFormat
 from molecule.formats.layout_validation import SettingsReader, named_columns
 
 TABLE_SETTINGS: Final = (
     "header", "columns", "first_row", "footer_rows", "trim", "kinds", "nulls", "decimal",
-    "thousands", "date_format", "date_time_format",
+    "thousands", "date_format", "date_time_format", "first_year",
 )  # fmt: skip
 _FOOTER_ROWS_MAX: Final = 100
 _NAMES_LENGTH_MAX: Final = 120
@@ -36,6 +36,8 @@ class TableLayout:
     thousands: str = ""
     date_formats: Mapping[str, DateFormat] = field(default_factory=dict)
     """The formats of the kinds `date` and `date_time`, where they are not ISO 8601."""
+    first_year: int | None = None
+    """The first of the hundred years that a two-digit year stands for."""
 
     def declared_spelling(self, header: Sequence[str], warn: Callable[[str], None]) -> list[str]:
         """Return the header with the layout's spelling of the names that differ only in case."""
@@ -81,6 +83,11 @@ def table_settings(settings: SettingsReader, *, has_schema: bool) -> dict[str, A
             "thousands",
             f"must be a comma, point, space or apostrophe, and differ from `decimal` ({decimal!r})",
         )
+    first_year = (
+        settings.integer("first_year", minimum=FIRST_YEARS[0], maximum=FIRST_YEARS[-1])
+        if settings.has("first_year")
+        else None
+    )
     return {
         "columns": columns,
         "has_header": has_header,
@@ -94,7 +101,8 @@ def table_settings(settings: SettingsReader, *, has_schema: bool) -> dict[str, A
         "nulls": settings.texts("nulls") if settings.has("nulls") else (),
         "decimal": decimal,
         "thousands": thousands,
-        "date_formats": _date_formats(settings),
+        "date_formats": _date_formats(settings, first_year),
+        "first_year": first_year,
     }
 
 
@@ -113,12 +121,14 @@ def _kinds(settings: SettingsReader, columns: tuple[str, ...]) -> dict[str, str]
     return kinds
 
 
-def _date_formats(settings: SettingsReader) -> dict[str, DateFormat]:
+def _date_formats(settings: SettingsReader, first_year: int | None) -> dict[str, DateFormat]:
     formats = {}
     for kind in ("date", "date_time"):
         if settings.has(name := f"{kind}_format"):
             try:
-                formats[kind] = DateFormat(settings.text(name), has_time=kind == "date_time")
+                formats[kind] = DateFormat(
+                    settings.text(name), has_time=kind == "date_time", first_year=first_year
+                )
             except ValueError as error:
                 raise settings.error(name, str(error)) from None
     return formats

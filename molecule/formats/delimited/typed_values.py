@@ -14,6 +14,7 @@ from molecule.formats.column_kinds import (
     recorded_type,
 )
 from molecule.formats.decimal_strings import number_text
+from molecule.formats.delimited.date_formats import UnknownCentury
 from molecule.formats.delimited.table_layout import TableLayout
 from molecule.formats.schemas.columns import ColumnConformer
 from molecule.model.types.exact_number import exact_fraction, exact_integer
@@ -154,6 +155,11 @@ class FieldTypes:
         pattern = self._layout.date_formats.get(kind)
         try:
             moment = pattern.parse(text) if pattern else _parse_iso(text, kind)
+        except UnknownCentury:
+            raise UnknownCentury(
+                f"the year of {_preview(text)} has no century; add `first_year` beside "
+                f"{kind}_format, as in `first_year: 1950` for the years 1950 to 2049"
+            ) from None
         except ValueError:
             iso = "YYYY-MM-DD" if kind == "date" else "YYYY-MM-DDTHH:mm:ss"
             raise ValueError(

@@ -1,11 +1,11 @@
 """Read the numbers, dates and nulls that a sheet holds as text, as those of a CSV file are read."""
 
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
 from molecule.formats.column_kinds import CELL_KIND_OF, cell_kind
+from molecule.formats.delimited.date_formats import UnknownCentury
 from molecule.formats.delimited.typed_values import FieldTypes
 from molecule.formats.excel.cells import InvalidCell, cell_value, is_blank, typed_value, value_for
 from molecule.formats.excel.layout import ExcelLayout
@@ -65,8 +65,12 @@ class WrittenValues:
                 raise InvalidCell(str(error)) from None
         if parser and written.startswith("date") and (text := _text(cell, written)):
             # A schema's format may describe other files, so a sheet can still have ISO 8601 text.
-            with suppress(ValueError):
+            try:
                 return parser(text)
+            except UnknownCentury as error:
+                raise InvalidCell(str(error)) from None
+            except ValueError:
+                pass
         return value_for(cell, family)
 
 

@@ -28,6 +28,7 @@ from molecule.formats.hl7.segments import (
     parse_segment,
     text_at,
 )
+from molecule.formats.hl7.times import add_iso_times, default_offset
 from molecule.formats.records import (
     BadRecord,
     ReadOptions,
@@ -153,6 +154,7 @@ class _Reader:
         delimiters = declared_delimiters(texts[0])
         message: Segment = {}
         parents: list[tuple[str, Segment]] = []
+        offset = ""
         for position, text in enumerate(texts, 1):
             tag = text[:3]
             if not TAG.fullmatch(tag) or text[3:4] not in {delimiters.field, ""}:
@@ -161,6 +163,9 @@ class _Reader:
                     "a line break inside a field must be escaped"
                 )
             segment = {POSITION: position, **parse_segment(text, delimiters, codec)}
+            if position == 1:
+                offset = default_offset(segment)
+            add_iso_times(tag, segment, offset)
             if tag[0] != "Z" or any(tag in self._below[parent] for parent, _ in parents):
                 while parents and tag not in self._below[parents[-1][0]]:
                     parents.pop()

@@ -23,6 +23,8 @@ HEADER_TAGS: Final = frozenset({"MSH", "BHS", "FHS"})
 DEFAULT_DELIMITERS: Final = "|^~\\&"
 POSITION: Final = "position"
 ESCAPES: Final = "escapes"
+ISO: Final = "iso"
+"""The key of a repetition that holds its time in ISO 8601. It is never written."""
 _NULL: Final = '""'
 _DELIMITERS: Final = re.compile(r"[!-/:-@\[-`{-~]{3,6}")
 _ESCAPE_NAMES: Final = "FSRETP"
@@ -221,7 +223,7 @@ def _format_repetition(value: Any, delimiters: Delimiters, codec: str) -> str:
     components: dict[int, dict[int, str]] = {}
     escapes = value.get(ESCAPES)
     for name, item in value.items():
-        if name == ESCAPES:
+        if name in (ESCAPES, ISO):
             continue
         match = _COMPONENT.fullmatch(name)
         if match is None:

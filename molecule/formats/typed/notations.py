@@ -10,7 +10,7 @@ from molecule.formats.column_kinds import (
     cell_kind,
 )
 from molecule.formats.decimal_strings import number_text
-from molecule.formats.delimited.date_formats import DateFormat
+from molecule.formats.delimited.date_formats import FIRST_YEARS, DateFormat
 from molecule.formats.delimited.table_layout import TableLayout
 from molecule.formats.delimited.typed_values import FieldTypes
 from molecule.model.errors import InvalidConfig
@@ -57,8 +57,13 @@ def _notation(name: str, field: Shape, layout: object) -> FieldTypes | None:
     if kind is None or cell_kind(table.kinds.get(name, "text")) != "text":
         return None  # The format's reader converts those.
     if kind.startswith("date") and (pattern := format_settings(field).get("date_format")):
+        first_year = format_settings(field).get("first_year", table.first_year)
+        if first_year is not None and (
+            type(first_year) is not int or first_year not in FIRST_YEARS
+        ):
+            raise InvalidConfig(f"schema: {name}: format.first_year: must be a year such as 1950")
         try:
-            own = DateFormat(str(pattern), has_time=kind == "date_time")
+            own = DateFormat(str(pattern), has_time=kind == "date_time", first_year=first_year)
         except ValueError as error:
             raise InvalidConfig(f"schema: {name}: format.date_format: {error}") from None
         table = replace(table, date_formats={kind: own})

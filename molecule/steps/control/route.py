@@ -6,12 +6,11 @@ from itertools import repeat
 from typing import Final
 
 from molecule.component.batches.contract import RowsOutcome
-from molecule.component.batches.decimal_keys import decimal_key, decimal_keys
+from molecule.component.batches.decimal_keys import decimal_key, instant_key, number_key, value_keys
 from molecule.component.batches.mapping import column_keys, evaluate_column
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
-from molecule.component.conversions.exact_numbers import is_number
 from molecule.component.data_flow import FILTERS
 from molecule.component.field_changes import FieldChanges
 from molecule.component.purposes import Purpose
@@ -23,10 +22,9 @@ from molecule.expression.expression import Expression
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.types.field_types import is_decimal
 
 _Key = tuple[str, str | None]
-"""The result of `by` as a string, and its `decimal_key` if it is a decimal."""
+"""The result of `by` as a string, and its one spelling if it is a number or a timestamp."""
 _NO_KEY: Final[_Key] = ("", None)
 _Matcher = Expression | Callable[[_Key], bool]
 """A condition on the document, or a test of its key."""
@@ -50,7 +48,7 @@ _Matcher = Expression | Callable[[_Key], bool]
         named_paths="paths",
         path_fields={
             "is": Field.texts(
-                "Values of `by` that select this path. Decimals compare by value.",
+                "Values of `by` that select this path. Numbers and timestamps compare by value.",
                 required=False,
             ),
             "like": Field.texts(
@@ -142,20 +140,19 @@ class Route(CoreCapabilities, standard=True):
 
 
 def _key(by: Expression, document: Document, names: Names) -> _Key:
-    value = by.value(document, names)
-    if is_number(value) and is_decimal(by.with_type(value, document, names)[1]):
-        number = decimal_key(value)
-        return by.as_text(value if isinstance(value, str) else number), number
-    return by.as_text(value), None
+    value, declared = by.typed(document, names)
+    number = str(value) if type(value) is int else number_key(value, declared) or instant_key(value)
+    return by.as_text(value if isinstance(value, str) else number or value), number
 
 
 def _keys(by: Expression, rows: Rows, names: Names) -> tuple[list[_Key], dict[int, StepError]]:
     column, failed = evaluate_column(by, rows, names)
-    if numbers := decimal_keys(column):
+    if numbers := value_keys(column):
         pairs = zip(column.values, numbers, strict=True)
         column = Column([one if isinstance(one, str) else number or one for one, number in pairs])
     texts, errors = column_keys(by, column, failed)
-    return list(zip(texts, numbers or repeat(None), strict=False)), errors
+    cells = zip(texts, column.values, numbers or repeat(None), strict=False)
+    return [(text, text if type(value) is int else key) for text, value, key in cells], errors
 
 
 def _build_matcher(name: str, path: Config, config: Config) -> _Matcher:
@@ -170,7 +167,7 @@ def _build_matcher(name: str, path: Config, config: Config) -> _Matcher:
         raise InvalidConfig(f"by is missing: paths.{name}.{selectors[0]} requires it")
     if selectors == ["is"]:
         texts = frozenset(path.texts("is"))
-        numbers = frozenset(filter(None, map(decimal_key, texts)))
+        numbers = frozenset(decimal_key(one) or instant_key(one) or one for one in texts)
         return lambda key: key[0] in texts or key[1] in numbers
     patterns = path.texts("like")
     return lambda key: any(fnmatchcase(key[0], pattern) for pattern in patterns)

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from functools import partial
 from itertools import pairwise
 from operator import sub
-from typing import Any
+from typing import Any, Final
 
 from molecule.component.batches.contract import LongList
 from molecule.component.batches.list_step import BatchListStep
@@ -37,6 +37,8 @@ from molecule.steps.lists.long_list_grouping import (
     with_media_type,
 )
 from molecule.support.concurrency.pipelining import packing, pipelined
+
+_ADDING: Final = ("sum", "average")
 
 
 @step(
@@ -97,14 +99,13 @@ from molecule.support.concurrency.pipelining import packing, pipelined
             ),
             "to": Field.mapping(
                 "Output fields mapped to JSONata over the list of the group's document "
-                "values, such as `$count($distinct(article))`. JSONata rounds fractions that "
-                "are not decimals, so prefer the `sum` and `average` fields for those.",
+                "values, such as `$count($distinct(article))`.",
                 required=False,
             ),
         },
         per="list",
         errors=(
-            "`data`: a value cannot be added or compared, or a document has no value for `by`. "
+            "`data`: a value cannot be added or compared. "
             "`on_error` applies to that document, or to a whole group for which `to` fails."
         ),
         example=Example(
@@ -132,7 +133,7 @@ class Aggregate(BatchListStep, CoreCapabilities, standard=True):
 
     Groups are ordered by their first document, whose id and properties they keep. Sums, averages
     and comparisons ignore null and missing values. An empty sum is 0; any other aggregate without
-    values is omitted.
+    values is null.
     """
 
     data_flow = MERGES
@@ -191,21 +192,13 @@ class Aggregate(BatchListStep, CoreCapabilities, standard=True):
             counts = list(map(sub, groups.offsets[1:], groups.offsets))
             counts[0] += groups.earlier_count
             columns[self._count] = Column(counts, Kind.INTEGER)
-        has_gaps = False
         for index, operand in enumerate(self._operands):
             if groups.earlier:
                 result = _fold_parts(operand, index, groups, errors)
             else:
                 result = _fold(operand, *operand_column(fields, index), groups.offsets, errors)
             columns[operand.name] = result
-            has_gaps |= operand.function != "list" and NOTHING in result.values
         rows = groups.heads.with_columns(columns)
-        if has_gaps:
-            values = [
-                {name: item for name, item in value.items() if item is not NOTHING}
-                for value in rows.values()
-            ]
-            rows = rows.with_typed_values(values, rows.row_types())
         return self._with_to(rows, groups, fields[WHOLE_VALUE], errors) if self._to.items else rows
 
     def _with_to(
@@ -251,11 +244,10 @@ def _fold(
         accumulator = create()
         accumulator.add(values[start:stop])
         results.append(_result(operand, accumulator, at, errors))
-    if column.mixed is None:
+    if column.mixed is None and (column.declared or operand.function not in _ADDING):
         return Column(results, declared=_result_type(operand, column.declared))
-    return Column.of_typed(
-        results, [_result_type(operand, one) for one in group_types(column, offsets)]
-    )
+    types = group_types(column, offsets) if column.mixed else [""] * len(results)
+    return Column.of_typed(results, list(map(partial(_result_type, operand), types, results)))
 
 
 def _fold_parts(
@@ -267,16 +259,15 @@ def _fold_parts(
     for part in group.parts():
         column, with_gaps = operand_column(part.fields(), index)
         typed = accumulator_class(operand.function, {*(column.mixed or [column.declared])})
-        if typed not in (create, FUNCTIONS[operand.function]):  # The first timestamps.
+        if typed not in (create, FUNCTIONS[operand.function]):  # The first intervals.
             earlier, create = accumulator.result(operand.where), typed
             accumulator = create()
             accumulator.add([earlier])
         accumulator.add(with_gaps or column.values)
         if column.declared or column.values.count(None) < len(part):
             types.add(column.declared)
-    return Column(
-        [_result(operand, accumulator, 0, errors)], declared=_result_type(operand, widest(types))
-    )
+    result = _result(operand, accumulator, 0, errors)
+    return Column([result], declared=_result_type(operand, widest(types), result))
 
 
 def _result(
@@ -289,7 +280,10 @@ def _result(
         return None
 
 
-def _result_type(operand: Operand, declared: str) -> str:
-    if operand.function in ("sum", "average") and declared != CALCULATED:
-        return Family.DECIMAL.value if parse(declared).family is Family.DECIMAL else ""
+def _result_type(operand: Operand, declared: str, result: Any = None) -> str:
+    if operand.function in _ADDING:
+        if (family := parse(declared).family) in (Family.DECIMAL, Family.FLOAT):
+            return family.value
+        is_whole = family is Family.INTEGER or (not declared and type(result) is int)
+        return "" if is_whole and operand.function == "sum" else CALCULATED
     return list_type(declared) if operand.function == "list" else declared

@@ -10,16 +10,17 @@ from decimal import Decimal
 from functools import partial
 from typing import Any, Final, Protocol
 
+from molecule.component.batches.decimal_keys import instant_key
 from molecule.component.conversions.exact_numbers import (
     document_value,
     exact_sum,
     is_number,
     quotient,
 )
-from molecule.expression.dates import instant_order
 from molecule.expression.expression import NOTHING, data_error
 from molecule.model.types.exact_number import ExactNumber
-from molecule.model.types.field_types import is_timestamp
+from molecule.model.types.field_types import Family
+from molecule.model.types.quantities import is_quantity, quantity
 
 
 class Accumulator(Protocol):
@@ -30,7 +31,7 @@ class Accumulator(Protocol):
         ...
 
     def result(self, where: str, /) -> Any:
-        """Return the result or `NOTHING`. Raises a `StepError` that names the field `where`."""
+        """Return the result, or None. Raises a `StepError` that names the field `where`."""
         ...
 
 
@@ -58,7 +59,7 @@ class _First:
             self._value = next((value for value in values if value is not NOTHING), NOTHING)
 
     def result(self, _where: str) -> Any:
-        return self._value
+        return None if self._value is NOTHING else self._value
 
 
 class _Last(_First):
@@ -105,7 +106,7 @@ class _Average(_Sum):
     def result(self, where: str) -> Any:
         self._check(where)
         if not self._count:
-            return NOTHING
+            return None
         return quotient(self._total, self._count, as_text=self._has_text)
 
 
@@ -114,9 +115,7 @@ class _Extreme:
 
     __slots__ = ("_best", "_found", "_string_key")
 
-    def __init__(
-        self, best: Callable[..., Any], string_key: Callable[[Any], Any] | None = None
-    ) -> None:
+    def __init__(self, best: Callable[..., Any], string_key: Callable[[Any], Any]) -> None:
         self._best, self._string_key = best, string_key
         self._found: list[Any] = []
 
@@ -126,11 +125,20 @@ class _Extreme:
             self._found = [self._best(candidates, key=key)]
 
     def result(self, _where: str) -> Any:
-        return self._found[0] if self._found else NOTHING
+        return self._found[0] if self._found else None
 
 
 def _decimal(number: Any) -> Decimal:
     return Decimal(str(number))
+
+
+def _by_instant(text: str) -> str:
+    return instant_key(text) or text
+
+
+def _by_length(interval: str) -> Decimal:
+    seconds = quantity(interval, Family.INTERVAL)
+    return Decimal("-inf" if interval.startswith("-") else "inf") if seconds is None else seconds
 
 
 def _present(values: Sequence[Any]) -> list[Any]:
@@ -139,21 +147,21 @@ def _present(values: Sequence[Any]) -> list[Any]:
 
 FUNCTIONS: Final[Mapping[str, Callable[[], Accumulator]]] = {
     "sum": _Sum,
-    "min": partial(_Extreme, min),
-    "max": partial(_Extreme, max),
+    "min": partial(_Extreme, min, _by_instant),
+    "max": partial(_Extreme, max, _by_instant),
     "average": _Average,
     "first": _First,
     "last": _Last,
     "list": _List,
 }
-_OF_TIMESTAMPS: Final = {
-    "min": partial(_Extreme, min, instant_order.sort_key),
-    "max": partial(_Extreme, max, instant_order.sort_key),
+_OF_INTERVALS: Final = {
+    "min": partial(_Extreme, min, _by_length),
+    "max": partial(_Extreme, max, _by_length),
 }
 
 
 def accumulator_class(function: str, types: Iterable[str]) -> Callable[[], Accumulator]:
     """Return the constructor of a function's state, for values of these types."""
-    if function in _OF_TIMESTAMPS and any(map(is_timestamp, types)):
-        return _OF_TIMESTAMPS[function]
+    if function in _OF_INTERVALS and any(map(is_quantity, types)):
+        return _OF_INTERVALS[function]
     return FUNCTIONS[function]

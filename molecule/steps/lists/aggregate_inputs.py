@@ -7,7 +7,7 @@ from typing import Any, Final, NamedTuple
 import orjson
 
 from molecule.component.batches.contract import LongList
-from molecule.component.batches.decimal_keys import spelled_alike
+from molecule.component.batches.decimal_keys import spelled_alike, with_plain_amounts
 from molecule.component.batches.list_step import reject_rows
 from molecule.component.batches.mapping import evaluate_columns, without_failed
 from molecule.component.conversions.exact_numbers import is_number
@@ -79,12 +79,7 @@ class AggregateInputs:
     def _evaluate(self, rows: Rows, names: Names) -> tuple[Rows, Rows, dict[int, StepError]]:
         by, functions, operands, keeps_values = self._settings
         keys, errors = evaluate_columns(by, rows, names)
-        for key, expression in zip(keys, by.items.values(), strict=True):
-            if _has_gaps(key):
-                problem = f"{expression.field}: {expression.source} returned no value for document"
-                for at, name in enumerate(rows.document_ids()):
-                    if key.values[at] is NOTHING and at not in errors:
-                        errors[at] = data_error(f"{problem} {name}", field=expression.field)
+        keys = [key.select(_with_nulls) if _has_gaps(key) else key for key in keys]
         columns: list[Column] = []
         for expressions in functions:
             evaluated, failed = evaluate_columns(expressions, rows, names)
@@ -95,6 +90,7 @@ class AggregateInputs:
                 column.select(_with_nulls) if _has_gaps(column) else column
             )
             if operand.function in _ADDING + _COMPARING:
+                fields[str(index)] = filled = with_plain_amounts(filled)
                 errors = self._invalid_values(index, filled) | errors
             elif filled is not column:
                 fields[f"{_ABSENT}{index}"] = Column([one is NOTHING for one in column.values])

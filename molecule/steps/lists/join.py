@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from molecule.component.batches import external_sort
 from molecule.component.batches.contract import LongList
-from molecule.component.batches.decimal_keys import decimal_key, value_keys
+from molecule.component.batches.decimal_keys import decimal_key, instant_key, value_keys
 from molecule.component.batches.external_sort import ExternalSort
 from molecule.component.batches.list_step import BatchListStep, reject_rows
 from molecule.component.batches.mapping import evaluate_column, names_for
@@ -21,7 +21,6 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.data.rows.row_batches import Rows
-from molecule.expression.dates import instant_order
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.names import Names
 from molecule.formats.reading import MEMORY_LIMIT
@@ -41,7 +40,7 @@ _OTHER, _DOCUMENT = range(2)
 """The sides of a join, in the order in which the records of a key are sorted."""
 _Key = tuple[str, str]
 """A key in its one spelling without trailing spaces, and the string that only its equal or a typed
-value matches. That string is empty for a decimal or a typed timestamp.
+value matches. That string is empty for a number or a timestamp.
 """
 _Index = dict[str, list[tuple[str, "_Match"]]]
 """The rows of a table by the first part of their key, each with the second part."""
@@ -430,9 +429,8 @@ def _index_by_key(on: Expression | None, table: Table, names: Names) -> _Index:
 
 def _shortest(text: str) -> str:
     text = text.rstrip(" ") or text
-    if text[13:14] == ":" and (instant := instant_order.rank(text)):
-        return instant
-    return (decimal_key(text) or text) if "." in text else text
+    is_padded = "." in text or text.startswith(("0", "-0"))
+    return instant_key(text) or (is_padded and decimal_key(text)) or text
 
 
 def _agree(text: str, other: str) -> bool:
@@ -480,6 +478,8 @@ def _keys(
             text, errors[index] = None, error
         if text is None:
             keys.append(None)
+        elif type(value) is int:
+            keys.append((text, ""))
         elif fixed_width and types[index] in fixed_width:
             text = text.rstrip(" ")
             keys.append((_shortest(text), text + _ANY_PADDING) if text else None)
@@ -498,6 +498,8 @@ def _as_key(expression: Expression, key: Any) -> str | None:
             return "true" if key else "false"
         case int():
             return str(key)
+        case float():
+            return decimal_key(key)
         case str():
             return key or None
         case _ if key is NOTHING or key is None:

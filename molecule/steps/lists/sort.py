@@ -9,13 +9,13 @@ from typing import Any, Final
 
 from molecule.component.batches import external_sort
 from molecule.component.batches.contract import LongList
-from molecule.component.batches.decimal_keys import decimal_keys
+from molecule.component.batches.decimal_keys import decimal_keys, instant_key, may_have_timestamps
 from molecule.component.batches.external_sort import ExternalSort, document_fields
 from molecule.component.batches.list_step import BatchListStep, reject_rows
 from molecule.component.batches.mapping import evaluate_column
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
-from molecule.component.conversions.exact_numbers import decimal_of
+from molecule.component.conversions.exact_numbers import decimal_of, is_number
 from molecule.component.data_flow import PASSES
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
@@ -24,12 +24,10 @@ from molecule.component.spec import Example, Field, FieldKind, Spec
 from molecule.data.lists.list_builder import BATCH_ROWS
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
-from molecule.expression.dates import instant_order
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.expression.names import Names
 from molecule.model.errors import StepError
 from molecule.model.types.exact_number import FLOATS, SAFE_INTEGER_MAX, ExactNumber
-from molecule.model.types.field_types import is_timestamp
 from molecule.steps.lists.spilled_rows import memory_bytes
 
 _Keyed = tuple[Rows, list[Sequence[Any]]]
@@ -57,8 +55,9 @@ _INVERTED: Final = bytes(max(0xFE - byte, 0) for byte in range(256))
         fields={
             "by": Field.keys(
                 "Sort keys, most significant first: each an expression or `{by, order: "
-                "descending, as: number}` (or `as: text`). Decimals and timestamps compare by "
-                "value. Other strings compare by Unicode code point, so `10` sorts before `9`."
+                "descending, as: number}` (or `as: text`). Numbers and timestamps compare by "
+                "value, and so does a numeric string among numbers. Other strings compare "
+                "by Unicode code point, so `10` sorts before `9`."
             ),
             "keep_order": Field(
                 FieldKind.BOOLEAN,
@@ -73,7 +72,7 @@ _INVERTED: Final = bytes(max(0xFE - byte, 0) for byte in range(256))
         keeps=True,
         errors=(
             "`data`, for that document: its key is a list or an object, or without `as`, it is a "
-            "string among numbers or a number among strings."
+            "word among numbers or a number among words."
         ),
         example=Example(
             config="{type: sort, by: [priority, {by: at, order: descending}]}",
@@ -170,6 +169,8 @@ class _KeyReader:
     def _comparable(self, value: Any, document_id: str) -> Any:
         if value is NOTHING or value is None:
             return None
+        if self._kind == "number" and (number := decimal_of(value)) is not None:
+            return value if type(value) is int else number
         compared = _to_comparable(self._key, value, document_id)
         if not self._key.kind and _KINDS.get(type(value)) != self._kind:
             where = self._key.expression.field
@@ -184,17 +185,18 @@ class _KeyReader:
 def _evaluate(key: SortKey, rows: Rows, names: Names) -> tuple[Column, Mapping[int, StepError]]:
     """Return the values of a key, with decimals and timestamps in a form that sorts by value."""
     column, errors = evaluate_column(key.expression, rows, names)
-    if not key.kind and any(map(is_timestamp, {*(column.mixed or [column.declared])})):
-        # Values without a type are converted too, or they could not be compared with the others.
-        return Column(list(map(instant_order.sort_key, column.values)), Kind.ANY), errors
-    if key.kind == "text" or (digits := decimal_keys(column)) is None:
+    if key.kind == "text":
+        return column, errors
+    if (digits := decimal_keys(column)) is None:
+        if not key.kind and may_have_timestamps(column):
+            column = Column([instant_key(value) or value for value in column.values])
         return column, errors
     values = [
         value
         if type(value) is not str
         else Decimal(text)
         if text
-        else _NOT_FINITE.get(value, value)
+        else _NOT_FINITE.get(value, instant_key(value) or value)
         for text, value in zip(digits, column.values, strict=True)
     ]
     return Column(values, Kind.ANY), errors
@@ -202,7 +204,7 @@ def _evaluate(key: SortKey, rows: Rows, names: Names) -> tuple[Column, Mapping[i
 
 def _usual_kind(key: SortKey, source: LongList) -> tuple[str, Any]:
     """Return the most frequent kind of a key's values, and the first value of that kind."""
-    counts = Counter[str]()
+    counts, numeric = Counter[str](), 0
     examples: dict[str, Any] = {}
     for rows in source.batches():
         values = _evaluate(key, rows, source.context(rows).names)[0].values
@@ -211,8 +213,12 @@ def _usual_kind(key: SortKey, source: LongList) -> tuple[str, Any]:
             if kind := _KINDS.get(class_):
                 counts[kind] += count
                 examples.setdefault(kind, values[classes.index(class_)])
-        if max(counts.values(), default=0) > source.count // 2:
+        if str in classes:
+            numeric += sum(type(value) is str and is_number(value) for value in values)
+        if max(counts["number"], counts["text"] - numeric) > source.count // 2:
             break
+    if counts["number"]:  # A numeric string among numbers is read as one.
+        counts.update(number=numeric, text=-numeric)
     usual = max(counts, key=counts.__getitem__, default="")
     return usual, examples.get(usual)
 

@@ -1,8 +1,11 @@
 """The `lookup` step: enrich documents from a lookup table in the repository."""
 
+from typing import Any
+
+from molecule.component.batches.decimal_keys import decimal_key, instant_key, number_key
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
-from molecule.component.contract import Emit, StepContext
+from molecule.component.contract import Emit, StepContext, Table
 from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.field_changes import FieldChanges
 from molecule.component.purposes import Purpose
@@ -53,6 +56,7 @@ class Lookup(CoreCapabilities, standard=True):
         self._table = config.text("table")
         self._by = config.expression("by")
         self._set = config.expressions("set")
+        self._by_value: tuple[Table, dict[str, list[str]]] | None = None
         self._keep = config.text("missing") == "keep"
         self.data_flow = DataFlow(
             Extent.AS_INPUT,
@@ -75,8 +79,14 @@ class Lookup(CoreCapabilities, standard=True):
             table=self._table,
         )
         table = context.tables[self._table]
-        key = self._by.text(document, context.names)
+        value, declared = self._by.typed(document, context.names)
+        by_value = (
+            str(value) if type(value) is int else number_key(value, declared) or instant_key(value)
+        )
+        key = self._by.as_text(value if isinstance(value, str) else by_value or value)
         row = table.rows.get(key)
+        if row is None and by_value:
+            row = self._equal_row(table, by_value, key)
         if row is None and self._keep:
             return Emit(None, document)
         if row is None:
@@ -89,3 +99,21 @@ class Lookup(CoreCapabilities, standard=True):
             )
         new_fields = self._set.of(row, document.properties, context.names)
         return Emit(None, document.with_fields(new_fields, NO_TYPES))
+
+    def _equal_row(self, table: Table, by_value: str, key: str) -> Any:
+        """Return the row whose key spells the same number or time in another way, or None."""
+        if self._by_value is None or self._by_value[0] is not table:
+            spellings: dict[str, list[str]] = {}
+            for text in table.rows:
+                spellings.setdefault(decimal_key(text) or instant_key(text) or text, []).append(
+                    text
+                )
+            self._by_value = table, spellings
+        found = self._by_value[1].get(by_value, [])
+        if len(found) > 1:
+            raise data_error(
+                f"by: {key} equals both {found[0]!r} and {found[1]!r} in table {self._table}; "
+                "pass the key as a string",
+                field="by",
+            )
+        return table.rows[found[0]] if found else None

@@ -1,6 +1,6 @@
-"""Let a statement calculate exactly with the numbers that earlier steps calculated from decimals.
+"""Let a statement calculate exactly with JSON fractions.
 
-Those are JSON numbers, and so must be the results. A statement that may format such a number reads
+The results must be JSON numbers too. A statement that may format such a number reads
 floats, because a decimal would gain trailing zeros.
 """
 
@@ -16,6 +16,7 @@ _FORMATTING: Final = re.compile(
     r"\|\||.*(concat|json|to_string|string_agg).*|format|printf|listagg|list_aggr.*|hash|typeof"
 )
 _TEXT_TYPE: Final = re.compile("char|text|string|json", re.IGNORECASE)
+_FLOAT_TYPE: Final = re.compile("double|float|real", re.IGNORECASE)
 _ORDERING: Final = re.compile("^COMPARE_(LESS|GREATER|BETWEEN)")
 _PLACES_MAX: Final = 18
 
@@ -29,6 +30,14 @@ def may_format(execute: Execute, statement: str, unaffected: Collection[str]) ->
         inner.get("class") == "STAR" or ("column_names" in inner and _column(inner) not in safe)
         for node in filter(_formats, nodes)
         for inner in nodes_of(node)
+    )
+
+
+def casts_to_float(execute: Execute, statement: str) -> bool:
+    """Return whether a statement asks for a float anywhere."""
+    casts = (node for node in nodes_of(parsed(execute, statement)) if node.get("class") == "CAST")
+    return any(
+        _FLOAT_TYPE.search(str(one.get("type_expr") or one.get("cast_type"))) for one in casts
     )
 
 

@@ -24,7 +24,12 @@ from molecule.model.codec.payload import decode_value
 from molecule.model.errors import InvalidConfig
 from molecule.model.settings.optional_extras import install_hint
 from molecule.model.types.field_types import Family, completed
-from molecule.steps.transform.sql_calculated import may_format, ordered_names, with_float_results
+from molecule.steps.transform.sql_calculated import (
+    casts_to_float,
+    may_format,
+    ordered_names,
+    with_float_results,
+)
 from molecule.steps.transform.sql_exact_sums import with_exact_sums
 from molecule.steps.transform.sql_output_types import declared_type, quoted
 from molecule.support import process_limits
@@ -94,8 +99,9 @@ def responses(
     `spill_folder`. Each table is `{name, columns, cells}`. For each column, `columns` holds `[name,
     type, input type]` and `cells` holds the list of values.
 
-    `source_types` has the marked columns of the first table, and whether it has unbounded decimals.
-    `calculated` has the digits and places of the floats that are calculated decimals. In a part,
+    `source_types` has the marked columns of the first table, and whether it has unbounded
+    decimals and declared floats.
+    `calculated` has the digits and places of the floats that are decimals. In a part,
     `types` are declared types, and `json_nulls` has the row and column of each JSON null.
     """
     size_bytes, bytes_max = 0, request.get("bytes_max")
@@ -205,11 +211,15 @@ def _structure(input_type: str) -> str:
 
 def _declared_types(connection: "DuckDBPyConnection", request: Mapping[str, Any]) -> dict[str, str]:
     """Bind the statement to the empty tables, and return the declared type of each result."""
-    table, (marked, is_unbounded) = request["tables"][0], request["source_types"]
+    table, (marked, is_unbounded, has_floats) = request["tables"][0], request["source_types"]
+    has_floats |= casts_to_float(connection.execute, request["statement"])
 
     def bound() -> list[str]:
         kinds = connection.sql(request["statement"]).types
-        return [declared_type(one, has_unbounded_decimals=is_unbounded) for one in kinds]
+        return [
+            declared_type(one, has_unbounded_decimals=is_unbounded, has_floats=has_floats)
+            for one in kinds
+        ]
 
     names, types = connection.sql(request["statement"]).columns, bound()
     if marked:
@@ -224,7 +234,7 @@ def _declared_types(connection: "DuckDBPyConnection", request: Mapping[str, Any]
 def _with_decimals(
     connection: "DuckDBPyConnection", request: Mapping[str, Any]
 ) -> tuple[Mapping[str, Any], str]:
-    """Make the calculated columns of the empty first table decimals, if the statement allows it.
+    """Make the fractions of the empty first table decimals, if the statement allows it.
 
     Returns that table and the statement to run.
     """

@@ -1,4 +1,4 @@
-"""Choose the DuckDB type of each input field of `sql.transform` that has a declared type.
+"""Choose the DuckDB type of each input field of `sql.transform` that has a type or fractions.
 
 Invariant: the choice does not depend on how the list is divided into batches.
 """
@@ -9,10 +9,12 @@ from decimal import Decimal
 from typing import Any, Final, NamedTuple
 
 from molecule.component.batches.binary_fields import with_bytes
+from molecule.component.batches.decimal_keys import with_plain_amounts
 from molecule.component.conversions import sql_columns
-from molecule.data.rows.columns import Column
+from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error
+from molecule.model.types.exact_number import ExactNumber
 from molecule.model.types.field_types import (
     BINARY,
     CALCULATED,
@@ -20,12 +22,15 @@ from molecule.model.types.field_types import (
     FieldType,
     have_form,
     is_binary,
+    is_decimal,
     item_type,
     parse,
     unnest,
     widest,
 )
 from molecule.model.types.inference import Values, classify
+from molecule.model.types.long_fractions import as_float, is_long_result
+from molecule.model.types.quantities import MONEY, quantity
 from molecule.model.types.typed_values import TypedString, unwrapped
 from molecule.steps.transform.sql_output_types import marker_type, quoted
 
@@ -60,20 +65,36 @@ class _Choice(NamedTuple):
 
 
 class InputTypes:
-    """The columns for the typed fields of a list, other than the `stated` ones."""
+    """The columns for the typed fields and the fractions of a list, other than the `stated` ones.
 
-    def __init__(self, batches: Callable[[], Iterable[Rows]], stated: Collection[str]) -> None:
+    `ordered` names fields without a type that may be timestamps, and whose order matters.
+    """
+
+    def __init__(
+        self,
+        batches: Callable[[], Iterable[Rows]],
+        stated: Collection[str],
+        ordered: Collection[str],
+    ) -> None:
         self.columns: dict[str, sql_columns.Column] = {}
         self.marked: dict[str, str] = {}
         """For each column in which a string stands for another type, its type with markers."""
+        self.fractions: dict[str, tuple[int, int]] = {}
+        """The digits and the places of each float column whose numbers are decimals."""
         self.warnings: list[str] = []
-        self.has_unbounded_decimals = False
-        for name, survey in _surveys(
-            batches, stated, lambda one: one.has_types or one.has_bytes
-        ).items():
+        self.has_unbounded_decimals = self.has_floats = False
+        for name, survey in _surveys(batches, stated, ordered).items():
+            if name in ordered and survey.has_unlike_instants:
+                survey.types = {Family.TIMESTAMP_WITH_ZONE.value}
             kind, marked, convert, input_type = self._choose(name, survey)
             if kind == "BLOB":
                 input_type, convert = kind, _bytes
+            elif survey.is_money and kind.startswith("DECIMAL"):
+                convert = _amount
+            elif kind == "DOUBLE" and not survey.declared:
+                input_type, convert = kind, float
+                if survey.digits:
+                    self.fractions[name] = survey.digits
             self.columns[name] = sql_columns.Column(name, kind, input_type, convert)
             if marked != kind:
                 self.marked[name] = marked
@@ -93,8 +114,11 @@ class InputTypes:
                     field="columns",
                 )
             return _Choice("BLOB", "BLOB", _escaped)
+        if not survey.declared and survey.has_only_exact_strings:
+            survey.types = {Family.DECIMAL.value}
         declared = survey.declared
         if kind := survey.native_type():
+            self.has_floats |= kind == "DOUBLE"
             self.has_unbounded_decimals |= parse(declared) == FieldType(Family.DECIMAL)
             return _Choice(kind, kind, _CONVERTERS.get(parse(declared).family, str))
         (column,) = sql_columns.columns_of_types({path: survey.seen}, {})
@@ -108,19 +132,6 @@ class InputTypes:
         return _Choice(column.kind, marked, column.convert or str)
 
 
-def calculated_digits(
-    batches: Callable[[], Iterable[Rows]], others: Collection[str]
-) -> dict[str, tuple[int, int]]:
-    """Return the digits and the places of each calculated decimal that is not among `others`."""
-    surveys = _surveys(batches, others, is_calculated)
-    return {name: one.digits for name, one in surveys.items() if one.digits}
-
-
-def is_calculated(column: Column) -> bool:
-    """Return whether a column has a calculated decimal."""
-    return CALCULATED in (column.mixed or [column.declared])
-
-
 def fields_of(rows: Rows) -> Mapping[str, Column]:
     """Return the typed columns that a statement sees."""
     if rows.whole is None or dict in map(type, rows.whole.values):
@@ -129,27 +140,33 @@ def fields_of(rows: Rows) -> Mapping[str, Column]:
 
 
 def _surveys(
-    batches: Callable[[], Iterable[Rows]],
-    skipped: Collection[str],
-    is_wanted: Callable[[Column], bool],
+    batches: Callable[[], Iterable[Rows]], skipped: Collection[str], wanted: Collection[str]
 ) -> dict[str, _Survey]:
     surveys = {
-        name: _Survey(0)
+        name: _Survey(0, compares_spellings=name in wanted)
         for rows in batches()
         for name, column in fields_of(rows).items()
-        if name not in skipped and is_wanted(column)
+        if name not in skipped
+        and (name in wanted or column.has_types or column.has_bytes or _has_fractions(column))
     }
     for rows in batches() if surveys else ():
         for name, column in fields_of(rows).items():
             if name in surveys:
-                surveys[name].add(column)
+                surveys[name].add(with_plain_amounts(column))
+                surveys[name].is_money |= column.declared == MONEY
     return surveys
+
+
+def _has_fractions(column: Column) -> bool:
+    return column.kind is Kind.ANY and bool(column.classes & (Values.FLOAT | Values.LONG_FRACTION))
 
 
 class _Survey:
     """The types and forms of all values at one path."""
 
-    def __init__(self, depth: int) -> None:
+    def __init__(self, depth: int, *, compares_spellings: bool = False) -> None:
+        self._spellings: set[tuple[int, str, str]] | None = set() if compares_spellings else None
+        self._has_decimal_strings = self.is_money = False
         self.types: set[str] = set()
         self.classes: set[type] = set()
         self.seen = Values.NONE
@@ -174,7 +191,12 @@ class _Survey:
 
     def _add(self, cells: list[Any], declared: str) -> None:
         values = [cell for cell in cells if cell is not None]
-        declared = "" if declared == CALCULATED else declared
+        if ExactNumber in map(type, values) and not is_decimal(declared.removeprefix(CALCULATED)):
+            rounds = parse(declared).family is Family.FLOAT
+            values = [as_float(x) if rounds or is_long_result(x, declared) else x for x in values]
+        if declared == CALCULATED:
+            self._has_decimal_strings |= str in map(type, values)
+            declared = ""
         (self.types if values else self._types_of_nulls).add(declared)
         self.seen |= classify(values)
         self.has_others |= not is_binary(declared) and values.count("") < len(values)
@@ -182,6 +204,10 @@ class _Survey:
         if values and family:
             self._fitting &= {family, Family.DECIMAL} if family is Family.INTEGER else {family}
         self._fitting = {one for one in self._fitting if have_form(one, values)}
+        if self._spellings is not None and Family.TIMESTAMP_WITH_ZONE in self._fitting:
+            self._spellings.update(
+                (len(x), x[10], x[-1] if x[-1] == "Z" else x[-6:]) for x in values
+            )
         for text in map(_digits, values) if Family.DECIMAL in self._fitting else ():
             whole, _, fraction = text.lstrip("-0").partition(".")
             self._whole, self._scale = max(self._whole, len(whole)), max(self._scale, len(fraction))
@@ -215,6 +241,18 @@ class _Survey:
         digits = self._whole + self._scale
         fits = Family.DECIMAL in self._fitting and digits <= _DIGITS_MAX
         return (digits, self._scale) if fits else None
+
+    @property
+    def has_only_exact_strings(self) -> bool:
+        """Whether the values are numbers, and some are decimal strings or long fractions."""
+        is_exact = self._has_decimal_strings or Values.LONG_FRACTION in self.seen
+        return is_exact and self.digits is not None
+
+    @property
+    def has_unlike_instants(self) -> bool:
+        """Whether the values are zoned timestamps that would sort wrongly as text."""
+        is_zoned = Family.TIMESTAMP_WITH_ZONE in self._fitting
+        return is_zoned and len(self._spellings or ()) > 1
 
     @property
     def is_typed(self) -> bool:
@@ -270,6 +308,11 @@ def _list(item: _Choice) -> _Choice:
 
 def _digits(value: Any) -> str:
     return format(Decimal(repr(value)).normalize(), "f") if isinstance(value, float) else str(value)
+
+
+def _amount(value: Any) -> str:
+    amount = quantity(value, MONEY)
+    return _digits(value) if amount is None else format(amount, "f")
 
 
 def _bytes(value: Any) -> Any:

@@ -6,7 +6,7 @@ not run, with an enum in its place. DuckDB turns an enum into a string wherever 
 
 from typing import Any, Final
 
-from molecule.model.types.field_types import Family, list_type, nest, parse
+from molecule.model.types.field_types import CALCULATED, Family, list_type, nest, parse
 
 _MARKER: Final = "declared as "
 _DIGITS_MAX: Final = 38
@@ -22,10 +22,11 @@ def marker_type(declared: str) -> str:
     return "ENUM(" + quoted(_MARKER + declared, "'") + ")"
 
 
-def declared_type(kind: Any, *, has_unbounded_decimals: bool) -> str:
+def declared_type(kind: Any, *, has_unbounded_decimals: bool, has_floats: bool) -> str:
     """Return the declared type of a DuckDB type.
 
     With `has_unbounded_decimals`, the scale of the widest decimals came from the input's values.
+    Without `has_floats`, nobody has asked for floats, so each one stands for a decimal.
     """
 
     def declared(kind: Any) -> str:
@@ -36,10 +37,16 @@ def declared_type(kind: Any, *, has_unbounded_decimals: bool) -> str:
             return nest({name: own for name, one in kind.children if (own := declared(one))})
         if kind.id in ("list", "array"):
             item = declared(kind.children[0][1])
-            return f"{item}[]" if item and item[-1] not in "]}" else list_type(item)
+            return (
+                f"{item}[]"
+                if item and item != CALCULATED and item[-1] not in "]}"
+                else list_type(item)
+            )
         family, size, scale = parse(str(kind))
         if family is Family.TEXT or kind.id == "hugeint":  # Every sum of integers is a HUGEINT.
             return ""
+        if family is Family.FLOAT and not has_floats:
+            return CALCULATED
         is_sized = size and not (has_unbounded_decimals and size == _DIGITS_MAX)
         return (
             f"{family}({size},{scale})" if family is Family.DECIMAL and is_sized else family.value

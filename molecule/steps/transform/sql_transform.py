@@ -5,7 +5,7 @@ import importlib.util
 import math
 import tempfile
 from collections import deque
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby
 from operator import itemgetter
@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from molecule.component import time_limit
 from molecule.component.batches.contract import LongList
+from molecule.component.batches.decimal_keys import instant_key
 from molecule.component.batches.external_sort import ExternalSort
 from molecule.component.batches.list_step import BatchListStep, reject_rows
 from molecule.component.batches.mapping import without_failed
@@ -47,9 +48,7 @@ from molecule.steps.transform import sql_database, sql_subprocess
 from molecule.steps.transform.sql_input_types import (
     VALUE,
     InputTypes,
-    calculated_digits,
     fields_of,
-    is_calculated,
 )
 
 _DOCUMENTS: Final = "documents"
@@ -153,28 +152,24 @@ class SqlTransform(BatchListStep, CoreCapabilities, standard=True):
 
     def process_long_list(self, source: LongList) -> Iterator[Rows]:
         """Read the list for its column types, and again to send it to the database."""
-        columns, rejected, calculated = self._checked_columns(source)
+        columns, rejected = self._checked_columns(source)
         head = next(source.batches())
         context, time_ms = source.context(head), self._time_ms
 
         def valid() -> Iterator[Rows]:
             return map(without_failed, source.batches(), rejected)
 
-        typed = InputTypes(valid, self._columns)
+        typed = InputTypes(valid, self._columns, self._ordered_times(columns, valid))
         columns = [typed.columns.get(column.name, column) for column in columns]
         request = self._request(columns, context)
-        request["source_types"] = [typed.marked, typed.has_unbounded_decimals]
+        has_floats = typed.has_floats or any(
+            one.kind == "DOUBLE" and one.name in self._columns for one in columns
+        )
+        request["source_types"] = [typed.marked, typed.has_unbounded_decimals, has_floats]
         for warning in typed.warnings:
             context.log(warning)
-        if strings := calculated & {one.name for one in columns if one.kind == "VARCHAR"}:
-            for name in sql_database.ordered_columns(self._statement, strings):
-                context.log(
-                    f"warning: the statement orders the decimal {name} by its characters, because "
-                    f"it is a string; declare it with `columns: {{{name}: decimal}}`"
-                )
-        if floats := calculated & {one.name for one in columns if one.kind == "DOUBLE"}:
-            others = {one.name for one in columns} - floats
-            request["calculated"] = calculated_digits(valid, others)
+        if typed.fractions:
+            request["calculated"] = typed.fractions
         if source.is_in_memory:
             request["rows_max"] = self._rows_max or max(_ROWS_DEFAULT, source.count)
             request["bytes_max"] = _IN_MEMORY_BYTES_MAX
@@ -189,12 +184,23 @@ class SqlTransform(BatchListStep, CoreCapabilities, standard=True):
         )
         return _result_rows(parts, head.slice(0, 1).documents()[0], source)
 
-    def _checked_columns(self, source: LongList) -> tuple[list[Column], list[set[int]], set[str]]:
-        """Return the list's columns, and the rows of each batch that do not fit `columns`.
+    def _ordered_times(
+        self, columns: Sequence[Column], batches: Callable[[], Iterable[Rows]]
+    ) -> list[str]:
+        """Return the text columns that start with a timestamp, and that the statement orders."""
+        first = next(filter(None, batches()), None)
+        fields = {} if first is None else fields_of(first)
+        names = [
+            one.name
+            for one in columns
+            if one.kind == "VARCHAR" and one.name in fields and one.name not in self._columns
+            if not fields[one.name].declared
+            and instant_key(next(filter(None, fields[one.name].values), None))
+        ]
+        return sql_database.ordered_columns(self._statement, names) if names else []
 
-        The third result has the fields with calculated decimals, unless `columns` declares them.
-        """
-        calculated: set[str] = set()
+    def _checked_columns(self, source: LongList) -> tuple[list[Column], list[set[int]]]:
+        """Return the list's columns, and the rows of each batch that do not fit `columns`."""
         kinds: dict[str, Values] = {}
         stated = with_scales(self._columns, source.batches)
         declared = columns_of_types({}, stated)
@@ -205,14 +211,13 @@ class SqlTransform(BatchListStep, CoreCapabilities, standard=True):
             errors = _misfits(declared, rows)
             reject_rows(source, rows, errors)
             rejected.append(set(errors))
-            calculated.update(at for at, one in fields_of(rows).items() if is_calculated(one))
             for name, values in _by_field(without_failed(rows, errors)).items():
                 if name not in self._columns and len(kinds) <= _COLUMNS_MAX:
                     kinds[name] = kinds.get(name, Values.NONE) | classify(values)
         if 0 < objects < source.count:
             raise data_error("sql.transform: the list mixes objects with other values")
         columns = _table_columns(columns_of_types(kinds, stated))
-        return columns, rejected, calculated - self._columns.keys()
+        return columns, rejected
 
     def _request(self, columns: list[Column], context: StepContext) -> dict[str, Any]:
         return {

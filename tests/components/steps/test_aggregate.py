@@ -5,6 +5,7 @@ from typing import Any
 import pytest
 
 from molecule.model.errors import StepError
+from molecule.model.types.exact_number import ExactNumber
 from tests.components.builders import a_step
 from tests.components.lists import outputs, values
 
@@ -41,12 +42,12 @@ def test_null_and_nothing_count_for_no_sum_and_no_average() -> None:
     assert values(config, {"v": 4}, {"v": None}, {}, {"v": 1}) == [
         {"n": 4, "s": 5, "a": 2.5, "least": 1}
     ]
-    assert values(config, {}) == [{"n": 1, "s": 0}]
+    assert values(config, {}) == [{"n": 1, "s": 0, "a": None, "least": None}]
 
 
 def test_averages_are_rounded_numbers_or_texts() -> None:
     config = "{type: aggregate, average: {a: $}}"
-    assert values(config, 1, 0, 0) == [{"a": 1 / 3}]
+    assert values(config, 1, 0, 0) == [{"a": ExactNumber("0." + "3" * 34)}]
     assert values(config, "10.00", "0.00", "0.00") == [{"a": "3.333333333333333333333333333"}]
 
 
@@ -73,14 +74,13 @@ def test_first_and_last_are_those_of_documents_that_yield_one() -> None:
     assert values(config, {}, {"v": 1}, {"v": 2}, {}) == [{"a": 1, "z": 2}]
 
 
-def test_a_document_without_its_group_fails_the_step_and_null_is_a_group() -> None:
+def test_null_and_a_missing_key_are_one_group() -> None:
     config = "{type: aggregate, by: {k: k}, count: n}"
     assert values(config, {"k": None}, {"k": "null"}) == [
         {"k": None, "n": 1},
         {"k": "null", "n": 1},
     ]
-    with pytest.raises(StepError, match=r"by.k: k returned no value for document 1"):
-        values(config, {"k": 1}, {})
+    assert values(config, {"k": None}, {}) == [{"k": None, "n": 2}]
 
 
 @pytest.mark.parametrize(

@@ -108,28 +108,6 @@ async def test_a_run_reports_a_zero_that_is_a_condition(tmp_path, step, count):
         assert "the decimal `x` is zero but counts as true" in load.warnings
 
 
-@pytest.mark.parametrize(
-    ("settings", "is_reported"),
-    [
-        ("statement: SELECT x FROM documents ORDER BY x", True),
-        ("statement: SELECT max(x) FROM documents", True),
-        ("statement: SELECT x FROM documents WHERE x > '9'", True),
-        ("statement: SELECT x FROM documents", False),
-        ("statement: SELECT x FROM documents ORDER BY x::DOUBLE", False),
-        ("statement: SELECT max(x) FROM documents, columns: {x: decimal}", False),
-    ],
-)
-async def test_sql_transform_reports_a_decimal_that_it_orders_as_text(settings, is_reported):
-    steps = f"""steps:
-      - {{id: a, type: map, to: {{x: x}}, types: {{x: decimal}}}}
-      - {{id: b, type: map, to: {{x: "$mul(x, 3)"}}}}
-      - {{id: c, type: sql.transform, {settings}}}
-    """
-    load = Load(steps, {}, {"x": "3.5"})
-    assert not (await load.outcome()).error
-    assert ("orders the decimal x by its characters" in load.warnings) == is_reported
-
-
 def test_join_matches_a_decimal_by_value_and_a_string_by_its_characters():
     others = rows("19.9", "19.90", "7", "1.10", types={}, first=10, side="bank")
     invoices = [*rows("19.900", 7.0, side="erp"), *rows("1.1", types={}, first=2, side="erp")]
@@ -166,7 +144,7 @@ async def test_route_compares_a_decimal_by_value(form):
     assert outcome.values == [form == "x", form == "x", False] * 2
 
 
-@pytest.mark.parametrize("format_", ["parquet", "avro", "csv"])
+@pytest.mark.parametrize("format_", ["avro", "csv"])
 @pytest.mark.parametrize("amounts", [(1.5, 2), (1, 2), ("1.50", "2.00"), (None,)])
 def test_a_writer_infers_the_type_of_a_calculated_decimal(format_, amounts):
     config = f"{{type: combine, format: {format_}}}"
@@ -187,7 +165,7 @@ async def test_a_created_column_has_numbers_for_calculated_decimals(tmp_path):
     assert not (await Load(steps, connections, {"net": "0.1"}).outcome()).error
     with closing(sqlite3.connect(tmp_path / "a.db")) as stored:
         assert stored.execute("SELECT gross, cents, text FROM prices").fetchall() == [
-            (0.3, 10, "0.3")
+            (0.3, 10, 0.3)
         ]
 
 

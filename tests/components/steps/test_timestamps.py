@@ -83,7 +83,7 @@ def test_sort_and_aggregate_order_instants():
     assert positions("{type: sort, by: [x]}", times) == [3, 0, 2, 1]
     assert positions("{type: sort, by: [{by: x, order: descending}]}", times) == [2, 0, 3, 1]
     assert positions("{type: sort, by: [{by: x, as: text}]}", times) == [0, 3, 2, 1]
-    assert positions("{type: sort, by: [x]}", rows(LATER, EARLIER, types={})) == [0, 1]
+    assert positions("{type: sort, by: [x]}", rows(LATER, EARLIER, types={})) == [1, 0]
     config = "{type: aggregate, min: {first: x}, max: {last: x}}"
     assert output(config, rows(LATER, None, EARLIER, types=ZONED)) == [
         {"first": EARLIER, "last": LATER}
@@ -94,7 +94,7 @@ def test_one_instant_is_one_key():
     spellings = (MARCH, "2026-03-01T01:00:00+01:00", LATER)
     times = rows(*spellings, types=ZONED, side="erp")
     assert positions("{type: distinct, key: x}", times) == [0, 2]
-    assert positions("{type: distinct, key: x}", rows(*spellings, types={})) == [0, 1, 2]
+    assert positions("{type: distinct, key: x}", rows(*spellings, types={})) == [0, 2]
     assert output("{type: aggregate, by: {x: x}, count: n}", times) == [
         {"x": MARCH, "n": 2},
         {"x": LATER, "n": 1},

@@ -271,6 +271,7 @@ GERMAN = {
     "thousands": ".",
     "date_format": "DD.MM.YYYY",
     "date_time_format": "D MMM YY h:mm A",
+    "first_year": 2000,
 }
 
 

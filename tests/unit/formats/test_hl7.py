@@ -47,7 +47,7 @@ def test_values_agree_with_the_hl7_library():
     assert patient["f5"][0]["c1"] == theirs["PID.F5.R1.C1"] == "M&M"
     assert ours["OBX"][0]["f5"][0]["c1"] == theirs["OBX.F5"] == "a|b^c~d\\e"
     assert ours["MSH"][0]["f10"][0]["c1"] == theirs["MSH.F10"] == "7"
-    assert patient["f7"] == [{"c1": None}]
+    assert patient["f7"] == [{"c1": None, "iso": None}]
     assert "f6" not in patient
 
 

@@ -18,7 +18,7 @@ POSTGRESQL_TYPES: Final = {
     114: "json", 700: "real", 701: "double precision", 1007: "integer[]", 1009: "text[]",
     1016: "bigint[]", 1042: "character", 1043: "character varying", 1082: "date", 1083: "time",
     1114: "timestamp", 1184: "timestamptz", 1186: "interval", 1231: "numeric[]", 1266: "timetz",
-    1700: "numeric", 2950: "uuid", 3802: "jsonb",
+    790: "money", 1700: "numeric", 2950: "uuid", 3802: "jsonb",
     199: "json[]", 1000: "boolean[]", 1001: "bytea[]", 1005: "smallint[]", 1014: "bpchar[]",
     1015: "character varying[]", 1021: "real[]", 1022: "double precision[]", 1115: "timestamp[]",
     1182: "date[]", 1183: "time[]", 1185: "timestamptz[]", 1187: "interval[]", 1270: "timetz[]",

@@ -67,6 +67,11 @@ const TABLE: Record<string, FieldSchema> = {
   },
   date_format: { ...TEXT, description: "Such as `DD.MM.YYYY`, for columns of the type Date." },
   date_time_format: { ...TEXT, label: "Date and time format" },
+  first_year: {
+    ...INTEGER,
+    label: "First year of two-digit years",
+    description: "With 1950, `YY` stands for 1950 to 2049.",
+  },
   footer_rows: { ...INTEGER, label: "Last rows to skip" },
   trim: { ...BOOLEAN, label: "Always remove spaces around values" },
 };
