@@ -114,6 +114,10 @@ class _Fit:
     def add(self, column: Column) -> bool:
         """Widen the type for these values; return False if no type of its family holds them."""
         family = self._source.family
+        if family is Family.FLOAT:
+            column = parquet_arrays.with_shorter_fractions(
+                column, parquet_arrays.arrow_type(family)
+            )
         if self._is_calculated:
             return self._add_decimals(column)
         if not column.declared and not have_form(family, column.values):
