@@ -164,8 +164,12 @@ def _distinct(step, rows, context):
 
 def _aggregate(step, rows, context):
     summaries = []
-    for group in _groups(rows, lambda row: row["k"]):
-        value = {"k": group[0]["k"], "n": len(group), "id": min(row["id"] for row in group)}
+
+    def group_key(row):
+        return None if row["k"] is ABSENT else row["k"]
+
+    for group in _groups(rows, group_key):
+        value = {"k": group_key(group[0]), "n": len(group), "id": min(row["id"] for row in group)}
         if "sum" in step:
             prices = [decimal(row["price"]) for row in group if row["price"] not in (None, ABSENT)]
             if not prices:
@@ -230,8 +234,6 @@ def _check_match(step, row, rows, context):
 
 
 def _check_operands(step, row, rows, context):
-    if row["k"] is ABSENT:
-        raise BadRow
     if "sum" in step and row["price"] not in (None, ABSENT):
         decimal(row["price"])
 
