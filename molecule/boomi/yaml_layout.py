@@ -5,7 +5,7 @@ from typing import Any, Final
 
 import yaml
 
-from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.exact_number import ExactNumber, unspelled
 
 _WIDTH: Final = 100
 _INDENT: Final = 2
@@ -55,7 +55,7 @@ def _node(value: Any, indent: int, key: str) -> yaml.Node:
         return yaml.ScalarNode(f"{_TAG}int", str(value))
     if isinstance(value, str):
         return _string(str(value), is_short=is_short)
-    node: yaml.Node = yaml.representer.SafeRepresenter().represent_data(value)
+    node: yaml.Node = yaml.representer.SafeRepresenter().represent_data(unspelled(value))
     return node
 
 

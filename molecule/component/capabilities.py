@@ -140,8 +140,6 @@ class Capabilities:
     """The write informs a person, so a catch that uses it has not saved the failed row."""
 
     # Triggers
-    keeps_field_order: bool = False
-    """The trigger's documents keep the order of their fields, instead of being sorted by name."""
     consumes_input: bool = False
     """The source never offers accepted input again, even to a cluster that has lost its state."""
     can_start_at_end: bool = False

@@ -66,7 +66,7 @@ class _Evaluator:
             properties=properties,
             types=types.get("value", NO_TYPES),
         )
-        # Encode and decode as a cluster does, which sorts fields by name.
+        # Encode and decode as a cluster does.
         (self._document,) = payload.decode_documents(payload.encode_documents([sample]))
         environment = task.environment()
         defaults: dict[str, Any] = {

@@ -89,7 +89,7 @@ def _input(both: BothRuns) -> bytes:
     if count_documents(documents) > _DOCUMENTS_MAX:
         both.result()
         documents = list(both.sources.values()) or documents
-    content = payload.encode_documents(documents, in_order=True)
+    content = payload.encode_documents(documents)
     if len(content) > _INPUT_BYTES_MAX:
         raise InvalidInput(
             f"the input exceeds {_INPUT_BYTES_MAX} bytes: write the test case with only the "

@@ -1,8 +1,8 @@
 """Write all decimal places of the numbers whose scale is declared, as in 2500.00.
 
-A JSON number does not keep its trailing zeros through a checkpoint, so writers add them from the
-type. Only a `map` with `fixed_scale` gives that type. All other numbers keep their form, even if
-their column or schema has a scale.
+A calculated number has no trailing zeros, and a copied one has its own, so writers add them from
+the type. Only a `map` with `fixed_scale` gives that type. All other numbers keep their form, even
+if their column or schema has a scale.
 """
 
 from collections.abc import Mapping

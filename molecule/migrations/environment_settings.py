@@ -5,10 +5,8 @@ An override does not name its connector, so an ambiguous field is recognized by 
 
 from typing import Any, Final
 
-import orjson
-
 from molecule.migrations import process_files
-from molecule.model.codec import lossless_json
+from molecule.model.codec import lossless_json, stored_settings
 
 _FORMER_NAMES: Final = ("at_once", "refuses_by_503", "written")
 _KEY_ENCODINGS: Final = ("text", "hex", "base64")
@@ -19,7 +17,7 @@ def migrate(settings: bytes) -> bytes:
     if not any(name.encode() in settings for name in _FORMER_NAMES):
         return settings
     stored = lossless_json.loads_stored(settings)
-    before = lossless_json.dumps(stored, option=orjson.OPT_SORT_KEYS)
+    before = stored_settings.encode(stored)
     for section in (stored, *stored.get("sites", {}).values()):
         for overrides in section.get("connections", {}).values():
             _rename_overrides(overrides)
@@ -27,7 +25,7 @@ def migrate(settings: bytes) -> bytes:
         for path, text in files.items():
             if process_files.may_be_old(path, text):
                 files[path] = process_files.migrate(path, {path: text}).text
-    after = lossless_json.dumps(stored, option=orjson.OPT_SORT_KEYS)
+    after = stored_settings.encode(stored)
     return settings if after == before else after
 
 

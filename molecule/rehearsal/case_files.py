@@ -263,18 +263,18 @@ class _CaseParser:
             return (None,)
         if child is None:
             return (trigger.config.anything("input"),) if trigger.type == "schedule" else ()
-        value = child.document_value()
+        value = child.document_value(keeps_zeros=True)
         return tuple(value) if isinstance(value, list) else (value,)
 
     def _plain(self, node: YamlNode, name: str) -> Any:
         child = node.items.get(name)
-        return child.document_value() if child else None
+        return child.document_value(keeps_zeros=True) if child else None
 
     def _map(self, node: YamlNode, name: str) -> dict[str, Any]:
         child = node.items.get(name)
         if child is None or not self.reader.is_map(child, f"{self.where}.{name}"):
             return {}
-        return dict(child.document_value())
+        return dict(child.document_value(keeps_zeros=True))
 
     def _rows(self, node: YamlNode) -> dict[str, dict[str, Any]]:
         tables = self._map(node, "tables")
@@ -336,7 +336,9 @@ class _CaseParser:
             if not self.reader.is_map(item, where):
                 continue
             self.reader.reject_unknown_fields(item, ("name", "value", "correlation"), where)
-            fields = {name: part.document_value() for name, part in item.items.items()}
+            fields = {
+                name: part.document_value(keeps_zeros=True) for name, part in item.items.items()
+            }
             if "name" not in fields:
                 self.reader.report(
                     item,
@@ -377,7 +379,7 @@ class _CaseParser:
                 self.reader.report(item, where, message, "remove its answers")
             for answer in item.elements or (item,):
                 self._check_error(answer, where)
-            by_path[path] = item.document_value()
+            by_path[path] = item.document_value(keeps_zeros=True)
         return by_path
 
     def _answer_types(self, node: YamlNode, steps: Mapping[str, StepNode]) -> dict[str, FieldTypes]:
@@ -396,7 +398,7 @@ class _CaseParser:
     def _types(self, node: YamlNode | None, where: str) -> FieldTypes:
         if node is None or not self.reader.is_map(node, where):
             return {}
-        types: dict[str, Any] = node.document_value()
+        types: dict[str, Any] = node.document_value(keeps_zeros=True)
         are_strings = all(isinstance(declared, str) for declared in types.values())
         if are_strings and type_tags.are_valid(type_tags.of_type(nest(types))):
             return types
@@ -443,7 +445,7 @@ class _CaseParser:
             if name in child.items and child.items[name].kind != "list":
                 self.reader.report(child.items[name], f"{where}.{name}", "must be a list")
         self._check_sent(child, steps)
-        expected = child.document_value()
+        expected = child.document_value(keeps_zeros=True)
         if "ignore" in expected:
             expected["ignore"] = self._ignore(child)
         for name in ("effects", "dead_letters"):
@@ -499,4 +501,4 @@ def _with_literal_step(item: YamlNode) -> Any:
     """
     if item.kind != "map" or "step" not in item.items:
         return item.text
-    return {**item.document_value(), "step": item.items["step"].text}
+    return {**item.document_value(keeps_zeros=True), "step": item.items["step"].text}

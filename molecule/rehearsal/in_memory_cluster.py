@@ -142,7 +142,7 @@ class InMemoryCluster:
                 self.confirm((Confirmed(effect, "sent"),))
         for name, rows in tables.items():
             for key, value in rows.items():
-                text = lossless_json.canonical_json(value)
+                text = lossless_json.dumps(value).decode()
                 change = TableChange(name, str(key), "put", value=text)
                 effect = EffectKey(f"given/{name}/{key}")
                 await self.calls.table(change, effect_key=effect)
@@ -255,7 +255,7 @@ class InMemoryCluster:
                 continue
             self._copied.add((table, "", row["key"]))
             self._copied |= {(table, name, value) for name, value in row["unique"].items()}
-            text = lossless_json.canonical_json(row["value"])
+            text = lossless_json.dumps(row["value"]).decode()
             put = c.TableChange(
                 table=table,
                 key=row["key"],

@@ -173,10 +173,7 @@ class SimulatedExecution:
             )
             for at, value in enumerate(case.documents)
         ]
-        # Encode and decode as a cluster does, which may sort fields by name and so affect a file's
-        # column order.
-        in_order = process.definition.trigger.keeps_field_order
-        self._inputs = payload.decode_documents(payload.encode_documents(inputs, in_order=in_order))
+        self._inputs = payload.decode_documents(payload.encode_documents(inputs))
         self._initial_signals = tuple(
             StoredSignal(SignalId(f"s{at}"), Awaited(signal.name, signal.correlation), signal.value)
             for at, signal in enumerate(case.signals)
@@ -522,7 +519,7 @@ def _diff_baselines(
             path, Names(environment=process.environment.expression_value, shared=shared)
         )
         request = adapted(steps[path].component).prepare(joined, context)
-        by_path[path] = payload.encode_value(request.body["entries"])
+        by_path[path] = payload.encode_value(request.body["entries"], in_order=True)
     return by_path
 
 

@@ -413,7 +413,7 @@ def record_to_dead_letters(
     location: str, reason: str, record: Any, facts: Mapping[str, Any]
 ) -> list[BadRecord]:
     """Return one dead letter with the record, or several with its JSON if it is too large."""
-    content = encode_value(record)
+    content = encode_value(record, in_order=True)
     if len(content) > PART_BYTES:
         return to_dead_letters(location, reason, content, facts)
     return [BadRecord(DocumentId("0"), location, reason, record, facts=facts)]

@@ -169,12 +169,13 @@ def submission_input(
     if token_in:
         headers, query, body = token_mask.mask(token_in, headers, query, body)
     facts: dict[str, Any] = {
+        # First, so that a node finds it before any name that the client has chosen.
+        "caller": {"address": request.host},
         "name": name,
         "method": request.scope["method"],
         "path": dict(path),
         "query": query,
         "headers": headers,
-        "caller": {"address": request.host},
     }
     if body_mode == "both":
         facts["body"] = body

@@ -168,9 +168,9 @@ def _diff_lines(value: Any) -> list[str]:
     """
     rendered: list[str] = []
     for item in value if isinstance(value, list) else [value]:
-        line = lossless_json.dumps(item, option=orjson.OPT_SORT_KEYS).decode()
+        line = lossless_json.dumps(item).decode()
         if len(line) > _LINE_MAX:
-            option = orjson.OPT_INDENT_2 | orjson.OPT_SORT_KEYS
+            option = orjson.OPT_INDENT_2
             rendered += lossless_json.dumps(item, option=option).decode().splitlines()
         else:
             rendered.append(line)
@@ -204,7 +204,7 @@ def _load_answers(path: Path) -> dict[str, Any]:
     limits = Limits()
     findings = Findings(str(path), limit=limits.findings_max)
     root = safe_yaml.load(input_documents.read_content(path), findings, limits)
-    value = root.document_value() if root is not None else None
+    value = root.document_value(keeps_zeros=True) if root is not None else None
     if not isinstance(value, dict):
         why = (
             "\n".join(str(each) for each in findings.in_order())

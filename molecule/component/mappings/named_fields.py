@@ -6,7 +6,6 @@ from enum import Enum, auto
 from functools import cached_property
 from typing import Any, Final
 
-from molecule.model.errors import InvalidConfig
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.component.mappings.empty_fields import may_have_absent_fields
@@ -16,6 +15,7 @@ from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import Expression, Expressions
 from molecule.expression.field_paths import FieldPath
 from molecule.model.document import Document
+from molecule.model.errors import InvalidConfig
 from molecule.model.types import absent_fields
 from molecule.model.types.absent_fields import (
     ABSENT,

@@ -15,8 +15,6 @@ from dataclasses import asdict, replace
 from typing import Any, Final
 from urllib.parse import parse_qsl, unquote, urldefrag, urljoin, urlsplit
 
-import orjson
-
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import (
@@ -74,9 +72,6 @@ _PAGES_MAX: Final = 10_000_000
 _FIRST_MAX: Final = 1_000_000
 _BYTES_MAX: Final = 64 * 1024 * 1024
 """The limit on the total size of all pages, unless they are held in batches."""
-_WHOLE_FLOAT: Final = re.compile(rb"\.0[,}\]]")
-_EXPONENT: Final = re.compile(rb"e\+?[0-9]+[,}\]]")
-_PLAIN_JSON: Final = orjson.OPT_STRICT_INTEGER | orjson.OPT_PASSTHROUGH_SUBCLASS
 _LINK: Final = re.compile(r"<([^>]*)>([^<]*)")
 _REL: Final = re.compile(r";\s*rel\s*=\s*(?:\"([^\"]*)\"|([^\s;,\"]+))", re.IGNORECASE)
 _FIELD_PATH: Final = re.compile(r"\w+(?:\.\w+)+")
@@ -659,26 +654,11 @@ async def _evaluate(expression: Expression, body: Any, names: Names) -> Any:
         )
     name = expression.copied_field
     if name is not None and isinstance(body, dict) and name in body:
-        if isinstance(body[name], bool):
-            return body[name]
-        body = {name: body[name]}
-        if (items := await asyncio.to_thread(_copy_objects, body[name])) is not None:
-            return items
+        value = body[name]
+        if isinstance(value, bool) or (type(value) is list and set(map(type, value)) == {dict}):
+            return value
+        body = {name: value}
     return await asyncio.to_thread(expression.of, body, {}, names)
-
-
-def _copy_objects(value: Any) -> Any:
-    """Return a list of objects as an expression would, or None if that takes more than sorting.
-
-    An expression sorts keys, turns 2.0 into 2, and has its own rules for long numbers.
-    """
-    if not isinstance(value, list) or set(map(type, value)) != {dict}:
-        return None
-    try:
-        text = orjson.dumps(value, option=_PLAIN_JSON | orjson.OPT_SORT_KEYS)
-    except orjson.JSONEncodeError:
-        return None
-    return None if _WHOLE_FLOAT.search(text) or _EXPONENT.search(text) else orjson.loads(text)
 
 
 def _set_query_parameter(path: str, name: str, value: str) -> str:

@@ -1,8 +1,4 @@
-"""Encode a request body as its content type says.
-
-Invariant: equal values produce equal bytes, whatever the order of their keys, because targets
-compare the bodies of requests with the same idempotency key.
-"""
+"""Encode a request body as its content type says, with the fields in their own order."""
 
 import base64
 import hashlib
@@ -172,7 +168,7 @@ def _default_type(value: Any, document: Document | None) -> str:
 
 def _json(value: Any) -> bytes:
     try:
-        return lossless_json.dumps_outgoing(value, option=orjson.OPT_SORT_KEYS)
+        return lossless_json.dumps_outgoing(value)
     except orjson.JSONEncodeError as error:
         raise _body_error(f"cannot be sent as JSON: {error}") from None
 
@@ -193,7 +189,7 @@ def _encode_text(text: str, declared: ContentType) -> bytes:
 def _fields(value: Any) -> list[tuple[str, Any]]:
     if not isinstance(value, dict):
         raise _body_error("a form must be a map of field names to values")
-    return sorted(value.items())
+    return list(value.items())
 
 
 def _form_pairs(value: Any) -> Iterator[tuple[str, str]]:

@@ -107,4 +107,4 @@ def property_text(value: Any, field: str) -> str:
         return ";".join(property_text(item, field) for item in value)
     if value is None:
         return ""
-    return value if isinstance(value, str) else sdk.encode_value(value).decode()
+    return value if isinstance(value, str) else sdk.encode_value(value, in_order=True).decode()

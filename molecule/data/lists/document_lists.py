@@ -57,7 +57,7 @@ class Block:
     def content(self) -> bytes:
         """The encoded bytes, which are encoded again if they were released."""
         if self._content is None:
-            return payload.encode_documents(self.documents, in_order=True)
+            return payload.encode_documents(self.documents)
         return self._content
 
     def release_content(self) -> None:
@@ -83,7 +83,7 @@ def _encode_blocks(documents: Sequence[Document]) -> list[Block]:
 
     The block boundaries stay the same as the list grows.
     """
-    content = payload.encode_documents(documents, in_order=True)
+    content = payload.encode_documents(documents)
     if len(content) <= INLINE_BYTES_MAX:
         return [Block(content, None, documents)]
     if len(content) <= BLOCK_BYTES_MAX or len(documents) == 1:
@@ -93,7 +93,7 @@ def _encode_blocks(documents: Sequence[Document]) -> list[Block]:
     parts: list[bytes] = []
     begin = size = 0
     for end, document in enumerate(documents):
-        part = payload.encode_documents([document], in_order=True)[1:-1]
+        part = payload.encode_documents([document])[1:-1]
         if parts and size + len(part) > BLOCK_BYTES_MAX:
             blocks.append(_block_from_fragments(parts, documents[begin:end]))
             parts, begin, size = [], end, 0

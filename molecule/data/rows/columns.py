@@ -189,7 +189,7 @@ class Column:
 
     def _to_json(self) -> bytes:
         if self.kind is Kind.ANY:
-            content, self._tags = payload.encode_typed(self.values, in_order=True)
+            content, self._tags = payload.encode_typed(self.values)
             return content
         return orjson.dumps(self.values)
 

@@ -412,15 +412,6 @@ class TriggerNode:
         return DataFlow(Extent.WHOLE if self.has_messages or per == "event" else Extent.UNKNOWN)
 
     @property
-    def keeps_field_order(self) -> bool:
-        """Whether the trigger has a schema or asks for it. Other input is sorted by field name."""
-        if self.capabilities.keeps_field_order:
-            return True
-        if not self.consumes or not self.config.has("schema"):
-            return False
-        return isinstance(self.config.anything("schema"), Schema)
-
-    @property
     def api(self) -> ListenerApi | None:
         """What a listener declares about its requests and responses, if anything."""
         return self.capabilities.api if self.listening else None

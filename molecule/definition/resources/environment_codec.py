@@ -20,8 +20,9 @@ from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.safe_yaml import as_node
 from molecule.migrations import environment_settings
 from molecule.model.alerting.notification_routes import Route, routes_from_settings
-from molecule.model.codec import lossless_json
+from molecule.model.codec import lossless_json, stored_settings
 from molecule.model.errors import DamagedData, InvalidProcess, NotFound
+from molecule.model.types.exact_number import unspelled
 
 
 def encode(environment: Environment, files: Mapping[str, str]) -> bytes:
@@ -46,13 +47,13 @@ def encode(environment: Environment, files: Mapping[str, str]) -> bytes:
         stored["require_replay"] = True
     if environment.strict:
         stored["strict"] = True
-    return lossless_json.dumps(stored, option=orjson.OPT_SORT_KEYS)
+    return stored_settings.encode(stored)
 
 
 def decode(settings: bytes) -> Environment:
     """Decode stored environment settings. Raises `DamagedData`."""
     try:
-        stored = lossless_json.loads_stored(environment_settings.migrate(settings))
+        stored = _load(settings)
         return Environment(
             stored["environment"],
             stored["values"],
@@ -72,6 +73,11 @@ def decode(settings: bytes) -> Environment:
         ) from None
 
 
+def _load(settings: bytes) -> Any:
+    """Return the settings with the plain floats that an environment file gives."""
+    return unspelled(lossless_json.loads_stored(environment_settings.migrate(settings)))
+
+
 def open_route(
     settings: bytes, name: str, registry: Registry, limits: Limits
 ) -> tuple[Route, Connection]:
@@ -79,7 +85,7 @@ def open_route(
 
     Raises `NotFound` if either is missing, or `InvalidProcess` if the connection is invalid.
     """
-    stored = lossless_json.loads_stored(environment_settings.migrate(settings))
+    stored = _load(settings)
     route = next(
         (
             candidate

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import orjson
 
-from molecule.model.codec import lossless_json
+from molecule.model.codec import lossless_json, stored_settings
 
 _KEY: Final = "connection_files"
 
@@ -77,4 +77,4 @@ def _others(settings: Mapping[str, Any], connection: str) -> dict[str, str]:
 
 def _encode(settings: Mapping[str, Any], files: Mapping[str, str]) -> bytes:
     rest = without_files(settings)
-    return lossless_json.dumps(rest | ({_KEY: files} if files else {}), option=orjson.OPT_SORT_KEYS)
+    return stored_settings.encode(rest | ({_KEY: files} if files else {}))

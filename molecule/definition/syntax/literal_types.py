@@ -13,6 +13,7 @@ from molecule.component.imported_api import SCHEMA_PREFIX
 from molecule.component.spec import ValueSchema
 from molecule.definition.syntax.findings import Findings, did_you_mean, shortened
 from molecule.definition.syntax.safe_yaml import YamlNode
+from molecule.model.types.exact_number import SpelledFloat
 
 _DEPTH_MAX: Final = 100
 _CHOICES_SHOWN_MAX: Final = 10
@@ -25,7 +26,13 @@ _TYPE_NAMES: Final = {
     "boolean": "true or false",
     "null": "null",
 }
-_SCALAR_TYPES: Final = {str: "string", bool: "boolean", int: "integer", float: "number"}
+_SCALAR_TYPES: Final = {
+    str: "string",
+    bool: "boolean",
+    int: "integer",
+    float: "number",
+    SpelledFloat: "number",
+}
 
 
 class _Problem(NamedTuple):

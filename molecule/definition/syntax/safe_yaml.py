@@ -18,7 +18,7 @@ import yaml
 
 from molecule.config import Limits
 from molecule.definition.syntax.findings import Findings
-from molecule.model.types.exact_number import SAFE_INTEGER_MAX, exact_integer
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX, exact_fraction, exact_integer
 
 Kind = Literal["map", "list", "scalar"]
 
@@ -29,6 +29,7 @@ _BOOLEAN: Final = {
 _INTEGER: Final = re.compile(r"[-+]?[0-9]+")
 _DIGITS_MAX: Final = 18
 _JSON_INTEGER: Final = re.compile(r"-?[1-9][0-9]*")
+_JSON_FRACTION: Final = re.compile(r"-?(?:0|[1-9][0-9]*)\.[0-9]+")
 _FLOAT: Final = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]{1,3})?")
 _HASH_IN_VALUE: Final = re.compile(r" #[$0-9{]")
 _HASH_AS_VALUE: Final = re.compile(r" ?#\S")
@@ -58,12 +59,21 @@ class YamlNode:
     ends_at_hash: bool = False
     """Whether a `#` that looks like a part of the value, as in `Order #7`, started a comment."""
 
-    def document_value(self) -> Any:
-        """Return the value for a document, in which an integer of any size is a number."""
+    def document_value(self, *, keeps_zeros: bool = False) -> Any:
+        """Return the value for a document, in which an integer of any size is a number.
+
+        With `keeps_zeros`, 0.700 has the digits that it would have in JSON from another system.
+        """
         if self.kind == "map":
-            return {key: item.document_value() for key, item in self.items.items()}
+            return {
+                key: item.document_value(keeps_zeros=keeps_zeros)
+                for key, item in self.items.items()
+            }
         if self.kind == "list":
-            return [item.document_value() for item in self.elements]
+            return [item.document_value(keeps_zeros=keeps_zeros) for item in self.elements]
+        if keeps_zeros and type(self.value) is float and _JSON_FRACTION.fullmatch(self.text):
+            number = exact_fraction(self.text)
+            return number if isinstance(number, float) else self.value
         return exact_integer(self.text) if self.is_large_integer else self.value
 
     def plain(self) -> Any:

@@ -171,7 +171,7 @@ class Committer:
                 target_of(node, request),
                 block.reference,
                 node.verify is not None,
-                record and record_keys.for_intent(node, record, request, block.content),
+                record and request and record_keys.for_intent(node, record, request),
             )
 
     def _checkpoint(self, run: Run) -> Checkpoint:

@@ -174,7 +174,7 @@ def request_block(frame: Effects) -> Block:
 
 
 def encode_request(request: Request | None) -> bytes:
-    """Encode a request as the bytes from which its intent's digest is computed."""
+    """Encode a request for its intent and its checkpoints, from which it can be sent again."""
     if request is None:
         return b""
-    return payload.encode_value({"target": request.target, "body": request.body})
+    return payload.encode_value({"body": request.body, "target": request.target}, in_order=True)

@@ -98,7 +98,6 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.run_state import Run
 from molecule.engine.windowing import progress, windows
 from molecule.formats.reported_rows import LocatedReply
-from molecule.model.codec import payload
 from molecule.model.document import Document, count_documents, is_batch
 from molecule.model.effect import PARTIAL_CODES, Effect, ErrorClass
 from molecule.model.records.record_keys import Ending, Refusal, Verdict
@@ -959,7 +958,7 @@ def _start_request(run: Run, frame: Effects, document: Document, request: Reques
         partial_deliveries.on_unkeyed_request(run, frame.node)
     elif frame.node.spec.inside:
         # The cluster checks the key when it applies the request, which has no intent.
-        record = record_keys.with_request(record, payload.encode_value(request.body))
+        record = record_keys.for_cluster_request(record, request)
         request, record = replace(request, body={**request.body, "record": record}), None
     frame.key, frame.record = key, record
     frame.request = frame.pages.next_request if frame.pages else request

@@ -15,6 +15,7 @@ from molecule.model.codec import payload
 from molecule.model.document import Document, Stored
 from molecule.model.encoding.key_sets import digest
 from molecule.model.errors import StepError
+from molecule.model.records import compared_requests
 from molecule.model.records.record_keys import (
     NOT_KEPT,
     RESULT_BYTES_MAX,
@@ -62,24 +63,26 @@ def declared_key(declared: OncePer, value: Any) -> RecordKey:
     return RecordKey(digest(text.encode(errors="surrogatepass")), declared.keep_ms)
 
 
-def with_request(key: RecordKey, request: bytes) -> RecordKey:
-    """Return the key with the digest of an encoded request."""
-    return key._replace(request=digest(request)[:8])
+def _with_request(key: RecordKey, request: Any) -> RecordKey:
+    return key._replace(request=digest(payload.encode_value(request))[:8])
 
 
-def for_intent(
-    node: StepNode, key: RecordKey, request: Request | None, encoded: bytes
-) -> RecordKey:
+def for_cluster_request(key: RecordKey, request: Request) -> RecordKey:
+    """Return the key with the digest of a request that the cluster applies itself."""
+    return _with_request(key, compared_requests.of_cluster(request.body))
+
+
+def for_intent(node: StepNode, key: RecordKey, request: Request) -> RecordKey:
     """Return the key with its request's digest, unless the step does not compare requests."""
     if node.once_per is not None and node.once_per.if_differs == "ignore":
         return key
-    if node.once_per is None and node.capabilities.notifies_people:
-        # Under an inherited key, an equal digest would suppress the message about a later change.
-        return with_request(key, encoded)
-    if request is not None and isinstance(node.component, NormalizesRequests):
-        normalized = node.component.normalize_request(request)
-        encoded = payload.encode_value([normalized.target, normalized.body])
-    return with_request(key, encoded)
+    # Under an inherited key, an equal digest would suppress the message about a later change.
+    is_inherited_message = node.once_per is None and node.capabilities.notifies_people
+    if not is_inherited_message and isinstance(node.component, NormalizesRequests):
+        request = node.component.normalize_request(request)
+        return _with_request(key, [request.target, compared_requests.of_target(request.body)])
+    body = compared_requests.of_target(request.body)
+    return _with_request(key, {"target": request.target, "body": body})
 
 
 def restore(run: Run, frame: Effects) -> None:

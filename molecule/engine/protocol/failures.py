@@ -104,7 +104,7 @@ def as_variable(stored: dict[str, Any]) -> dict[str, Any]:
 
 def encode_response(fields: Mapping[str, Any]) -> str:
     """Encode the fields that describe a response, for `Failure.response`."""
-    return payload.encode_value(fields).decode()
+    return payload.encode_value(fields, in_order=True).decode()
 
 
 def decode_response(encoded: str) -> dict[str, Any]:

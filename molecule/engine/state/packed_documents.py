@@ -28,9 +28,7 @@ class PackedDocuments:
         """Add the documents of a batch."""
         documents = rows.documents()
         for start in range(0, rows.count, _CHUNK_ROWS):
-            content = payload.encode_documents(
-                documents[start : start + _CHUNK_ROWS], in_order=True
-            )
+            content = payload.encode_documents(documents[start : start + _CHUNK_ROWS])
             self._chunks.append((Column.from_json(content, Kind.ANY).compressed, len(content)))
             self._starts.append(self._index.count + start)
         self._index.add(rows)

@@ -10,7 +10,7 @@ from molecule.formats.decimal_strings import number_text
 from molecule.formats.schemas.mismatch import mismatch_error
 from molecule.formats.xml.binding import MARKUP, Content, Member, Role, XmlBinding
 from molecule.formats.xml.documents import decode_xml, parse_xml
-from molecule.formats.xml.names import TEXT, XML_NAMESPACE, import_etree
+from molecule.formats.xml.names import SEQUENCE, TEXT, XML_NAMESPACE, import_etree
 from molecule.formats.xml.xsd.model import XSI, local_name, namespace_of
 from molecule.model.types.shapes import UNKNOWN
 
@@ -142,11 +142,11 @@ class _RecordWriter:
 
 
 def _content(member: Member, fields: Mapping[str, Any]) -> Content:
-    """Return an object's members, followed by its undeclared fields in the order of their names."""
+    """Return an object's members, followed by its undeclared fields."""
     declared = member.content.by_field
     if fields.keys() <= declared.keys():
         return member.content
-    others = sorted(fields.keys() - declared.keys())
+    others = [name for name in fields if name not in declared and name != SEQUENCE]
     return Content(
         [*declared.values(), *(Member(k, UNKNOWN, member.namespace, {}) for k in others)]
     )

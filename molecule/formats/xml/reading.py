@@ -1,8 +1,8 @@
 """Read XML as a stream, yielding each record element as soon as it closes.
 
 Every element becomes a map: children by name, attributes as `_NAME` and text as `_`. An element is
-therefore a map whether or not it happens to have attributes or children. With a schema,
-`bound_reading` converts the elements instead.
+therefore a map whether or not it happens to have attributes or children. If children alternate,
+`#order` has their sequence. With a schema, `bound_reading` converts the elements instead.
 
 External resources are never loaded and entities are never expanded. Finished elements are removed
 from the tree, so only one record is held in memory.
@@ -27,7 +27,7 @@ from molecule.formats.records import (
 )
 from molecule.formats.xml.flat_xml import FlatRecords
 from molecule.formats.xml.layout import XmlLayout
-from molecule.formats.xml.names import TEXT, XmlNames, import_etree
+from molecule.formats.xml.names import SEQUENCE, TEXT, XmlNames, import_etree
 
 _FEED_BYTES: Final = 32 * 1024
 """A fixed feed size, so that results do not depend on how the input is chunked."""
@@ -385,6 +385,7 @@ class _ElementConverter:
         """Add an element's children to its map, and return the size that is not counted yet."""
         known, size, between = self._known, 0, element.text or ""
         tags: dict[str, str] = {}
+        previous, do_alternate = "", False
         for child in element[:]:  # A slice is faster than lxml's iterator.
             tag = child.tag
             name, is_list = known.get(tag) or self._field_of(tag)
@@ -400,12 +401,17 @@ class _ElementConverter:
                 tags[name], fields[name] = tag, [value] if is_list else value
             elif tags[name] != tag:
                 raise _InvalidElement(child.sourceline, _ambiguous_name_message(name))
-            elif isinstance(fields[name], list):
-                fields[name].append(value)
             else:
-                fields[name] = [fields[name], value]
+                do_alternate |= name != previous
+                if isinstance(fields[name], list):
+                    fields[name].append(value)
+                else:
+                    fields[name] = [fields[name], value]
+            previous = name
             if tail := child.tail:
                 between += tail
+        if do_alternate:
+            fields[SEQUENCE] = [self._field_of(child.tag)[0] for child in element]
         if between := between.strip():
             raise _InvalidElement(
                 element.sourceline,

@@ -10,7 +10,7 @@ from contextlib import suppress
 from itertools import repeat
 from typing import Any, Final
 
-from molecule.formats.xml.names import TEXT
+from molecule.formats.xml.names import SEQUENCE, TEXT
 
 NAME: Final = re.compile(r"[^\W\d_][\w.-]*")
 _SPACE: Final = "[ \t\n]"
@@ -61,6 +61,8 @@ class RecordTemplates:
 def _pattern(name: str, value: dict[str, Any]) -> str:
     """Return the pattern of an element, with a group for each string. Raises `ValueError`."""
     attributes = content = ""
+    if SEQUENCE in value:
+        raise ValueError(name)
     for key, inner in value.items():
         if key == TEXT:
             content = "([^<]++)"

@@ -1,18 +1,20 @@
 """Write documents as XML, in the structure that the reader produces.
 
-Key order does not survive storage, so children are written in the order of `layout.order`, or else
-sorted by name. Equal documents therefore produce equal bytes.
+Children are written in the order of `layout.order`, or else of the element's `#order`, or else of
+its fields.
 """
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
+from operator import itemgetter
 from typing import Any, Final
 
 from molecule.expression.expression import data_error
 from molecule.formats import decimal_strings
 from molecule.formats.xml.declarations import declared_name
 from molecule.formats.xml.layout import XmlLayout
-from molecule.formats.xml.names import TEXT, import_etree
+from molecule.formats.xml.names import SEQUENCE, TEXT, import_etree
 
 _DEPTH_MAX: Final = 100
 _CACHED_MAX: Final = 1_024
@@ -109,6 +111,11 @@ class _Writer:
             if value[key] is not None:
                 tag = self._tag(key[1:], is_attribute=True)
                 element.set(tag, _text(value[key], f"{name}.{key}"))
+        if SEQUENCE in value and self._declared_order(name) is None:
+            paths = dict(children)
+            for key, item in _in_sequence(value, paths, name):
+                self.fill(self.element(element, key), paths[key], item, depth=depth + 1)
+            return
         for key, path in children:
             inner = value[key]
             if type(inner) is str and depth < _DEPTH_MAX:
@@ -122,8 +129,10 @@ class _Writer:
         self, name: str, keys: tuple[str, ...]
     ) -> tuple[list[str], list[tuple[str, str]]]:
         """Return an element's attributes, and its children with their paths, in order."""
-        attributes = sorted(key for key in keys if key.startswith("_") and key != TEXT)
-        children = self._ordered(name, [key for key in keys if not key.startswith("_")])
+        attributes = [key for key in keys if key.startswith("_") and key != TEXT]
+        children = self._ordered(
+            name, [key for key in keys if not key.startswith("_") and key != SEQUENCE]
+        )
         return attributes, [(key, f"{name}/{key}" if self._has_paths else key) for key in children]
 
     def _tag(self, name: str, *, is_attribute: bool = False) -> str:
@@ -131,18 +140,47 @@ class _Writer:
         name.encode(self._charset)
         return self._layout.names.tag(name, is_attribute=is_attribute)
 
-    def _ordered(self, name: str, children: list[str]) -> list[str]:
+    def _declared_order(self, name: str) -> tuple[str, tuple[str, ...]] | None:
+        """Return the entry of `layout.order` for an element's path, if there is one."""
         while "/" in name and name not in self._layout.order:
             name = name.partition("/")[2]
-        order = self._layout.order.get(name)
-        if order is None:
-            return sorted(children)
+        return (name, self._layout.order[name]) if name in self._layout.order else None
+
+    def _ordered(self, path: str, children: list[str]) -> list[str]:
+        if (declared := self._declared_order(path)) is None:
+            return children
+        name, order = declared
         unknown = set(children) - set(order)
         if unknown:
             raise ValueError(
                 f"{name}.{min(unknown)}: this element is not listed in layout.order.{name}"
             )
         return sorted(children, key=order.index)
+
+
+def _in_sequence(
+    value: dict[str, Any], children: Iterable[str], name: str
+) -> list[tuple[str, Any]]:
+    """Return each child with its name, in the sequence of `#order`. Raises `ValueError`.
+
+    A step may have changed the children. A name without a child left is skipped. A further child
+    follows the last one of its name, or else of the field before it.
+    """
+    sequence = value[SEQUENCE] or []
+    if not isinstance(sequence, list) or not all(isinstance(key, str) for key in sequence):
+        raise ValueError(f"{name}.{SEQUENCE}: must be a list of the names of child elements")
+    positions = defaultdict(list)
+    for position, key in enumerate(sequence):
+        positions[key].append(position)
+    placed, last = [], -1
+    for key in children:
+        own = positions[key]
+        items = value[key] if isinstance(value[key], list) else [value[key]]
+        for at, item in enumerate(items):
+            last = own[min(at, len(own) - 1)] if own else last
+            if item is not None:
+                placed.append((last, key, item))
+    return [(key, item) for _, key, item in sorted(placed, key=itemgetter(0))]
 
 
 def _text(value: Any, path: str) -> str:

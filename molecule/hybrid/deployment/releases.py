@@ -9,12 +9,12 @@ from typing import Any
 
 import orjson
 
-from molecule.cluster.state.cluster_state import ClusterState, Deployment, Version
+from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState, Deployment, Version
 from molecule.config import Limits
 from molecule.definition.resources import stored_connections
 from molecule.hybrid.deployment import site_abilities
 from molecule.hybrid.feature_interface import HybridContext
-from molecule.model.codec import lossless_json
+from molecule.model.codec import lossless_json, stored_settings
 from molecule.model.hybrid.deployment import Active, DeployRequest, EnvironmentStatus
 from molecule.model.naming.ids import ProcessName, VersionId
 from molecule.model.runtime.versions import process_sites
@@ -30,13 +30,17 @@ class Target:
     """The desired state of an environment at one site."""
 
     settings: dict[str, Any]
-    digest: str
+    digests: tuple[str, str]
+    """The result of `digests` for the settings."""
     processes: dict[str, Active]
     requires: dict[str, tuple[str, ...]]
 
     def matches(self, status: EnvironmentStatus) -> bool:
         """Return whether the site runs exactly these settings and versions."""
-        return status.settings == self.digest and status.processes == self.processes
+        # A site that has not finalized its upgrade may run the last release, which sorts values.
+        is_current = status.abilities.rules >= RULES_VERSION
+        accepted = self.digests[:1] if is_current else self.digests
+        return status.settings in accepted and status.processes == self.processes
 
 
 @dataclass(slots=True)
@@ -80,7 +84,7 @@ class Release:
         settings["triggers"] = dict.fromkeys(on, True)
         return Target(
             settings,
-            digest(settings),
+            digests(settings),
             {one.process: Active(version=one.id, trigger_on=one.process in on) for one in versions},
             site_abilities.requirements({one.process: one for one in versions}, settings),
         )
@@ -191,6 +195,11 @@ def author(context: HybridContext, environment: str) -> str:
     return max(((each.index, each.author) for each in own), default=(0, actor))[1]
 
 
+def digests(settings: Mapping[str, Any]) -> tuple[str, str]:
+    """Return the digest under which a site stores settings, and that with sorted values."""
+    return hashlib.sha256(stored_settings.encode(settings)).hexdigest(), digest(settings)
+
+
 def digest(value: object) -> str:
-    """Return the digest of a JSON value, as a cluster computes it for its settings."""
+    """Return the digest of a JSON value, whatever the order of its keys."""
     return hashlib.sha256(lossless_json.dumps(value, option=orjson.OPT_SORT_KEYS)).hexdigest()

@@ -5,8 +5,6 @@ from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager
 from typing import Any, Final
 
-import orjson
-
 from molecule.access import policy
 from molecule.access.policy import Actor
 from molecule.hybrid.deployment import held_triggers, site_policy
@@ -21,6 +19,7 @@ from molecule.hybrid.moves import dropped_sites
 from molecule.hybrid.orders import views as order_views
 from molecule.hybrid.records import SITES
 from molecule.model import errors
+from molecule.model.codec import lossless_json
 from molecule.model.errors import NotFound
 from molecule.model.hybrid.link_call_types import HUB, BinaryMessage, LinkMessage, LinkMethod
 from molecule.model.operations.hybrid import sites as site_operations
@@ -70,7 +69,7 @@ class LeaderQueries:
     async def serve(self, _voter: str, read: LeaderRead) -> BinaryMessage:
         """Return the view that a voter asks for, as JSON."""
         with visibility.limited_to(read.caller, read.permission):
-            return BinaryMessage(body=orjson.dumps(await self.view(read)))
+            return BinaryMessage(body=lossless_json.dumps(await self.view(read)))
 
     async def view(self, read: LeaderRead) -> View:
         """Return the view for a read."""

@@ -9,12 +9,12 @@ from collections.abc import Callable, Container, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-import orjson
 import structlog
 
 from molecule.access.policy import Actor
 from molecule.cluster.state.records.access import VALUE_BYTES_MAX
 from molecule.hybrid.records import SITES
+from molecule.model.codec import lossless_json
 from molecule.model.errors import MoleculeError
 from molecule.model.hybrid.report import ReportReceipt, SendReport, SiteReport
 from molecule.node.access.record_store import RecordKind, RecordStore
@@ -156,9 +156,9 @@ class ReportStore:
 def _fit(report: Mapping[str, Any]) -> dict[str, Any]:
     """Return the report, with its largest lists shortened until it fits in a record."""
     fitted = dict(report)
-    while len(orjson.dumps(fitted)) > _REPORT_BYTES_MAX:
+    while len(lossless_json.dumps(fitted)) > _REPORT_BYTES_MAX:
         lists = ("processes", "executions", "alerts", "outboxes", "environments", "nodes")
-        largest = max(lists, key=lambda name: len(orjson.dumps(fitted[name])))
+        largest = max(lists, key=lambda name: len(lossless_json.dumps(fitted[name])))
         fitted[largest] = fitted[largest][: len(fitted[largest]) // 2]
     fitted["processes_omitted"] = min(
         report["processes_omitted"] + len(report["processes"]) - len(fitted["processes"]), 2**53 - 1

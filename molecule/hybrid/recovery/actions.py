@@ -146,7 +146,7 @@ class RecoveryActions:
             for site, own in sites.items()
             if release is not None
             and release.target(site).processes == own.inventory.processes
-            and release.target(site).digest == own.inventory.settings
+            and own.inventory.settings in release.target(site).digests
         ]
 
     async def _withdraw_moves(

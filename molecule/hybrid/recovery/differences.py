@@ -60,7 +60,9 @@ def same_settings(target: Target | None, inventory: Inventory) -> dict[str, Any]
         return None
     on = {name: True for name, each in inventory.processes.items() if each.trigger_on}
     settings = {**target.settings, "triggers": on}
-    return settings if inventory.settings in (target.digest, releases.digest(settings)) else None
+    return (
+        settings if inventory.settings in (*target.digests, *releases.digests(settings)) else None
+    )
 
 
 def of_settings(target: Target | None, actual: Mapping[str, Any] | None) -> list[Difference]:

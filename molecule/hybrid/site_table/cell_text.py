@@ -13,7 +13,7 @@ from molecule.model.codec import lossless_json
 from molecule.model.encoding import spreadsheet_text
 from molecule.model.errors import InvalidInput
 from molecule.model.schemas.hybrid.site_table import CellType
-from molecule.model.types.exact_number import ExactNumber, exact_fraction, exact_integer
+from molecule.model.types.exact_number import ExactNumber, exact_fraction, exact_integer, unspelled
 
 _TEXT_MARK: Final = "'"
 _NUMBER: Final = re.compile(r"-?(?:0|[1-9][0-9]*)(\.[0-9]+)?")
@@ -129,9 +129,10 @@ def _parse_number(text: str, *, is_from_sheet: bool) -> Any:
 
 
 def _number(text: str) -> Any:
+    """Read a number as an environment file does, which drops trailing zeros."""
     if "." not in text:
         return exact_integer(text)
-    return exact_fraction(text)
+    return unspelled(exact_fraction(text))
 
 
 def _parse_json(text: str) -> Any:

@@ -5,8 +5,6 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final, Self
 
-import orjson
-
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.state.records.credential import CredentialName
@@ -18,7 +16,7 @@ from molecule.hybrid.site_table import edits
 from molecule.hybrid.site_table.columns import ABSENT, Columns
 from molecule.hybrid.site_table.edits import Change, Edit, Row
 from molecule.hybrid.site_table.queries import SiteTable
-from molecule.model.codec import lossless_json
+from molecule.model.codec import lossless_json, stored_settings
 from molecule.model.design_tasks import Task
 from molecule.model.errors import ApprovalRequired, Conflict, InvalidInput, LimitExceeded
 from molecule.model.hybrid.site_cells import CellProblem
@@ -300,4 +298,4 @@ def _without_empty_sites(settings: bytes) -> bytes:
     stored = lossless_json.loads_stored(settings)
     if sites := {site: own for site, own in stored.pop("sites", {}).items() if own}:
         stored["sites"] = sites
-    return lossless_json.dumps(stored, option=orjson.OPT_SORT_KEYS)
+    return stored_settings.encode(stored)

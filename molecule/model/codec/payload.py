@@ -1,6 +1,6 @@
 """The codec for every document and value that is stored, or sent between processes.
 
-Documents are a JSON array of `{"id", "value", "media_type", "properties"}`. Values that JSON
+Documents are a JSON array of `{"id", "media_type", "properties", "value"}`. Values that JSON
 cannot represent are escaped: bytes as `{"$bytes": base64}` and stored content as `{"$bytes":
 {"name", "parts"}}`, with `batch` in place of `name` for a batch. A mapping whose only key looks
 like an escape is wrapped in `{"$map": …}`.
@@ -11,8 +11,8 @@ document with tagged values has `tags`; see `type_tags.py`.
 Invariant: a value's JSON is the same with and without tags. Digests, comparisons and size limits
 use only the JSON.
 
-Keys are sorted, so equal documents have equal bytes and the same digest. Checkpoint positions are
-the exception: they preserve field order, which can be the column order of a file.
+Documents keep the order of their fields and the digits of their numbers. A digest or a stored key
+uses the *canonical* form instead, with sorted keys and without trailing zeros.
 """
 
 import base64
@@ -37,14 +37,25 @@ _ESCAPES = ("$bytes", "$map")
 _BATCH_FIELDS = ("count", "row_bytes", "start", "parent", "first")
 
 
-def encode_documents(documents: Sequence[Document], *, in_order: bool = False) -> bytes:
-    """Encode documents with sorted keys, so that equal documents produce equal bytes.
+def encode_documents(documents: Sequence[Document]) -> bytes:
+    """Encode documents for `decode_documents`."""
+    content, has_tags = _encode(_entries(documents), in_order=True)
+    return encode_value(to_entries(documents), in_order=True) if has_tags else content
 
-    With `in_order`, keys keep their order. Use it when an execution will resume with these
-    documents.
-    """
-    content, has_tags = _encode(_entries(documents), in_order=in_order)
-    return encode_value(to_entries(documents), in_order=in_order) if has_tags else content
+
+def canonical_documents(documents: Sequence[Document]) -> bytes:
+    """Return the same bytes for equal documents, whatever their tags."""
+    content, has_tags = _encode(_entries(documents), in_order=False)
+    return without_tags(encode_value(to_entries(documents))) if has_tags else content
+
+
+def canonical(content: bytes) -> bytes:
+    """Return the canonical form of any payload. Bytes that are not JSON stay as they are."""
+    try:
+        value = lossless_json.loads_stored(content)
+        return lossless_json.dumps(value, option=orjson.OPT_SORT_KEYS)
+    except ValueError, TypeError:
+        return content
 
 
 def to_entries(documents: Sequence[Document]) -> list[dict[str, Any]]:
@@ -69,11 +80,12 @@ def _entry_tags(value: Any, properties: dict[str, Any]) -> str:
 def _entries(documents: Iterable[Document]) -> list[dict[str, Any]]:
     entries, last = [], NO_TYPES
     for document in documents:
+        # A node finds the caller of a request without parsing, before what the client has sent.
         entry = {
             "id": document.id,
-            "value": document.value,
             "media_type": document.media_type,
             "properties": document.properties,
+            "value": document.value,
         }
         if document.types:
             entry["types"] = document.types == last or document.types
@@ -146,9 +158,9 @@ def without_types(payload: bytes) -> bytes:
     return lossless_json.dumps(entries)
 
 
-def encode_typed(value: Any, *, in_order: bool = False) -> tuple[bytes, str]:
-    """Return the result of `encode_value` and the value's encoded tags, for `decode_typed`."""
-    content, has_tags = _encode(value, in_order=in_order)
+def encode_typed(value: Any) -> tuple[bytes, str]:
+    """Return a value's JSON and its encoded tags, for `decode_typed`."""
+    content, has_tags = _encode(value, in_order=True)
     return content, type_tags.extract(value) if has_tags else ""
 
 
@@ -158,8 +170,8 @@ def decode_typed(payload: bytes, tags: str) -> Any:
 
 
 def pack(value: Any) -> bytes:
-    """Encode a value with its tags and field order, for storage that ends with this process."""
-    content, tags = encode_typed(value, in_order=True)
+    """Encode a value with its tags, for storage that ends with this process."""
+    content, tags = encode_typed(value)
     return b"%b\n%b" % (content, tags.encode()) if tags else content
 
 
@@ -170,7 +182,10 @@ def unpack(packed: bytes) -> Any:
 
 
 def encode_value(value: Any, *, in_order: bool = False) -> bytes:
-    """Encode any document value as bytes. Keys are sorted unless `in_order` is set."""
+    """Encode any document value as bytes, which are the same for equal values, as a key needs.
+
+    For content, set `in_order`: fields then keep their order, and numbers their trailing zeros.
+    """
     return _encode(value, in_order=in_order)[0]
 
 

@@ -1,11 +1,11 @@
 """Encode the values that executions share through key tables, queues and sites.
 
-Their JSON is canonical, because the cluster compares it, and has bytes as base64 strings, because
-the API shows it. The text carries the value's encoded tags until a command takes them.
+Their JSON has bytes as base64 strings, because the API shows it. The text carries the value's
+encoded tags until a command takes them.
 """
 
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, Final
 
 from molecule.migrations.document_types import escaped_item, unwrapped_item
 from molecule.model.codec import lossless_json, type_tags
@@ -20,6 +20,9 @@ from molecule.model.types.field_types import (
 from molecule.model.types.typed_objects import tag_of
 from molecule.model.types.typed_values import may_hold_types, tagged, untagged, unwrapped
 
+EQUAL_ROWS_RULES: Final = 13
+"""From this rules version, the condition `equals` compares a row's value instead of its text."""
+
 
 def encode(value: Any, declared: str = "") -> str:
     """Return the JSON of a value of this type. Raises `orjson.JSONEncodeError`."""
@@ -29,8 +32,21 @@ def encode(value: Any, declared: str = "") -> str:
         tags = type_tags.extract(tagged(value, declared))
     else:
         tags = type_tags.of_type(declared)
-    text: str = tagged(lossless_json.canonical_json(value), tags)
+    text: str = tagged(lossless_json.dumps(value).decode(), tags)
     return text
+
+
+def canonical(text: str) -> str:
+    """Return the same JSON for equal values. A string that is not JSON stays as it is."""
+    try:
+        return lossless_json.canonical_json(lossless_json.loads_stored(text))
+    except ValueError, TypeError:
+        return text
+
+
+def for_rules(text: str, rules: int) -> str:
+    """Return a row's value in a form that a cluster with this rules version can compare."""
+    return text if rules >= EQUAL_ROWS_RULES else canonical(text)
 
 
 def as_item(text: str) -> str:

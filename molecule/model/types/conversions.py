@@ -139,7 +139,8 @@ def _number(value: Any) -> int | float | ExactNumber:
     if type(value) is str and _PADDED_FRACTION.fullmatch(value):
         return exact_fraction(value)
     if type(value) is int or (type(value) in FLOATS and math.isfinite(value)):
-        return value
+        number: float = value
+        return number
     digits = format(to_decimal(value), "f")
     return exact_fraction(digits) if "." in digits else exact_integer(digits)
 

@@ -8,13 +8,11 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-import orjson
-
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.definition.resources import environment_codec
 from molecule.definition.resources.build_results import Environment
 from molecule.definition.resources.environment_export import FLAGS
-from molecule.model.codec import lossless_json
+from molecule.model.codec import lossless_json, stored_settings
 from molecule.model.errors import AlreadyExists, Conflict
 from molecule.model.operations import environments
 from molecule.node.access.promotion_records import settings_digest
@@ -112,7 +110,7 @@ def _switched(settings: bytes, wanted: Mapping[str, Any]) -> bytes:
         if wanted.get(name) is not None:
             stored.pop(name, None)
             stored |= {name: True} if wanted[name] else {}
-    return lossless_json.dumps(stored, option=orjson.OPT_SORT_KEYS)
+    return stored_settings.encode(stored)
 
 
 def _view(settings: bytes) -> View:

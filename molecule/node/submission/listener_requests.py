@@ -70,8 +70,8 @@ def add_client(state: ClusterState, request: d.SubmitRequest, actor: Actor) -> N
     if actor.kind is ActorKind.TRIGGER:
         return
     for submission in request.submissions:
-        # Parsing the input would block the event loop. Its keys are sorted, so `caller` precedes
-        # every key that the client chooses.
+        # Parsing the input would block the event loop. The gateway writes `caller` before every
+        # key that the client chooses.
         head, marker, rest = submission.input.partition(_CALLER)
         if not marker or rest.startswith(_CLIENT):
             continue

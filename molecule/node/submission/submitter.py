@@ -19,6 +19,7 @@ from molecule.cluster.state.cluster_state import ClusterState, Deployment, Versi
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.cluster.state.records.listener import Listener
 from molecule.config import Limits
+from molecule.model.codec import payload
 from molecule.model.errors import (
     Conflict,
     Forbidden,
@@ -95,13 +96,14 @@ def _deleted_error(deployment: Deployment) -> MoleculeError:
     return rejections.rejection_error(Rejected("process_deleted"), process=deployment.process)
 
 
-def body_digest(environment: str, process: str, content: bytes) -> str:
+def body_digest(environment: str, process: str, content: bytes, fingerprint: str = "") -> str:
     """Return the digest of a submission. Reusing a key with another digest is a conflict.
 
     The digest excludes the process version, so a retry after a deployment is the same submission.
+    So is a retry with its fields in another order. A `fingerprint` stands for the content.
     """
     digest = hashlib.sha256(f"{environment}\0{process}\0\0".encode())
-    digest.update(content)
+    digest.update(fingerprint.encode() or payload.canonical(content))
     return digest.hexdigest()
 
 
@@ -491,8 +493,8 @@ class Submitter:
         """
         content = stamp.input or submission.input
         compared = (stamp.ignores_body and stamp.idempotency_key) or submission.content
-        hashed = (deployment.environment, version.process, compared.encode() or content)
-        is_large = len(hashed[-1]) >= large_payloads.LARGE_BYTES
+        hashed = (deployment.environment, version.process, content, compared)
+        is_large = len(compared or content) >= large_payloads.LARGE_BYTES
         digest = await asyncio.to_thread(body_digest, *hashed) if is_large else body_digest(*hashed)
         execution = new_execution_id(wall_ms())
         stored = None if is_repeat else await self._payloads.payload(content, execution=execution)

@@ -143,7 +143,7 @@ class Diff(CoreCapabilities, standard=True):
         entries: list[_Entry] = request.body["entries"]
         # A long list takes seconds, so use a thread to keep the worker responsive.
         run = asyncio.to_thread if len(entries) > _ON_LOOP_MAX else _run_inline
-        encoded = await run(payload.encode_value, entries)
+        encoded = await run(partial(payload.encode_value, in_order=True), entries)
         call.before_send()
         baseline = await client.compare(request.body["step"], encoded, effect_key=call.effect_key)
         is_short = not (is_uncertain(baseline) or diff_entries.is_in_parts(baseline))

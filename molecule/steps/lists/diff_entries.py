@@ -72,7 +72,8 @@ def encode_short(entries: Iterable[Entry]) -> bytes:
         [
             [key, _from_text(value), _from_text(compared), *doubt]
             for key, _, value, compared, *doubt in ordered
-        ]
+        ],
+        in_order=True,
     )
 
 
@@ -139,8 +140,7 @@ def in_output_order(
 def changes_of(pairs: Sequence[Difference]) -> Iterator[dict[str, Any]]:
     """Yield the step's output for each difference."""
     values = _values_of(new for new, _ in pairs)
-    # The baseline of a short list has sorted fields, so `before` always has them.
-    earlier = payload.decode_value(payload.encode_value(_values_of(old for _, old in pairs)))
+    earlier = _values_of(old for _, old in pairs)
     for (new, old), value, before in zip(pairs, values, earlier, strict=True):
         if new is None:
             yield change("removed", old and old[KEY], None, before)

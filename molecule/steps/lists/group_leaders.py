@@ -101,7 +101,7 @@ class GroupLeaders:
         return [self._spill(self._look_up(known, block[::2], block[1::2])) for block in blocks]
 
     def _spill(self, value: Any) -> Spilled:
-        return self._source.spill(payload.encode_value(value))
+        return self._source.spill(payload.encode_value(value, in_order=True))
 
 
 def _read(spilled: Spilled) -> Any:

@@ -13,7 +13,7 @@ from molecule.expression.expression import data_error
 from molecule.expression.template import typed_content
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.steps.state.table_put import canonical_json
+from molecule.steps.state.table_put import stored_json
 from molecule.steps.waiting.await_ import correlation_of, signal_name
 
 _ID_LENGTH_MAX: Final = 128
@@ -85,7 +85,7 @@ class SignalSend(CoreCapabilities, standard=True):
                 "execution": execution,
                 "name": self._signal,
                 "key": correlation_of(self._correlation, document, context),
-                "value": canonical_json(value, "value", declared),
+                "value": stored_json(value, "value", declared),
             },
         )
 

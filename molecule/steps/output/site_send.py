@@ -14,7 +14,7 @@ from molecule.model.effect import Effect
 from molecule.model.errors import InvalidConfig
 from molecule.model.naming import site_addresses
 from molecule.model.naming.site_addresses import Target
-from molecule.steps.state.table_put import canonical_json
+from molecule.steps.state.table_put import stored_json
 
 
 @operation(
@@ -57,7 +57,7 @@ from molecule.steps.state.table_put import canonical_json
                         "site": "hub",
                         "environment": "",
                         "process": "count-parcels",
-                        "value": '{"customer":"Ada","id":7}',
+                        "value": '{"id":7,"customer":"Ada"}',
                         "key": "Ada",
                     },
                 ),
@@ -95,7 +95,7 @@ class SiteSend(CoreCapabilities, standard=True):
             if not site_addresses.NAME.fullmatch(body[field]):
                 raise data_error(_invalid_name(field, body[field]), field=field)
         value, declared = typed_content(self._value, document, names)
-        body["value"] = canonical_json(value, "value", declared)
+        body["value"] = stored_json(value, "value", declared)
         body["key"] = self._key.text(document, names) if self._key else ""
         process = "/".join(filter(None, (body["environment"], body["process"])))
         return Request(f"send to {process} at {body['site']}", body)

@@ -12,7 +12,7 @@ from molecule.expression.template import typed_content
 from molecule.model.document import Document
 from molecule.model.effect import Effect
 from molecule.model.naming import queue_names
-from molecule.steps.state.table_put import canonical_json
+from molecule.steps.state.table_put import stored_json
 
 
 @operation(
@@ -50,7 +50,7 @@ from molecule.steps.state.table_put import canonical_json
                     "put into parcels",
                     {
                         "queue": "parcels",
-                        "value": '{"customer":"Ada","id":7}',
+                        "value": '{"id":7,"customer":"Ada"}',
                         "key": "Ada",
                         "delay_ms": 60_000,
                     },
@@ -85,7 +85,7 @@ class QueuePut(CoreCapabilities, standard=True):
             f"put into {queue}",
             {
                 "queue": validate_queue_name(queue),
-                "value": canonical_json(value, "value", declared),
+                "value": stored_json(value, "value", declared),
                 "key": self._key.text(document, names) if self._key else "",
                 "delay_ms": self._delay_ms,
             },

@@ -10,7 +10,7 @@ from molecule.component.writes import Writes, named_by
 from molecule.model.document import Document
 from molecule.model.effect import Effect, WriteKind
 from molecule.model.errors import InvalidConfig
-from molecule.steps.state.table_put import apply_change, canonical_json
+from molecule.steps.state.table_put import apply_change, stored_json
 
 
 @operation(
@@ -88,7 +88,7 @@ class TableDelete(CoreCapabilities, standard=True):
         key = self._key.text(document, context.names)
         expected = ""
         if self._equals is not None:
-            expected = canonical_json(self._equals.value(document, context.names), "equals")
+            expected = stored_json(self._equals.value(document, context.names), "equals")
         return Request(
             f"delete {key} of {self._table}",
             {

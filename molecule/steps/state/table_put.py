@@ -135,7 +135,7 @@ class TablePut(CoreCapabilities, standard=True):
                 "table": self._table,
                 "key": key,
                 "action": "put",
-                "value": canonical_json(value, "value", declared),
+                "value": stored_json(value, "value", declared),
                 "unique": unique,
                 "condition": condition,
                 "expected": expected,
@@ -149,10 +149,10 @@ class TablePut(CoreCapabilities, standard=True):
         is `equals`.
         """
         if self._equals is not None:
-            return "equals", canonical_json(self._equals.value(document, names), "equals")
+            return "equals", stored_json(self._equals.value(document, names), "equals")
         if self._was is not None:
             was = self._was.value(document, names)
-            return ("absent", "") if was is None else ("equals", canonical_json(was, "was"))
+            return ("absent", "") if was is None else ("equals", stored_json(was, "was"))
         return "" if self._if == "always" else self._if, ""
 
     async def perform(self, client: ClusterKeys, request: Request, call: CallContext) -> Reply:
@@ -184,12 +184,8 @@ async def _write_ahead(client: ClusterKeys, call: CallContext) -> int:
     return (await client.write_rows(writes, effect_key=call.upcoming_keys)).count
 
 
-def canonical_json(value: object, field: str, declared: str = "") -> str:
-    """Serialize a value as canonical JSON, with sorted keys and 2.0 written as 2.
-
-    Expressions write numbers in this form. Without it, a value read by `table.get` might not equal
-    the stored value.
-    """
+def stored_json(value: object, field: str, declared: str = "") -> str:
+    """Serialize a value for the cluster. Raises `StepError` (data)."""
     try:
         return shared_values.encode(value, declared)
     except orjson.JSONEncodeError as error:

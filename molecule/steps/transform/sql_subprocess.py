@@ -51,7 +51,7 @@ def stream(
             # If the process has ended early, its output has the reason.
             with contextlib.suppress(*child_processes.CLOSED_PIPE):
                 for part in chain([request], cells):
-                    write_frame(requests, encode_value(part))
+                    write_frame(requests, encode_value(part, in_order=True))
                 write_frame(requests, b"")
             yield from map(checked_part, read_frames(responses))
         except EOFError:

@@ -4910,11 +4910,11 @@ class TableChange(_message.Message):
     by: _builtins.str
     """get: name of the unique key to look up by; empty: the primary key."""
     value: _builtins.str
-    """put: JSON with sorted keys."""
+    """put: JSON."""
     condition: _builtins.str
     """put, delete: empty | absent | present | equals"""
     expected: _builtins.str
-    """For `equals`: the required value, as JSON with sorted keys."""
+    """For `equals`: the required value, as JSON."""
     tags: _builtins.str
     """The types in `value`; see type_tags.py."""
     @_builtins.property

@@ -35,6 +35,7 @@ class InternalClients:
             order.execution,
             order.token,
             order.sequence,
+            rules=order.rules,
             environment=order.environment,
         )
         caches.forget_erased(order.erasure_serial)

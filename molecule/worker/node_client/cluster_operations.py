@@ -51,7 +51,9 @@ class ClusterOperations:
         sequence: int,
         *,
         environment: str = "",
+        rules: int = shared_values.EQUAL_ROWS_RULES,
     ) -> None:
+        self._rules = rules
         self._assignment = assignment
         self._execution = execution
         self.token = token
@@ -73,7 +75,9 @@ class ClusterOperations:
 
     async def table(self, change: TableChange, *, effect_key: EffectKey) -> KeyAnswer:
         """Read or change a row."""
-        command = c.Command(use_table=c.UseTable(change=table_batches.change_to_wire(change)))
+        command = c.Command(
+            use_table=c.UseTable(change=table_batches.change_to_wire(change, self._rules))
+        )
         return await self._apply(command, effect_key)
 
     @property
@@ -83,13 +87,13 @@ class ClusterOperations:
 
     async def read_rows(self, reads: Sequence[TableChange]) -> list[KeyAnswer]:
         """Read many rows."""
-        return await table_batches.TableBatches(self._apply).read(reads)
+        return await table_batches.TableBatches(self._apply, self._rules).read(reads)
 
     async def write_rows(
         self, writes: Sequence[TableChange], *, effect_key: EffectKey | Sequence[EffectKey]
     ) -> RowsWritten:
         """Change many rows in order, until a change fails."""
-        return await table_batches.TableBatches(self._apply).write(writes, effect_key)
+        return await table_batches.TableBatches(self._apply, self._rules).write(writes, effect_key)
 
     async def claim(
         self, scope: str, key: str, *, window_ms: int, wait: bool, effect_key: EffectKey
@@ -156,18 +160,19 @@ class ClusterOperations:
         self, execution: str, name: str, value: str, *, correlation: str, effect_key: EffectKey
     ) -> None:
         """Send a signal to an execution of the same environment."""
-        content = payload.encode_value(lossless_json.loads_stored(value))
+        content = payload.encode_value(lossless_json.loads_stored(value), in_order=True)
         if len(content) > self._assignment.signal_body_bytes_max:
             raise _rejection_error("limit", "limit=signal_body_bytes_max")
         try:
             stored = await self._assignment.to_payload(content)
         except LimitExceeded as error:
             raise _too_large(error) from None
+        compared = payload.encode_value(lossless_json.normalize(lossless_json.loads_stored(value)))
         signal = c.SignalExecution(
             execution=execution,
             name=name,
             correlation=correlation,
-            body_digest=signal_names.body_digest(name, correlation, content),
+            body_digest=signal_names.body_digest(name, correlation, compared),
             payload=stored,
         )
         outcome = await self._send(c.Command(send_signal=c.SendSignal(signal=signal)), effect_key)
@@ -228,7 +233,7 @@ class ClusterOperations:
             collect_document=c.CollectDocument(
                 step=added.step,
                 key=added.key,
-                document=payload.encode_value(entry).decode(),
+                document=payload.encode_value(entry, in_order=True).decode(),
                 tags=tags,
                 count=added.count,
                 last=added.is_last,
@@ -344,7 +349,7 @@ class ClusterOperations:
             if isinstance(document["value"], Stored)
         )
         try:
-            content = payload.encode_value(documents)
+            content = payload.encode_value(documents, in_order=True)
             input_payload = await self._assignment.to_payload(content, chain.from_iterable(stored))
         except LimitExceeded as error:
             raise _too_large(error) from None

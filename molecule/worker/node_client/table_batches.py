@@ -21,8 +21,10 @@ _BYTES_MAX: Final = 256 * 1024
 class TableBatches:
     """Divides batches into commands, and sends them one after another with `apply`."""
 
-    def __init__(self, apply: Callable[[c.Command, EffectKey], Awaitable[KeyAnswer]]) -> None:
-        self._apply = apply
+    def __init__(
+        self, apply: Callable[[c.Command, EffectKey], Awaitable[KeyAnswer]], rules: int
+    ) -> None:
+        self._apply, self._rules = apply, rules
         self._rows_max = _ROWS_MAX
 
     async def read(self, reads: Sequence[TableChange]) -> list[KeyAnswer]:
@@ -75,9 +77,9 @@ class TableBatches:
     async def _send(
         self, changes: Sequence[TableChange], key: EffectKey, more_keys: Sequence[EffectKey] = ()
     ) -> KeyAnswer:
-        body = c.UseTable(change=change_to_wire(changes[0]))
+        body = c.UseTable(change=change_to_wire(changes[0], self._rules))
         size_bytes = body.ByteSize()
-        for change in map(change_to_wire, changes[1 : self._rows_max]):
+        for change in (change_to_wire(one, self._rules) for one in changes[1 : self._rows_max]):
             size_bytes += change.ByteSize()
             if size_bytes > _BYTES_MAX:
                 break
@@ -92,18 +94,18 @@ class TableBatches:
         return await self._send(changes, key, more_keys)
 
 
-def change_to_wire(change: TableChange) -> c.TableChange:
-    """Convert a table change to its protobuf message."""
+def change_to_wire(change: TableChange, rules: int) -> c.TableChange:
+    """Convert a table change to its protobuf message, for a cluster with this rules version."""
     return c.TableChange(
         table=change.table,
         key=change.key,
         action=change.action,
         by=change.by,
-        value=change.value,
+        value=shared_values.for_rules(change.value, rules),
         tags=shared_values.tags_in(change.value),
         unique=dict(change.unique),
         condition=change.condition,
-        expected=change.expected,
+        expected=shared_values.for_rules(change.expected, rules),
     )
 
 

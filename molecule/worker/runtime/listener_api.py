@@ -28,7 +28,7 @@ async def convert_request(process: RunnableProcess, content: bytes) -> bytes:
 
     def convert() -> bytes:
         documents = [api.read_request(each) for each in payload.decode_documents(content)]
-        return payload.encode_documents(documents, in_order=True)
+        return payload.encode_documents(documents)
 
     return await run_by_size(convert, len(content))
 

@@ -91,7 +91,6 @@ class TriggerRunner(TriggerContext):
     client: Any
     stamper: Stamper
     _process_stamper: ProcessStamper | None = None
-    _keeps_field_order = False
     _has_external_source = True
     _polls_queue = False
     _repeats_keys = _takes_tags = _polls_regularly = False
@@ -195,7 +194,6 @@ class TriggerRunner(TriggerContext):
                 per = "batch" if is_batched else "message"
                 self._predecessor_query = queue_names.PREDECESSOR_QUERY_PREFIX + per
             self.stamper = self._process_stamper = stamper
-            self._keeps_field_order = node.keeps_field_order
             self._polls_queue = node.capabilities.polls_cluster_queue
             self._has_external_source = not (self._polls_queue or node.capabilities.is_schedule)
             risks = opened.process.definition.partial_writes.values()
@@ -583,10 +581,8 @@ class TriggerRunner(TriggerContext):
         return self._clock.now_ms()
 
     async def _encode(self, submission: TriggerSubmission, group: str) -> _EncodedSubmission:
-        content = payload.encode_documents(submission.documents, in_order=self._keeps_field_order)
-        compared = submission.content.encode() or payload.without_tags(content)
-        if self._keeps_field_order and not submission.content:
-            compared = payload.without_tags(payload.encode_documents(submission.documents))
+        content = payload.encode_documents(submission.documents)
+        compared = submission.content.encode() or payload.canonical_documents(submission.documents)
         parent_trace = trace_context.parse_header(submission.traceparent)
         body = f"{self.environment}\n{self.process}\n".encode() + compared
         command = c.SubmitExecution(

@@ -189,7 +189,7 @@ async def test_diff_stores_an_already_exact_row_as_release_0_7_did():
     """
     load = Load(steps, {}, {"id": 1, "a": 2500})
     assert not (await load.outcome()).error
-    assert b'[["1",{"a":2500,"id":1,"n":2500,"q":625,"r":7500},null]]' in load.node.store.values()
+    assert b'[["1",{"id":1,"a":2500,"r":7500,"q":625,"n":2500},null]]' in load.node.store.values()
 
 
 TYPED = "id: b, type: map, to: {amount: amount, rate: rate}, types: {amount: 'decimal(12,2)'}"
@@ -236,7 +236,7 @@ def mapped(config, value):
     ("settings", "content"),
     [
         ({}, '{"lines":[{"net":0.10}],"total":2500.00}'),
-        ({"body": {"sum": "${total}", "copy": "${total + 0}"}}, '{"copy":2500,"sum":2500.00}'),
+        ({"body": {"sum": "${total}", "copy": "${total + 0}"}}, '{"sum":2500.00,"copy":2500}'),
         (
             {"body": {"sum": "${total}"}, "headers": {"Content-Type": "application/xml"}},
             "<sum>2500.00</sum>",

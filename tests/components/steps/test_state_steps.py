@@ -8,6 +8,7 @@ import pytest
 
 from molecule.component.contract import CallContext, KeyAnswer, Reply, TableChange
 from molecule.config import Limits
+from molecule.model.codec import shared_values
 from molecule.model.codec.payload import encode_value
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
@@ -67,10 +68,10 @@ def test_put_says_all_of_the_change() -> None:
         table="t",
         key="7",
         action="put",
-        value='{"a":7,"b":1}',
+        value='{"b":1,"a":7}',
         unique={"mail": "m"},
         condition="equals",
-        expected='{"y":2,"z":1}',
+        expected='{"z":1,"y":2}',
     )
     assert keys.asked == [(change, "e/s/d")]
 
@@ -98,7 +99,7 @@ def test_a_row_with_a_fraction_that_is_whole_is_unchanged_as_long_as_nobody_writ
     config = "{type: table.put, table: t, key: id, value: 2, if: unchanged, was: before}"
     perform(config, again, {"id": "x", "before": found.values[0]})
     ((change, _),) = again.asked
-    assert change.expected == stored.value
+    assert shared_values.canonical(change.expected) == shared_values.canonical(stored.value)
 
 
 @pytest.mark.parametrize("type_", ["put", "delete"])
@@ -132,9 +133,9 @@ class Sets:
     def __init__(self, monkeypatch: pytest.MonkeyPatch, last: Any) -> None:
         self.last, self.threads, encode = encode_value(last), list[bool](), encode_value
 
-        def noted(value: Any) -> bytes:
+        def noted(value: Any, *, in_order: bool = False) -> bytes:
             self.threads.append(threading.current_thread() is threading.main_thread())
-            return encode(value)
+            return encode(value, in_order=in_order)
 
         monkeypatch.setattr("molecule.steps.lists.diff.payload.encode_value", noted)
 

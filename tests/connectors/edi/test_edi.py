@@ -12,6 +12,7 @@ from molecule.component.contract import TableChange
 from molecule.component.paging import page_key
 from molecule.connectors.edi import parsed_input
 from molecule.engine.protocol.instructions import Confirmed
+from molecule.model.codec.shared_values import EQUAL_ROWS_RULES
 from molecule.model.errors import InvalidConfig, InvalidInput, StepError
 from molecule.node.monitoring.edi_exchanges import count_overdue
 from molecule.node.queries.partners import PartnerQueries
@@ -92,10 +93,10 @@ class Shop:
         return await self.answer(await self.cluster.calls._apply(command, effect_key))
 
     async def read_rows(self, reads):
-        return await TableBatches(self.apply).read(reads)
+        return await TableBatches(self.apply, EQUAL_ROWS_RULES).read(reads)
 
     async def write_rows(self, writes, *, effect_key):
-        return await TableBatches(self.apply).write(writes, effect_key)
+        return await TableBatches(self.apply, EQUAL_ROWS_RULES).write(writes, effect_key)
 
     async def start(self, process, document, *, effect_key):
         assert self.started.setdefault(effect_key, document.value) == document.value

@@ -31,7 +31,7 @@ def expanded(cluster):
     for one in payload.decode_documents(submitted(cluster)):
         rows = is_batch(one) and row_batches.decode(cluster.parts[one.value.parts[0]], one)
         documents += rows.documents() if rows else [one]
-    return payload.encode_documents(documents, in_order=True)
+    return payload.encode_documents(documents)
 
 
 @pytest.mark.parametrize("batch_rows", [1, 3])

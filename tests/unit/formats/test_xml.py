@@ -1,5 +1,6 @@
 """XML: records have a stable structure, and unsafe input is rejected."""
 
+import random
 import sys
 from collections.abc import Iterable, Iterator
 from itertools import repeat
@@ -17,6 +18,7 @@ from molecule.formats.records import (
     ReadReport,
     ReadResult,
     Record,
+    RecordBlock,
     UnreadableInput,
 )
 from molecule.formats.writing import write
@@ -285,7 +287,63 @@ def test_children_are_written_in_the_declared_order_and_texts_stand_for_elements
         '<orders><order id="7"><who>Ann &amp; Bob</who><line><n>true</n><a>1.5</a></line>'
         '<line x="2"/></order><order/></orders>\n'
     )
-    assert b"<order><a/><b/></order>" in written([{"b": {}, "a": {}}])
+
+
+def test_children_and_attributes_are_written_in_the_order_of_the_fields() -> None:
+    row = {"_z": 1, "b": {}, "_y": 2, "a": {"d": 1, "c": 2}}
+    assert b'<order z="1" y="2"><b/><a><d>1</d><c>2</c></a></order>' in written([row])
+
+
+ALTERNATING = b"<order><id/><line>A</line><note>x</note><line>B</line><note>y</note><sum/></order>"
+
+
+def test_only_children_that_alternate_have_their_sequence_in_a_field() -> None:
+    (order,) = values(b"<orders>%b</orders>" % ALTERNATING)
+    assert order["#order"] == ["id", "line", "note", "line", "note", "sum"]
+    assert order["line"] == [{"_": "A"}, {"_": "B"}]
+    assert not any("#order" in one for one in values(ORDERS))
+
+
+def tree(chance: random.Random, name: str, depth: int) -> str:
+    names = chance.choices(["line", "note", "_x", "z"], k=chance.randrange(7) if depth else 0)
+    content = "".join(tree(chance, one, depth - 1) for one in names) or str(chance.randrange(99))
+    return f"<{name}>{content}</{name}>"
+
+
+@pytest.mark.parametrize("in_blocks", [False, True])
+def test_elements_that_are_read_and_written_again_keep_their_sequence(in_blocks: bool) -> None:
+    chance = random.Random(4)
+    shapes = [tree(chance, "order", depth) for depth in (1, 1, 1, 1, 2, 3)]
+    content = f"<orders>{''.join(chance.choices(shapes, k=400))}</orders>".encode()
+    rows = []
+    for one in records([content], in_blocks=in_blocks):
+        rows += one.value.values() if isinstance(one, RecordBlock) else [one.value]
+    assert written(rows).splitlines()[1] == content
+
+
+@pytest.mark.parametrize(
+    ("change", "names"),
+    [
+        ({"note": None}, "id line line sum"),
+        ({"line": "A"}, "id line note note sum"),
+        ({"line": [*"ABC"]}, "id line note line line note sum"),
+        ({"line": [None, "B"]}, "id note line note sum"),
+        ({"tax": 1}, "id line note line note sum tax"),
+        ({"#order": None}, "id line line note note sum"),
+    ],
+)
+def test_a_changed_element_keeps_the_sequence_of_its_other_children(change, names) -> None:
+    (order,) = values(b"<orders>%b</orders>" % ALTERNATING)
+    (element,) = etree.fromstring(written([order | change]))
+    assert [child.tag for child in element] == names.split()
+
+
+def test_the_layout_overrides_a_sequence_and_an_invalid_sequence_is_refused() -> None:
+    row = {"a": [1, 2], "b": 3, "#order": ["a", "b", "a"]}
+    layout = {"record": "r", "order": {"r": ["b", "a"]}}
+    assert b"<r><b>3</b><a>1</a><a>2</a></r>" in written(row, layout)
+    with pytest.raises(StepError, match=r"r\.#order: must be a list of the names"):
+        written(row | {"#order": "a"}, {"record": "r"})
 
 
 def test_namespaces_are_written_as_declared() -> None:

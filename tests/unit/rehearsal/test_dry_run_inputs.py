@@ -26,9 +26,8 @@ def test_values_of_a_dry_run_are_taken_as_they_are(value: Any) -> None:
 
 
 def test_a_file_has_the_columns_that_it_has_in_a_cluster() -> None:
-    """Documents come to a worker with their fields by name, however a case writes them."""
     case = """
-        input: [{z: 1, a: 2}]
-        expect: {documents: ["a,z\\r\\n2,1\\r\\n"]}
+        input: [{z: 1.50, a: 2}]
+        expect: {documents: ["z,a\\r\\n1.50,2\\r\\n"]}
     """
     assert problems("- {id: rows, type: combine, format: csv}", case) == []

@@ -18,6 +18,7 @@ from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.hashing import fingerprint
 from molecule.cluster.state.records.key_table import KeyRow, KeyTable, TableName
 from molecule.cluster.state.row_codec import join_row_key
+from molecule.model.codec import shared_values
 from molecule.wire.v1 import commands_pb2 as wire
 
 DONE: Final = "done"
@@ -124,7 +125,7 @@ def evaluate(state: ClusterState, name: TableName, change: wire.TableChange) -> 
         "": True,
         "absent": row is None,
         "present": row is not None,
-        "equals": row is not None and row.value == change.expected,
+        "equals": row is not None and _has_expected_value(state, row, change),
     }
     if not holds[change.condition]:
         return CONFLICT, "there is a row" if row is not None else "there is no row"
@@ -133,6 +134,16 @@ def evaluate(state: ClusterState, name: TableName, change: wire.TableChange) -> 
             if key_with(state, name, pair) not in (None, change.key):
                 return TAKEN, f"{pair[0]} belongs to another row"
     return DONE, ""
+
+
+def _has_expected_value(state: ClusterState, row: KeyRow, change: wire.TableChange) -> bool:
+    if row.value == change.expected:
+        return True
+    return (
+        change.condition == "equals"
+        and state.rules_version >= shared_values.EQUAL_ROWS_RULES
+        and shared_values.canonical(row.value) == shared_values.canonical(change.expected)
+    )
 
 
 def apply_change(

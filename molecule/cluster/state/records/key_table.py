@@ -21,7 +21,7 @@ class TableName(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class KeyRow:
-    """A table row: its value as JSON with sorted keys, and its secondary unique keys."""
+    """A table row: its value as JSON, and its secondary unique keys."""
 
     value: str
     unique: tuple[tuple[str, str], ...] = ()

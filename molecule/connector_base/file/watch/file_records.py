@@ -204,7 +204,7 @@ async def submit_batch(
         for index, reason in refused.items():
             (document,) = submissions[index].documents
             facts = document.properties[TRIGGER_PROPERTY]
-            content = encode_value(document.value)
+            content = encode_value(document.value, in_order=True)
             reading.add_dead_letter(
                 facts["record"], f"{record.name}:{facts['line']}", reason, content
             )

@@ -622,9 +622,7 @@ class FileTrigger(CoreCapabilities, ABC):
     ) -> None:
         submissions = []
         options = self._declared(context.client) if self._reports_rows else None
-        whole = WholeFile(
-            reading, self._batch_size, in_order=self._schema is not None, reported_as=options
-        )
+        whole = WholeFile(reading, self._batch_size, reported_as=options)
         with closing(whole):
             await asyncio.to_thread(whole.read, parsed)
             await asyncio.to_thread(reading.content.check_unchanged)
@@ -662,7 +660,7 @@ class FileTrigger(CoreCapabilities, ABC):
         except StepError as error:
             trigger_facts = documents[0].properties[TRIGGER_PROPERTY]
             place = f"{reading.content.source.display_name}:{trigger_facts['line']}"
-            content = encode_value(documents[0].value)
+            content = encode_value(documents[0].value, in_order=True)
             reading.add_dead_letter(number, place, error.message, content)
             return None
 

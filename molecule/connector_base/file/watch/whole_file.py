@@ -17,7 +17,6 @@ from molecule.component.triggering import BAD_RECORDS, TRIGGER_PROPERTY, Trigger
 from molecule.connector_base.file.watch.file_records import FileProgress
 from molecule.data.lists.list_builder import BATCH_BYTES, BATCHES_MAX
 from molecule.data.rows import row_batches
-from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.formats.records import (
     BadRecord,
@@ -47,14 +46,9 @@ class WholeFile:
     """
 
     def __init__(
-        self,
-        reading: FileProgress,
-        size: BatchSize,
-        *,
-        in_order: bool,
-        reported_as: ReadOptions | None,
+        self, reading: FileProgress, size: BatchSize, *, reported_as: ReadOptions | None
     ) -> None:
-        self._reading, self._size, self._in_order = reading, size, in_order
+        self._reading, self._size = reading, size
         self.first_documents: list[Document] = []
         self.first_valid: Document | None = None
         self._reported_as = reported_as
@@ -80,7 +74,6 @@ class WholeFile:
                     "watch it with `per: document`"
                 )
             rows = Rows.of_documents(documents)
-            rows = rows if self._in_order else _with_sorted_keys(rows)
             rows = replace(rows, ids=None, first=int(documents[0].id))
             batch = partial(
                 Batch, count=len(rows), row_bytes=rows.size_bytes // len(rows), first=rows.first
@@ -155,18 +148,3 @@ class WholeFile:
 
     def _read(self, span: _Span) -> bytes:
         return self._file.read(*span) if self._file else b""
-
-
-def _with_sorted_keys(rows: Rows) -> Rows:
-    """Sort the fields of all objects, as the encoding of a submission without a schema does."""
-    columns = rows.columns and {name: _sorted(rows.columns[name]) for name in sorted(rows.columns)}
-    whole, own = rows.whole and _sorted(rows.whole), rows.own and _sorted(rows.own)
-    return replace(rows, columns=columns, whole=whole, own=own)
-
-
-def _sorted(column: Column) -> Column:
-    if column.kind is not Kind.ANY:
-        return column
-    result = Column.from_json(payload.encode_value(column.values), Kind.ANY, column.declared)
-    result.mixed = column.mixed
-    return result

@@ -172,7 +172,7 @@ def summarize(body: Any) -> str:
     if body is None:
         return ""
     if not isinstance(body, str):
-        text = payload.encode_value(body).decode()
+        text = payload.encode_value(body, in_order=True).decode()
         if len(text) > _SUMMARY_LENGTH_MAX:
             text = "; ".join(dict.fromkeys(_messages(body, ""))) or text
     elif body.lstrip().startswith("<"):

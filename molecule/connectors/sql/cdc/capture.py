@@ -159,7 +159,7 @@ class Capture(ABC):
 
     def _dead_letter(self, value: dict[str, Any], reason: str) -> list[BadRecord]:
         location = f"{value['table']} {value['op']} {encode_value(value['key']).decode()}"
-        content = encode_value(value)
+        content = encode_value(value, in_order=True)
         if len(content) > PART_BYTES:
             return to_dead_letters(location, reason, content, self._facts)
         return [BadRecord(DocumentId("0"), location, reason, value, facts=self._facts)]

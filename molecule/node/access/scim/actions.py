@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any, Final
 
-import orjson
 import structlog
 
 from molecule.cluster.state.cluster_state import ClusterState
+from molecule.model.codec import lossless_json
 from molecule.model.errors import AlreadyExists, Conflict, InvalidInput, OutcomeUnknown
 from molecule.model.operations.access import scim
 from molecule.node.access.identity.provisioned import (
@@ -183,7 +183,7 @@ def _validate(resource: ScimResource) -> None:
     name = resource.name
     if not name.strip() or len(name) > _NAME_LENGTH_MAX or not name.isprintable():
         raise InvalidInput(f"a name must have 1 to {_NAME_LENGTH_MAX} printable characters")
-    if len(orjson.dumps(resource.attributes)) > _ATTRIBUTE_BYTES_MAX:
+    if len(lossless_json.dumps(resource.attributes)) > _ATTRIBUTE_BYTES_MAX:
         raise InvalidInput(
             f"the attributes of {name} exceed {_ATTRIBUTE_BYTES_MAX:,} bytes; send fewer of them"
         )

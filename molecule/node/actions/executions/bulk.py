@@ -3,13 +3,12 @@
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-import orjson
-
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.access.policy import Actor
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.config import Limits
+from molecule.model.codec import lossless_json
 from molecule.model.errors import InvalidInput, NotFound
 from molecule.model.operations.dead_letters import (
     GET_BULK_ACTION,
@@ -119,7 +118,7 @@ class BulkActions:
             items=selection.items,
             rate_count=rate_count,
             rate_ms=rate_ms,
-            options=orjson.dumps(options).decode(),
+            options=lossless_json.dumps(options).decode(),
             actor=protobuf_conversion.actor_to_wire(actor),
             reason=change_reason.read(fields, self._limits),
         )

@@ -43,7 +43,7 @@ class SignalActions:
             raise InvalidInput(
                 f"the key of a signal cannot start with a prefix that is reserved for {what}"
             )
-        content = payload.encode_value(fields.get("value"))
+        content = payload.encode_value(fields.get("value"), in_order=True)
         if len(content) > self._limits.signal_body_bytes_max:
             raise LimitExceeded(
                 limit="signal_body_bytes_max",
@@ -55,7 +55,7 @@ class SignalActions:
             signal=key,
             name=name,
             correlation=correlation,
-            body_digest=body_digest(name, correlation, content),
+            body_digest=body_digest(name, correlation, payload.encode_value(fields.get("value"))),
             payload=await self._payloads.payload(content),
             actor=protobuf_conversion.actor_to_wire(actor),
         )

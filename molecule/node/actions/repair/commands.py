@@ -11,6 +11,7 @@ from typing import Final
 from molecule.access.policy import Actor
 from molecule.cluster.rules.executions import dead_letter_resolution, event_reruns, repairs
 from molecule.cluster.rules.executions.data_loss_window import LONG_AGO_MS
+from molecule.model.codec import payload
 from molecule.model.errors import Conflict, InvalidInput
 from molecule.model.operations.dead_letters import RedriveArguments
 from molecule.model.runtime.execution_states import ExecutionState
@@ -99,10 +100,11 @@ class RepairCommands:
     ) -> c.SubmitExecution:
         """Return the part of a redrive's command that identifies a repeated request."""
         options = [str(fields.get(name) or "") for name in ("from", "version")]
+        compared = "\0".join([*options, ""]).encode() + payload.canonical(content)
         return c.SubmitExecution(
             execution=new_execution_id(wall_ms()),
             idempotency_key=f"{event_reruns.REDRIVE_KEY_PREFIX}{letter_id(row)}",
-            body_digest=hashlib.sha256("\0".join([*options, ""]).encode() + content).hexdigest(),
+            body_digest=hashlib.sha256(compared).hexdigest(),
             actor=protobuf_conversion.actor_to_wire(actor),
             redrive=c.Redrive(
                 letter=await self.reference(row),

@@ -338,5 +338,5 @@ def _batches(inputs: Sequence[_Input]) -> Iterator[list[_Input]]:
 
 def _values_digest(content: bytes) -> str:
     values = [replace(one, properties={}) for one in payload.decode_documents(content or b"[]")]
-    encoded = payload.encode_documents([replace(one, id=values[0].id) for one in values])
+    encoded = payload.canonical_documents([replace(one, id=values[0].id) for one in values])
     return hashlib.blake2b(encoded, digest_size=16).hexdigest()

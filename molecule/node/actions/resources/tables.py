@@ -11,7 +11,7 @@ from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Rejected
 from molecule.cluster.state.records.key_table import TableName
 from molecule.config import Limits
-from molecule.model.codec import lossless_json
+from molecule.model.codec import lossless_json, shared_values
 from molecule.model.errors import Conflict, LimitExceeded, MoleculeError, NotFound
 from molecule.model.operations.declaration.base import NoArguments
 from molecule.model.operations.tables_queues_triggers import (
@@ -60,12 +60,12 @@ class TableActions:
             table=table,
             key=key,
             action="put",
-            value=lossless_json.canonical_json(fields.get("value")),
+            value=self._row_json(fields.get("value")),
             unique={str(unique): str(value) for unique, value in fields.get("unique", {}).items()},
             condition="" if condition == "always" else condition,
         )
         if condition == "equals":
-            change.expected = self._expected(environment, change, fields.get("equals"))
+            change.expected = self._row_json(fields.get("equals"))
         await self._propose(actor, environment, change, within_s=within_s)
 
     async def _require_declared(self, environment: str, table: str) -> None:
@@ -81,21 +81,9 @@ class TableActions:
                 f"environments/{environment}.yaml"
             )
 
-    def _expected(self, environment: str, change: c.TableChange, value: Any) -> str:
-        """Return the JSON string that a row must hold for a conditional write to succeed.
-
-        A stored number may have another form (2.0 for 2), so if the row holds an equal value,
-        return its stored form.
-        """
-        text = lossless_json.canonical_json(value)
-        name = TableName(environment, change.table)
-        row = key_table_changes.find(self._state(), name, change.key)
-        if (
-            row is None
-            or lossless_json.canonical_json(lossless_json.loads_stored(row.value)) != text
-        ):
-            return text
-        return row.value
+    def _row_json(self, value: Any) -> str:
+        text = lossless_json.dumps(value).decode()
+        return shared_values.for_rules(text, self._state().rules_version)
 
     @handles_action(DELETE_ROW, catch_up=CatchUp.SKIP)
     async def _handle_delete(self, call: ActionCall[NoArguments]) -> View:

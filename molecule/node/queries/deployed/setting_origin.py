@@ -10,6 +10,8 @@ from dataclasses import dataclass
 from itertools import zip_longest
 from typing import Any, Final
 
+import orjson
+
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.definition.resources import settings_tree, stored_connections
 from molecule.definition.resources.settings_tree import KeyPath
@@ -104,10 +106,4 @@ def active_changes(state: ClusterState, environment: str, settings: bytes) -> li
 
 def digest(value: Any) -> str:
     """Return the digest of a setting's value. None stands for an absent setting."""
-    return hashlib.sha256(lossless_json.dumps(_sorted(value))).hexdigest()[:32]
-
-
-def _sorted(value: Any) -> Any:
-    if isinstance(value, Mapping):
-        return {key: _sorted(value[key]) for key in sorted(value)}
-    return [_sorted(item) for item in value] if isinstance(value, list) else value
+    return hashlib.sha256(lossless_json.dumps(value, option=orjson.OPT_SORT_KEYS)).hexdigest()[:32]

@@ -55,7 +55,7 @@ class InDoubtRequestQueries:
 
 def _body(request: bytes, checkpoint: bytes) -> Any:
     if (matcher := quoted_secrets.of_position(checkpoint)) is not None:
-        request = payload.encode_value(matcher.value(payload.decode_value(request)))
+        request = payload.encode_value(matcher.value(payload.decode_value(request)), in_order=True)
     return lossless_json.loads_stored(request)["body"]
 
 

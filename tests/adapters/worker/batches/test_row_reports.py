@@ -47,7 +47,7 @@ async def watched(root, content, runs=REPORT):
     trigger.component._batch_size = load.limits.batch_size
     await live(root, cluster, trigger.component)
     (submission,) = cluster.executions.values()
-    load.input = payload.encode_documents(submission.documents, in_order=trigger.keeps_field_order)
+    load.input = payload.encode_documents(submission.documents)
     load.node.store |= {part.digest: content for part, content in cluster.parts.items()}
     return await load.outcome()
 

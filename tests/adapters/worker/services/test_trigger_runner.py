@@ -8,6 +8,7 @@ from molecule.model import instants
 from molecule.model.codec import payload
 from molecule.model.errors import NotFound
 from molecule.model.naming.ids import DocumentId
+from molecule.model.types.exact_number import SpelledFloat
 from molecule.wire.v1 import commands_pb2 as c
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.attempts.runner import Services
@@ -345,10 +346,8 @@ async def test_a_group_is_settled_under_the_fencing_token_of_its_trigger() -> No
 
 async def test_field_order_does_not_change_the_digest_of_a_submission() -> None:
     heard = Heard()
-    for in_order in (False, True):
-        runner = a_trigger(heard)
-        runner._keeps_field_order = in_order
-        await runner.submit(submissions(1, {"z": 1, "a": 2}), GROUP)
+    for value in ({"a": 2.5, "z": 1}, {"z": 1, "a": SpelledFloat("2.50")}):
+        await a_trigger(heard).submit(submissions(1, value), GROUP)
     sent = [message.trigger_submit.submissions[0] for message in heard.said]
     values = [payload.decode_documents(one.input.inline)[0].value for one in sent]
     assert list(map(list, values)) == [["a", "z"], ["z", "a"]]

@@ -45,7 +45,7 @@ def test_documents_survive_batches_and_payloads(seed):
     assert facts(rows.documents()) == facts(documents)
     assert facts(rows.take([5, 2]).documents()) == facts([documents[5], documents[2]])
     assert rows.names or not seed % 2
-    encoded = payload.encode_documents(documents, in_order=True)
+    encoded = payload.encode_documents(documents)
     assert facts(payload.decode_documents(encoded)) == facts(documents)
 
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from molecule.model.codec.shared_values import EQUAL_ROWS_RULES
 from molecule.model.errors import StepError
 from molecule.rehearsal.in_memory_cluster import InMemoryCluster
 from molecule.sdk.tables import KeyAnswer, TableChange
@@ -31,7 +32,7 @@ async def test_a_large_batch_is_divided_and_applied_once(cluster):
 @pytest.mark.parametrize("keys", ["k", list("wxyz")])
 async def test_a_batch_continues_after_rows_that_were_written_singly(cluster, keys):
     writes = list(map(put, "abcd"))
-    singly = TableBatches(cluster.calls._apply)
+    singly = TableBatches(cluster.calls._apply, EQUAL_ROWS_RULES)
     singly._rows_max = 1
     await singly.write(writes[:2], keys[:2])
     written = await cluster.next_owner().write_rows(writes, effect_key=keys)

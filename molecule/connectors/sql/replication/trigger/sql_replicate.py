@@ -108,7 +108,6 @@ class SqlReplicate(CoreCapabilities, standard=True):
     mixes_tables = True
     replicates = True
     overlap_hazard = "writes the changes of a table in order"
-    keeps_field_order = True
 
     def __init__(self, config: Config) -> None:
         self._settings = Settings(config)

@@ -9,7 +9,7 @@ from molecule.cluster.state.cluster_state import Version
 from molecule.definition.resources import stored_connections
 from molecule.definition.resources.settings_tree import KeyPath
 from molecule.model.alerting.notification_routes import routes_from_settings
-from molecule.model.codec import lossless_json
+from molecule.model.codec import lossless_json, stored_settings
 from molecule.node.access import visibility
 from molecule.node.actions.deployments.merging.deployment_merge import DeploymentMerge
 from molecule.node.clocks.time_slices import in_slices
@@ -38,7 +38,7 @@ async def restore(merge: DeploymentMerge, current: bytes, reply: w.WorkerReply) 
             parent = parent.setdefault(key, {})
         parent[path[-1]] = entries[path]
     if restored:
-        reply.environment_settings = lossless_json.dumps(after, option=orjson.OPT_SORT_KEYS)
+        reply.environment_settings = stored_settings.encode(after)
         names = [f"{'.'.join(path)} for {user}" for path, user in sorted(users.items())]
         more = f" and {len(names) - _NAMED_MAX} more" if len(names) > _NAMED_MAX else ""
         merge.notes.append(
