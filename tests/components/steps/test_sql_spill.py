@@ -27,7 +27,7 @@ def test_a_file_reads_back_what_was_written_at_any_offset(tmp_path):
 def run(statement, **more):
     request = {"statement": statement, "rows_max": 1, "now_ms": 0, "seed": 0}
     documents = {"name": "documents", "columns": [["v", "VARCHAR", "VARCHAR"]], "cells": [[]]}
-    request |= {"tables": [documents], "source_types": [{}, False]}
+    request |= {"tables": [documents], "source_types": [{}, False, False]}
     (response,) = sql_database.responses(request | more, ())
     return json.loads(response)
 
