@@ -1,5 +1,6 @@
 """Give equal numbers or instants one key, as `=` does, for the steps that group or match."""
 
+import re
 from typing import Any, Final
 
 from molecule.component.conversions.exact_numbers import decimal_of
@@ -10,6 +11,10 @@ from molecule.model.types.field_types import Family, is_decimal
 from molecule.model.types.quantities import MONEY, is_quantity, quantity
 
 _FRACTIONS: Final = frozenset({*FLOATS, ExactNumber})
+_WITHOUT_OFFSET: Final = re.compile(
+    r"(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(?:Z|\+00:00)?", re.ASCII
+)
+"""The usual timestamps, whose rank takes no calendar."""
 _MIDNIGHT: Final = "T00:00:00.000000000"
 
 
@@ -23,8 +28,11 @@ def decimal_key(value: Any) -> str | None:
 
 def instant_key(value: Any) -> str | None:
     """Return the one spelling of an ISO 8601 timestamp, which at midnight is that of its date."""
-    is_timestamp = isinstance(value, str) and value[13:14] == ":"
-    rank = instant_order.rank(value) if is_timestamp else None
+    if not isinstance(value, str) or value[13:14] != ":":
+        return None
+    if usual := _WITHOUT_OFFSET.fullmatch(value):
+        return f"{usual[1]}T{usual[2]}.{usual[3] or '':0<9}".removesuffix(_MIDNIGHT)
+    rank = instant_order.rank(value)
     return rank and rank.removesuffix(_MIDNIGHT)
 
 
