@@ -45,12 +45,8 @@ test("a value that the source lacks is cleared, and the file is written once", a
     await page.keyboard.press("Tab");
     await user.type(settings.getByRole("textbox", { name: `Values: ${name}`, exact: true }), name);
   }
-  await expect(settings).toContainText("keeps its old value in: coupon.");
+  await settings.getByRole("combobox", { name: "The input has" }).selectOption("false");
   await expectAccessible(page);
-  await settings.getByRole("button", { name: "Keep old values" }).scrollIntoViewIfNeeded();
-  await page.screenshot({ path: test.info().outputPath("values.png") });
-  await user.press("Write NULL instead");
-  await expect(settings).not.toContainText("keeps its old value");
 
   await add("csv", "Combine into one");
   await add("csv", "Write a file");

@@ -7,6 +7,7 @@ from typing import Any, Final
 from molecule.component.config import Config
 from molecule.component.conversions.filter_values import is_empty
 from molecule.component.imported_api import ApiOperation
+from molecule.component.mappings.field_plans import plans_of
 from molecule.component.spec import Field
 from molecule.expression.expression import NOTHING, data_error, format_value
 from molecule.expression.names import Names
@@ -69,6 +70,23 @@ def side_parameters(params: Template, names: Names) -> Any:
     return params.value(document, names)
 
 
+def check_side_query(query: Template, names: Names) -> None:
+    """Raise `StepError` if an entry that a sync side computes from variables is empty."""
+    document = Document(DocumentId("0"), {})
+    for name, shape in query.shape.items() if isinstance(query.shape, dict) else ():
+        parts = [one for one in replace(query, shape=shape).interpolated if one.is_constant]
+        if any(_has_no_value(part.value(document, names)) for part in parts):
+            raise data_error(
+                f"query.{name}: must not be null or empty, because the side could then have "
+                "other records, or all of them; give it a value, or remove the entry",
+                field="query",
+            )
+
+
+def _has_no_value(value: Any) -> bool:
+    return value is NOTHING or is_empty(value)
+
+
 class EmptyFilters:
     """Decides whether a step sends a filter, leaves it out, or fails."""
 
@@ -84,7 +102,7 @@ class EmptyFilters:
         # Each expression counts, because `~${text}` is not empty even if the text is.
         values = [part.value(document, names) for part in template.interpolated]
         values = values or [template.value(document, names)]
-        empty = [value is NOTHING or is_empty(value) for value in values]
+        empty = list(map(_has_no_value, values))
         if not any(empty):
             return True
         if all(empty) and name in self._optional:
@@ -98,6 +116,14 @@ class EmptyFilters:
             values = template.value(document, names)
             if not isinstance(values, dict):
                 raise data_error(f"{field}: must be a map of names to values", field=field)
+            # An object constructor drops the entries that have no value.
+            named = (
+                name
+                for part in template.interpolated
+                for name, plan in plans_of(part).items()
+                if not plan.is_conditional
+            )
+            values = dict.fromkeys(named) | values
             if not (values or self._optional):
                 raise self._error(field, field, can_be_optional=True)
             template = Template(values, field, fixed=True)

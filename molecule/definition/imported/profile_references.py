@@ -80,9 +80,13 @@ class ProfileReferences:
                 del settings[kind]
         if params and not is_odata:
             settings["params"] = params
+        styles = settings.get("list_styles") or {}
         for name in (*_ONLY_FOR_STEPS, *(_ONLY_FOR_RECORDS if is_child else ())):
             if name not in own:
                 settings.pop(name, None)
+        queries = [_query_of(own, request) for request in ("list", "changes", "find")]
+        if not (is_child or is_odata) and "${" in repr((params, queries)):
+            settings["list_styles"] = {"*": "none", **styles}
         if is_child and not is_odata:
             settings = _without_item(settings, lacks)
         fields = profile_sections.declared_fields(record)

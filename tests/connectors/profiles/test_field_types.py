@@ -100,3 +100,31 @@ async def test_a_list_or_an_object_gets_a_json_column_before_it_has_a_value():
             assert outcome.error == ""
             (rows,) = await database.run(select)
             assert list(map(tuple, rows)) == [("jsonb", "jsonb", "text", second_tag)]
+
+
+SELECTING = DESK.replace(
+    "    wrap: ticket\n", "    wrap: ticket\n    params: {fields: {default: ''}}\n    filters: [fields]\n"
+)
+
+
+@pytest.mark.parametrize(
+    ("step", "responses"),
+    [
+        (
+            "list, query: {fields: 'id,subject'}",
+            [(200, {"tickets": [{"id": 2}]}, NEXT), {"tickets": [{"id": 1}]}],
+        ),
+        ("get, record_id: 1, fields: [id, subject]", [{"ticket": {"id": 1}}]),
+    ],
+)
+async def test_a_field_that_was_not_selected_is_not_null(step, responses):
+    outcome, _ = await run(f"type: app.tickets.{step}", *responses, profile=SELECTING)
+    assert outcome.values[-1] == {"id": 1, "subject": None}
+
+
+@pytest.mark.parametrize("selection", ["select: [id, Name]", "options: {$select: 'id,Name'}"])
+async def test_an_odata_field_that_was_not_selected_is_not_null(selection):
+    first = {"value": [{"id": 1}], "@odata.nextLink": "Items?$skiptoken=1"}
+    step = f"type: app.items.list, {selection}"
+    outcome, _ = await run(step, first, {"value": [{"id": 2}]}, profile=ERP)
+    assert outcome.values == [{"id": 1, "Name": None}, {"id": 2, "Name": None}]

@@ -177,3 +177,9 @@ def test_a_computed_parameter_of_a_side_is_never_empty():
     assert evaluated({"domain": [], "team": "${'a'}"}) == {"domain": [], "team": "a"}
     with pytest.raises(StepError, match=r"params\.team: must not be null or empty"):
         evaluated({"team": "${''}"})
+
+
+async def test_an_entry_of_a_computed_query_cannot_vanish():
+    step = """tickets.list, query: '${{"id": id, "team": team}}'"""
+    assert "query.team: must not be null or empty" in await refusal(step, {"id": 1})
+    assert (await sent(f"{step}, optional_filters: [team]", {"id": 1})).endswith("state=all&id=1")

@@ -8,6 +8,7 @@ from molecule.component.sync.sides import SyncWrite
 from molecule.definition.imported import connector_file, file_writer, packaging
 from molecule.definition.package import contents
 from molecule.expression.names import Names
+from molecule.model.errors import StepError
 from molecule.model.sync.links import WriteKind
 from molecule.sdk.testing.builders import make_call, make_client
 from tests.connectors.openapi import shop
@@ -140,3 +141,19 @@ def test_an_import_keeps_its_records_through_versions_merges_and_a_new_import():
         == again.records
         == {"orders": records["records"]["orders"] | {"items": "all"}}
     )
+
+
+async def test_a_side_s_computed_filters_follow_the_same_rules():
+    pages = "{list: {query: {team: '${params.language}'}}, list_styles: {n: pipe, team: comma}}"
+    profile = f"{DESK}overrides: {{records: {{pages: {pages}}}}}\n"
+    side = """{record: app.pages, params: {space: s, language: '${["a", "b"]}'},
+        list: {path: /p, query: {%s}}}"""
+
+    async def listed(entry):
+        built = build(side % entry, profile=profile)
+        return await requests_of(built, lambda side: side.list_page(None, None), [])
+
+    assert await listed("n: '${[1, 5]}'") == [("GET", "/p?team=a%2Cb&n=1%7C5", None)]
+    for entry, problem in {"m: '${[1, 5]}'": "declares no list", "n: '${null}'": "empty"}.items():
+        with pytest.raises(StepError, match=problem):
+            await listed(entry)

@@ -24,6 +24,7 @@ import {
   CodeControl,
   ConditionControl,
   ExpressionControl,
+  PartialControl,
   SettingName,
   TextControl,
   useText,
@@ -48,7 +49,11 @@ function Control({ editor, ...props }: ControlProps & { editor: Editor }) {
     case "duration":
       return <AmountControl {...props} isDuration={editor.is === "duration"} />;
     case "boolean":
-      return <BooleanControl {...props} />;
+      return props.path.join(".") === "partial" ? (
+        <PartialControl {...props} />
+      ) : (
+        <BooleanControl {...props} />
+      );
     case "choice":
       return <ChoiceControl {...props} choices={editor.choices} />;
     case "expression":

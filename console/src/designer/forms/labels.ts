@@ -52,6 +52,7 @@ const LABELS: Record<string, string> = {
   optional: "Output null if it is missing",
   ordered: "Keep the input order",
   output: "What to do with the result",
+  partial: "The input has",
   per: "Start one execution for",
   rate: "Rate limit",
   returning: "Columns to return",

@@ -180,7 +180,8 @@ export function refine(component: Component, value: Fields, changes: FieldChange
         ...field,
         description: applies ? withoutPrecondition(field.description) : field.description,
         isNeeded: field.default == null && PRECONDITION.test(field.description ?? ""),
-        isProminent: component.main_fields?.includes(name),
+        isProminent:
+          name === "partial" ? !!(value.to ?? value.values) : component.main_fields?.includes(name),
         isHidden: !isSet && (!applies || layout === null),
         ...(name === "format" && { choiceLabels: FORMAT_LABELS }),
         ...(SELF_EVIDENT.test(field.description ?? "") && { description: undefined }),

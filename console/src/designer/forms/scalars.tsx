@@ -166,6 +166,29 @@ export function BooleanControl(props: ControlProps) {
   );
 }
 
+/** Choose what an absent key means. Unlike with a checkbox, `false` differs from not being set. */
+export function PartialControl(props: ControlProps) {
+  const { label, name, value, onChange } = props;
+  return (
+    <>
+      <span className={styles.label} aria-hidden>
+        {label}
+        <SettingName {...{ label, name }} />
+      </span>
+      <select
+        {...ariaOf(props)}
+        className={styles.input}
+        value={asText(value)}
+        onChange={({ target }) => onChange([], target.value ? target.value === "true" : undefined)}
+      >
+        <option value="">Not stated</option>
+        <option value="false">Whole records: an absent field is cleared</option>
+        <option value="true">Only changes: an absent field is left alone</option>
+      </select>
+    </>
+  );
+}
+
 export function ExpressionControl(props: ControlProps & { isTemplate: boolean }) {
   const { schema, isTemplate } = props;
   const [text, setText] = useText(props);

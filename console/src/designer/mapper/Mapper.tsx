@@ -93,7 +93,7 @@ export function Mapper(props: Props) {
     [sampled, neighbours.source],
   );
   const isPlainXml = !neighbours.hasSourceSchema && (neighbours.readsXml || hasText(sampled));
-  const mapper = useMapper(history, shape, isPlainXml, neighbours.consumer, props.isOwnField);
+  const mapper = useMapper(history, shape, isPlainXml, props.isOwnField);
   const { root, sources, links, selected, pending, suggestions } = mapper;
   const [sourceTree, targetTree] = [useTree(sources, TEXT), useTree(root)];
   const [left, setLeft] = useState<HTMLDivElement | null>(null);

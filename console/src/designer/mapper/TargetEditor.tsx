@@ -9,7 +9,6 @@ import type { Path } from "../expressions/paths";
 import type { SampleDocument } from "../samples/SampleProvider";
 import { findField, updateField } from "../samples/shape";
 import type { Shape, ValueType } from "../samples/shape";
-import { needsNull } from "./clearing";
 import { clearField, expressionAt, removeField, typeToEnforce } from "./edits";
 import { contextAt } from "./iteration";
 import styles from "./mapper.module.css";
@@ -105,7 +104,7 @@ export function TargetEditor(props: Props) {
     );
   const functions = Object.entries(FUNCTIONS).map(([name, wrap]) => {
     const isList = field.isList && !name.endsWith(" list");
-    // Most functions pass on a missing value, but fail for null or turn it into "null".
+    // A written `?? null` stays outermost, where the forms recognize it.
     const value = withoutNull(field.expression);
     const wrapped = isList
       ? `${operand(value)}.(${wrap("$", field.name)})`
@@ -202,7 +201,6 @@ export function TargetEditor(props: Props) {
           field={field}
           scope={{ fields: sources, context }}
           documents={props.documents}
-          clears={needsNull(root, path, props.consumer)}
           onChange={(expression) => update({ expression, enforced }, `forms ${pathKey(path)}`)}
         />
       )}

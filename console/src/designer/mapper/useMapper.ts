@@ -1,14 +1,12 @@
 /** The mapper's selection, suggestions and messages, and the actions that change them. */
 
 import { useMemo, useState } from "react";
-import type { Fields } from "@/process/document";
 import { plural } from "@/ui/format";
 import { pathKey } from "../expressions/paths";
 import type { Path } from "../expressions/paths";
 import { isPath } from "../expressions/tokens";
 import { findField, updateField } from "../samples/shape";
 import type { Shape } from "../samples/shape";
-import { clearingNew } from "./clearing";
 import { addField, addNamedFields, clearField, findLinks, takeOver, withFields } from "./edits";
 import type { Link } from "./iteration";
 import { hasWholeValue, isMapped, newTarget, withShape } from "./mapping";
@@ -43,7 +41,6 @@ export function useMapper(
   history: History,
   input: Shape,
   isPlainXml: boolean,
-  consumer: Fields | undefined,
   isOwnField: (name: string) => boolean = () => false,
 ) {
   const root = history.value;
@@ -82,8 +79,7 @@ export function useMapper(
     setMessage({ text, root: next, combined });
   }
 
-  const withLinks = (more: readonly Link[]) =>
-    clearingNew(root, connectAll(sources, root, more), consumer);
+  const withLinks = (more: readonly Link[]) => connectAll(sources, root, more);
 
   return {
     root,
@@ -112,8 +108,7 @@ export function useMapper(
       change(pairAgain(marked, answered), selected);
     },
     draw(link: Link) {
-      const [drawn, path] = drawLink(sources, root, link);
-      const next = clearingNew(root, drawn, consumer, path);
+      const [next, path] = drawLink(sources, root, link);
       const [before, after] = [findField(root, path), findField(next, path)!];
       const replaced =
         before &&
@@ -151,8 +146,7 @@ export function useMapper(
       change(next, paths[0], `Added ${plural(paths.length, "field")}.${replacesOutput}`);
     },
     takeOver(source: Path) {
-      const [copied, path] = takeOver(sources, root, source);
-      const next = clearingNew(root, copied, consumer);
+      const [next, path] = takeOver(sources, root, source);
       change(next, path, `Copied ${nameOf(source, "the input")} to the output.${replacesOutput}`);
     },
     importShape(shape: Shape) {

@@ -32,7 +32,6 @@ export function SyncMapper({ name, rules, source, target, onApply, onClose }: Pr
     target: targetShape(target.names, target.samples),
     sourceNote: noteOf(source),
     targetNote: noteOf(target),
-    consumer: { type: "sync" },
     open: () => {},
     hasSourceSchema: true,
     readsXml: false,

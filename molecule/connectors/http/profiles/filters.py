@@ -9,7 +9,7 @@ from urllib.parse import unquote
 
 from molecule.component.config import Config
 from molecule.component.conversions.filter_values import ListStyles, is_empty
-from molecule.connector_base.http.empty_filters import EmptyFilters
+from molecule.connector_base.http.empty_filters import EmptyFilters, check_side_query
 from molecule.connector_base.http.parameters import to_pairs
 from molecule.expression.expression import data_error
 from molecule.expression.names import Names
@@ -51,8 +51,11 @@ class _ProfileQuery(Template):
     """The `query` of a profile's own request, into which a step's input may put a list."""
 
     styles: ListStyles | None = None
+    is_of_side: bool = False
 
     def value(self, document: Document, names: Names) -> Any:
+        if self.is_of_side:
+            check_side_query(self, names)
         values = Template.value(self, document, names)
         if self.styles is None or not isinstance(values, dict):
             return values
@@ -73,6 +76,18 @@ def with_list_styles(request: Config, side: Config) -> Config:
         return request
     spelled = _ProfileQuery(query.shape, query.field, query.fixed, styles)
     return request.with_value("query", spelled)
+
+
+def with_side_filters(request: Config, side: Config) -> Config:
+    """Return a sync side's request, whose computed `query` entries follow the rules of a step's."""
+    query = request.template("query")
+    if query.fixed:
+        return request
+    declared = side.text_map("list_styles") if "list_styles" in side else {}
+    styles = ListStyles(declared) if declared else None
+    return request.with_value(
+        "query", _ProfileQuery(query.shape, query.field, query.fixed, styles, is_of_side=True)
+    )
 
 
 def _leaves(values: Mapping[str, Any]) -> dict[str, Any]:

@@ -9,6 +9,7 @@ from molecule.component.spec import Field
 from molecule.connector_base.http.messages import REQUEST_HEAD_FIELDS
 from molecule.connector_base.http.paginate import PAGING_FIELDS
 from molecule.connector_base.http.responses import body_errors
+from molecule.connectors.http.profiles.filters import with_side_filters
 from molecule.expression.expression import Expression
 from molecule.expression.template import StringTemplate, Template
 from molecule.model.errors import InvalidConfig
@@ -86,6 +87,9 @@ SETTINGS: Final = {
     "wrap": Field.text("Field that encloses a single record in a body.", required=False),
     "id": Field.text("Field that holds a record's ID. Dots separate nested fields.", default="id"),
     "params": Field.template("Values that the requests read as `${params.NAME}`.", default={}),
+    "list_styles": Field.text_map(
+        "How each query parameter takes a computed list. Without this, the parameter is repeated."
+    ).added_in("0.9.0"),
     "changes": Field.group("Path or request that lists the changes after `${since}`.", _CHANGES),
     "find": Field.group(
         "Path or request that lists the records whose match field is `${value}`.",
@@ -141,7 +145,8 @@ def request_config(side: Config, name: str) -> Config:
     values["path"] = values["path"] or _default_path(side, name)
     read_method = "POST" if own.has("body") else "GET"
     values["method"] = values["method"] or _WRITE_METHODS.get(name, read_method)
-    return Config(values)
+    is_list = name in ("list", "changes", "find")
+    return with_side_filters(Config(values), side) if is_list else Config(values)
 
 
 def _default_path(side: Config, name: str) -> Template:

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from molecule.definition.shapes import source_fields
 from molecule.model.alerting.field_history import FieldHistory
 from molecule.model.naming import renamed_fields
 from molecule.model.records import field_counts, tally
@@ -231,3 +232,11 @@ def test_only_a_close_name_implies_a_rename(old, new, is_renamed):
 
 def test_a_key_that_looks_like_data_is_never_suggested():
     assert renamed_fields.guess("account", ("account@a.de", "account 12345")) == ("", False)
+
+
+@pytest.mark.parametrize("reads", ["value.Ort", "value.Ort ?? null"])
+def test_a_diff_does_not_hide_a_lost_column(reads):
+    steps = f"{CSV}, {{id: d, type: diff, by: id}}, {{id: m, type: map, to: {{city: '{reads}'}}}}"
+    check = source_fields.plan(a_process(f"steps: [{steps}]").definition)["m"]
+    assert check.source.has_columns_at(("value",))
+    assert ("value", "Ort") in check.reads

@@ -1,11 +1,11 @@
 import type { UseQueryResult } from "@tanstack/react-query";
 import { KeyRound, RefreshCw, Table2 } from "lucide-react";
 import type { Fields } from "@/process/document";
-import { Button, Notice } from "@/ui";
+import { Button } from "@/ui";
 import { isRecord } from "../../samples/shape";
 import type { Column } from "../database";
 import type { OnChange } from "../editors";
-import { clearingValues, isColumnName, matchByName, newColumns, unclearedColumns } from "./columns";
+import { isColumnName, matchByName, newColumns } from "./columns";
 import styles from "./sql.module.css";
 
 /** Explain why the tables or columns could not be read. Their names can still be typed. */
@@ -58,7 +58,7 @@ function MissingTable({ table, sampleFields, isWrite, hasKey, value, onChange }:
     const renamed = !value.values && !names.every(isColumnName) ? newColumns(names) : undefined;
     const id = (renamed ? Object.keys(renamed) : names).find((name) => /^id$/i.test(name));
     onChange(["create"], true);
-    if (renamed) onChange(["values"], clearingValues({ match: id, ...value, values: renamed }));
+    if (renamed) onChange(["values"], renamed);
     if (hasKey && id && !value.match) onChange(["match"], [id]);
   };
   return (
@@ -79,7 +79,7 @@ function UnknownFields({ columns, sampleFields, value, onChange }: Props) {
   const names = columns.map(({ name }) => name);
   const unknown = sampleFields.filter((field) => !names.includes(field));
   if (!unknown.length || value.values || (value.new_columns ?? "fail") !== "fail") return null;
-  const matched = clearingValues({ ...value, values: matchByName(names, sampleFields) });
+  const matched = matchByName(names, sampleFields);
   return (
     <>
       <small data-tone="warning">
@@ -93,29 +93,6 @@ function UnknownFields({ columns, sampleFields, value, onChange }: Props) {
         </div>
       )}
     </>
-  );
-}
-
-/** Ask what an upsert should do with a column whose expression has no value. */
-export function UnclearedColumns({ value, onChange }: Pick<Props, "value" | "onChange">) {
-  const accepted = [value.accept_warnings ?? []].flat();
-  const names = unclearedColumns(value);
-  if (!names.length || accepted.includes("uncleared_field")) return null;
-  return (
-    <Notice tone="warning">
-      <p>If the source has no value, an existing row keeps its old value in: {names.join(", ")}.</p>
-      <div className="row">
-        <Button small onClick={() => onChange(["values"], clearingValues(value))}>
-          Write NULL instead
-        </Button>
-        <Button
-          small
-          onClick={() => onChange(["accept_warnings"], [...accepted, "uncleared_field"])}
-        >
-          Keep old values
-        </Button>
-      </div>
-    </Notice>
   );
 }
 

@@ -1,10 +1,6 @@
 /** Compare the fields of a sample with the columns of a table. */
 
-import type { Fields } from "@/process/document";
 import { quoteName } from "../../expressions/paths";
-import { tokenize, topLevel } from "../../expressions/tokens";
-import { operand } from "../../mapper/recipes/patterns";
-import { isRecord } from "../../samples/shape";
 
 /** Return a name without its case and separators. */
 export function simplified(name: string): string {
@@ -20,31 +16,6 @@ export function matchByName(columns: readonly string[], fields: readonly string[
     return field === undefined ? [] : [[column, quoteName(field)] as const];
   });
   return Object.fromEntries(pairs);
-}
-
-/** Return the columns of an upsert's `values` that keep their old value if the source has none. */
-export function unclearedColumns({ type, values, match }: Fields): string[] {
-  if (type !== "sql.upsert" || !isRecord(values)) return [];
-  // A write fails without its key.
-  const required = [match].flat();
-  return Object.entries(values)
-    .filter(([name, value]) => !required.includes(name) && mayLackValue(value))
-    .map(([name]) => name);
-}
-
-function mayLackValue(expression: unknown): boolean {
-  if (typeof expression !== "string") return false;
-  const tokens = tokenize(expression);
-  // A condition or a default shows that the author has considered a missing value.
-  const isDecided = topLevel(tokens).some((at) => tokens[at]!.text === "?");
-  return !isDecided && tokens.some(({ kind }) => kind === "name");
-}
-
-/** Return a step's `values`, in which each of its `unclearedColumns` gives null without a value. */
-export function clearingValues(step: Fields): Fields {
-  const values = step.values as Record<string, string>;
-  const cleared = unclearedColumns(step).map((name) => [name, `${operand(values[name]!)} ?? null`]);
-  return { ...values, ...(Object.fromEntries(cleared) as Fields) };
 }
 
 export function isColumnName(name: string): boolean {

@@ -10,7 +10,7 @@ import type { OnChange } from "../editors";
 import type { FieldChanges } from "../refinements";
 import { useSettled } from "../useSettled";
 import { ReplicationPicker } from "./ReplicationPicker";
-import { ReadProblem, TableSummary, UnclearedColumns } from "./TableSummary";
+import { ReadProblem, TableSummary } from "./TableSummary";
 
 const COLUMN_FIELDS = ["key", "watermark", "mark", "returning"];
 
@@ -108,7 +108,6 @@ export function useSqlFields(
     values: {
       suggestions,
       description: "Without values, each field goes to the column of its name.",
-      addition: <UnclearedColumns {...{ value, onChange }} />,
     },
     create: { label: "Create the table if it is missing", description: undefined },
     new_columns: {

@@ -24,8 +24,6 @@ interface Props {
   field: Target;
   scope: Scope;
   documents: readonly SampleDocument[];
-  /** Whether the field must be null without a value, because the next step must not lack it. */
-  clears: boolean;
   onChange: (expression: string) => void;
 }
 
@@ -57,7 +55,7 @@ function Section({ title, children }: { title: string; children: ReactNode }) {
 }
 
 /** Build a field's expression with forms: a format or a lookup, a default, and conditions. */
-export function RecipeEditor({ field, scope, documents, clears, onChange }: Props) {
+export function RecipeEditor({ field, scope, documents, onChange }: Props) {
   const { tables } = useSamples();
   const [list, item] = splitList(field);
   // Incomplete choices are not in the expression, so they are kept here.
@@ -104,7 +102,7 @@ export function RecipeEditor({ field, scope, documents, clears, onChange }: Prop
           aria-pressed={fallback !== undefined}
           disabledReason={needsValue}
           onClick={() =>
-            change({ ...recipe, clears, fallback: fallback === undefined ? "null" : undefined })
+            change({ ...recipe, fallback: fallback === undefined ? "null" : undefined })
           }
         >
           Default

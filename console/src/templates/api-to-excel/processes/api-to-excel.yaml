@@ -20,8 +20,8 @@ steps:
     type: map
     to:
       id: $require(id, "the item has no id")
-      name: name ?? null
-      price: price ?? null
+      name: name
+      price: price
   - id: one-file
     type: combine
     format: excel

@@ -17,6 +17,7 @@ steps:
     if: type = "customer.updated"
   - id: to-account
     type: map
+    partial: false
     to:
       id: customer.id
       name: $trim(customer.company)

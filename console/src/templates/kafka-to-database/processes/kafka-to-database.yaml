@@ -15,6 +15,7 @@ options:
 steps:
   - id: map-row
     type: map
+    partial: false
     to:
       shipment: shipment
       status: status

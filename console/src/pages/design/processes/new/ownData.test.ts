@@ -227,10 +227,10 @@ test("an application's records fill only the columns of an existing table", () =
   const files = build("api-to-database", { existing: REPORT });
   const [map, save] = parseProcess(files["processes/birds.yaml"]!).steps.slice(-2);
   expect(map?.data.to).toEqual({
-    ID: "id ?? null",
-    subject: "subject.raw ?? null",
-    project_id: "project.id ?? null",
-    project_name: "project.name ?? null",
+    ID: "id",
+    subject: "subject.raw",
+    project_id: "project.id",
+    project_name: "project.name",
   });
   expect(save?.data.match).toEqual(["ID"]);
 });
@@ -244,9 +244,9 @@ test("the declared members of an object are matched although the sample has none
       (step) => step.id === "map-row",
     )?.data.to;
   expect(mapping("api-to-database", { fields, existing: matchTable(fields, columns) })).toEqual({
-    id: "id ?? null",
-    owner: "owner.name ?? null",
-    owner_name: "owner.name ?? null",
+    id: "id",
+    owner: "owner.name",
+    owner_name: "owner.name",
   });
   expect(Object.keys(mapping("api-to-excel", { fields })!)).toEqual(["id", "owner"]);
 });
@@ -258,7 +258,7 @@ test("a date column that stores the time gets the whole timestamp", () => {
     dateHasTime: true,
   };
   expect(build("api-to-database", { fields, existing })["processes/birds.yaml"]).toContain(
-    "created: created ?? null",
+    "created: created",
   );
 });
 
@@ -271,20 +271,19 @@ test.each(["api-to-database", "database-copy"])(
     );
     const files = build(id, { fields, existing: matchTable(fields, columns), key: "at" });
     const { steps } = parseProcess(files["processes/birds.yaml"]!);
-    const orNull = id === "api-to-database" ? " ?? null" : "";
     expect(steps.find((step) => step.id === "map-row")?.data.to).toEqual({
-      at: `at${orNull}`,
+      at: "at",
       created:
         'created != null and $trim($string(created)) != "" ? $format_time($instant($substring(created, 0, 19), "UTC"), "[Y0001]-[M01]-[D01]", "UTC") : null',
-      updated: `updated${orNull}`,
+      updated: "updated",
     });
   },
 );
 
 test.each([
-  ["api-to-database", withSampledFields.bind(null, []), " ?? null"],
-  ["webhook-to-database", fieldsOf.bind(null, []), ""],
-])("%s saves no object or list in a scalar column", (id, describe, orNull) => {
+  ["api-to-database", withSampledFields.bind(null, [])],
+  ["webhook-to-database", fieldsOf.bind(null, [])],
+])("%s saves no object or list in a scalar column", (id, describe) => {
   const named = { id: 1, name: "New" };
   const fields = describe([{ id: 1, status: named, raw: named, parent: { id: 2 }, tags: ["a"] }]);
   const columns = ["id", "status", "parent", "tags"].map((name) => ({ name, type: "text" }));
@@ -293,9 +292,9 @@ test.each([
     build(id, { fields, existing, key: "id" })["processes/birds.yaml"]!,
   );
   expect(steps.find((step) => step.id === "map-row")?.data.to).toEqual({
-    id: `id${orNull}`,
-    status: `status.name${orNull}`,
-    raw: `raw${orNull}`,
+    id: "id",
+    status: "status.name",
+    raw: "raw",
   });
 });
 

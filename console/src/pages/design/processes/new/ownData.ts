@@ -306,7 +306,7 @@ function expressionOf({ name, path = [name] }: OwnField): string {
   return writePath(path);
 }
 
-/** Return the step that maps an application's record to a row. An omitted field becomes null. */
+/** Return the step that maps an application's record to a row. */
 function mappingTo(own: OwnData, existing: ExistingTable): Fields {
   const { fields, columnOf } = existing;
   const dates = fieldsSavedAsDate(own);
@@ -314,10 +314,7 @@ function mappingTo(own: OwnData, existing: ExistingTable): Fields {
   const to = saved.map((field) => {
     const member = savesName(existing, field.name) ? ".name" : "";
     const value = expressionOf(field) + member;
-    return [
-      columnOf.get(field.name),
-      dates.includes(field.name) ? dateOf(value) : `${value} ?? null`,
-    ];
+    return [columnOf.get(field.name), dates.includes(field.name) ? dateOf(value) : value];
   });
   return { id: "map-row", type: "map", to: Object.fromEntries(to) };
 }
@@ -619,9 +616,8 @@ export const STARTERS: Record<string, Starter | undefined> = {
         .filter((field) => !isMember(field))
         .map((field) => {
           const [{ name, type }, value] = [field, expressionOf(field)];
-          // A field without a value would be omitted, and its column with it.
           const text = `${value} = null ? null : $string(${value})`;
-          return [name, `${NESTED.test(type) ? `(${text})` : value} ?? null`];
+          return [name, NESTED.test(type) ? text : value];
         });
       const path = `${stemOf(own.source)}-${TODAY}.xlsx`;
       const write = { id: "write-file", type: "file.write", connection: connection("file") };

@@ -1,0 +1,188 @@
+"""A field that a mapping names reaches files and updates, even without a value."""
+
+import io
+import json
+
+import pytest
+
+from molecule.component.mappings import empty_fields
+from molecule.component.mappings.named_fields import Origin
+from molecule.config import Limits
+from molecule.definition.process.parser import parse_process
+from molecule.model.errors import StepError
+from molecule.sdk import testing
+from molecule.sdk.testing.builders import installed_components
+from tests.connectors.profiles import desk
+from tests.fakes.loads import Load, same_with_and_without_batches
+
+SPLIT = "{id: rows, type: split, path: rows}"
+ROW = "{id: row, type: map, to: {id: id, who: owner.name, note: 'id < 0 ? 1', s: s}%s}"
+ROWS = {"rows": [{"id": at, "owner": None, "s": "x"} for at in range(1_200)]}
+
+
+async def test_a_csv_file_has_every_column_in_the_order_of_the_mapping():
+    steps = f"steps: [{SPLIT}, {ROW % ''}, {{id: file, type: combine, format: csv}}]"
+    rows = {"rows": [*ROWS["rows"], {"id": 7, "owner": {"name": "Ada"}}]}
+    (content,) = (await same_with_and_without_batches(steps, {}, rows)).values
+    lines = content.splitlines()
+    assert [lines[0], lines[1], lines[-1]] == [b"id,who,note,s", b"0,,,x", b"7,Ada,,"]
+
+
+@pytest.mark.parametrize("count", [2, 1_200])
+async def test_parquet_and_excel_files_have_a_column_without_any_value(count):
+    import openpyxl
+    import pyarrow.parquet
+
+    async def written(format_):
+        typed = ROW % ", types: {who: date}"
+        steps = f"steps: [{SPLIT}, {typed}, {{id: file, type: combine, format: {format_}}}]"
+        (content,) = (await Load(steps, {}, {"rows": ROWS["rows"][:count]}).outcome()).values
+        return io.BytesIO(content)
+
+    schema = pyarrow.parquet.read_schema(await written("parquet"))
+    assert (schema.names, schema.field("who").type) == (["id", "who", "note", "s"], "date32")
+    sheet = openpyxl.load_workbook(await written("excel")).active
+    assert list(sheet.values)[:2] == [("id", "who", "note", "s"), (0, None, None, "x")]
+
+
+async def test_json_omits_the_field_and_merge_removes_its_former_value():
+    step = "{id: m, type: map, merge: true, to: {s: gone.s, id: 'id < 0 ? 1'}}"
+    process = f"options: {{optional_fields: [gone]}}\nsteps: [{SPLIT}, {step}]"
+    outcome = await same_with_and_without_batches(process, {}, ROWS)
+    assert outcome.values[0] == {"id": 0, "owner": None}
+
+
+async def sent(to, request, value, between=""):
+    async with desk.serving({}) as server:
+        steps = f"[{{id: row, type: map, {to}}}, {between}{{id: send, connection: app, {request}}}]"
+        connector = "odata" if "odata" in request else "http"
+        connections = {"app": (connector, json.dumps({"base_url": server.url, "tls": "off"}))}
+        outcome = await Load(f"steps: {steps}", connections, value).outcome()
+        return outcome.error or server.requests[0][2]
+
+
+TO = "to: {id: id, who: owner.name, address: {city: owner.city}}"
+CLEARED = {"id": 1, "who": None, "address": {"city": None}}
+PATCH = "type: http.request, method: PATCH, path: /a"
+MERGE = "{id: s, type: map, merge: true, to: {id: id}}, "
+
+
+@pytest.mark.parametrize(
+    ("request_", "body"),
+    [
+        (PATCH, CLEARED),
+        (PATCH.replace("PATCH", "PUT"), CLEARED),
+        (PATCH + ", body: {issue: '${$}'}", {"issue": CLEARED}),
+        (PATCH + ", body: {name: '${who}'}", {"name": None}),
+        (PATCH.replace("PATCH", "POST"), {"id": 1, "address": {}}),
+        ("type: odata.update, entity_set: A, key: 1", CLEARED),
+        ("type: odata.create, entity_set: A", {"id": 1, "address": {}}),
+    ],
+)
+@pytest.mark.parametrize("between", ["", MERGE])
+async def test_an_update_sends_null_and_a_create_omits_the_field(request_, body, between):
+    assert await sent(TO, request_, {"id": 1, "owner": None}, between) == body
+
+
+async def test_only_an_ambiguous_field_that_is_sent_fails_a_request():
+    assert "add `partial: true` to step row" in await sent(TO, PATCH, {"id": 1})
+    assert "`owner`" in await sent(TO, PATCH + ", body: {issue: '${$}'}", {"id": 1})
+    assert await sent(TO, PATCH + ", body: {id: '${id}'}", {"id": 1}) == {"id": 1}
+
+
+@pytest.mark.parametrize(
+    ("value", "body"),
+    [
+        ({"id": 1}, {"id": 1, "n": 0}),
+        ({"id": 1, "first": "A", "last": "B"}, {"id": 1, "name": "A B", "n": 0}),
+        ({"id": 1, "owner": None}, {"id": 1, "who": None, "n": 0}),
+    ],
+)
+async def test_a_partial_input_sets_only_the_fields_whose_keys_it_has(value, body):
+    to = """to: {id: id, who: owner.name, name: 'first & " " & last', n: 'n ?? 0'}, partial: true"""
+    assert await sent(to, PATCH, value) == body
+
+
+@pytest.mark.parametrize(
+    ("order", "is_ambiguous"), [({"owner": None}, False), ({"owner": {}}, True), ({}, True)]
+)
+async def test_a_null_parent_in_a_variable_is_not_ambiguous(order, is_ambiguous):
+    steps = f"steps: [{SPLIT}, {{id: row, type: map, to: {{id: id, who: $parent.owner.name}}}}]"
+    (document,) = (await Load(steps, {}, {"rows": [{"id": 1}], **order}).outcome()).documents
+    if is_ambiguous:
+        with pytest.raises(StepError, match=r"no key `\$parent\.owner"):
+            empty_fields.cleared(document.value, document.types)
+    else:
+        assert empty_fields.cleared(document.value, document.types) == {"id": 1, "who": None}
+
+
+MAP = "{id: m, type: map, to: {id: id, who: row.who, color: row.extra.color}}"
+GET = "{id: get, type: http.request, connection: api, path: /a%s}"
+HOOK = "{type: http.listen, method: POST, path: /a}"
+
+
+def mapping(trigger, steps):
+    text = f"molecule: 2\nprocess: p\ntrigger: {trigger}\nsteps: [{steps}]"
+    connections = {"api": "http", "db": "sql"}
+    parsed = parse_process(
+        text.encode(), "processes/p.yaml", installed_components(), Limits(), connections=connections
+    )
+    return next(step.component for step in parsed.definition.all_steps() if step.id == "m")
+
+
+@pytest.mark.parametrize(
+    ("trigger", "steps", "origin"),
+    [
+        (HOOK, MAP, Origin.SENT),
+        (HOOK, f"{GET % ''}, {MAP}", Origin.READ),
+        (HOOK, f"{GET % ', output: {into: row}'}, {MAP}", Origin.READ),
+        (HOOK, f"{GET % ', output: {into: other}'}, {MAP}", Origin.SENT),
+        (HOOK, f"{GET % ', when: id > 0'}, {MAP}", Origin.SENT),
+        (HOOK, f"{{id: d, type: decision, if: id > 0, then: [{GET % ''}]}}, {MAP}", Origin.SENT),
+        (HOOK, f"{{id: d, type: decision, if: id > 0, then: [{GET % ''}, {MAP}]}}", Origin.READ),
+        (HOOK, f"{{id: each, type: foreach, steps: [{GET % ''}]}}, {MAP}", Origin.READ),
+        ("{type: queue, queue: q}", MAP, Origin.SENT),
+        (
+            "{type: schedule, every: 1h}",
+            f"{{id: q, type: queue.get, queue: q}}, {MAP}",
+            Origin.SENT,
+        ),
+        ("{type: manual}", f"{GET % ', when: id > 0'}, {MAP}", Origin.READ),
+        ("{type: sql.watch, connection: db, table: t, key: id}", MAP, Origin.READ),
+    ],
+)
+def test_a_record_that_was_read_is_whole(trigger, steps, origin):
+    assert mapping(trigger, steps).named_fields.origin.of(("row", "who")) is origin
+
+
+def test_a_captured_change_leaves_its_unchanged_columns_alone():
+    step = mapping("{type: sql.cdc, connection: db, publication: p, slot: s}", MAP)
+    change = testing.make_document({"id": 1, "row": {"extra": {}}, "unchanged": ["who"]})
+    row = step.process(change, testing.make_context()).document
+    assert empty_fields.cleared(row.value, row.types) == {"id": 1, "color": None}
+
+
+@pytest.mark.parametrize(
+    ("step", "record"),
+    [
+        ("hubspot.upsert, object: contacts, id_property: Id", {"Id": "001000000000001", "a": ""}),
+        ("salesforce.update, object: Account", {"Id": "001000000000001", "a": None}),
+        ("salesforce.create, object: Account", {"Id": "001000000000001"}),
+    ],
+)
+def test_the_values_of_an_application_update_clear_a_field(step, record):
+    text = (
+        "molecule: 2\nprocess: p\ntrigger: {type: manual}\n"
+        f"steps: [{{id: m, connection: app, type: {step}, values: {{Id: id, a: owner.name}}}}]"
+    )
+    parsed = parse_process(
+        text.encode(),
+        "processes/p.yaml",
+        installed_components(),
+        Limits(),
+        connections={"app": step.partition(".")[0]},
+    )
+    document = testing.make_document({"id": "001000000000001", "owner": None})
+    request = parsed.definition.steps[0].component.prepare(document, testing.make_context())
+    written = request.body["entries"][0]["record"]
+    assert written.get("properties", written) == record
