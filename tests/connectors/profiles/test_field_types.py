@@ -103,7 +103,7 @@ async def test_a_list_or_an_object_gets_a_json_column_before_it_has_a_value():
 
 
 SELECTING = DESK.replace(
-    "    wrap: ticket\n", "    wrap: ticket\n    params: {fields: {default: ''}}\n    filters: [fields]\n"
+    "wrap: ticket", "wrap: ticket\n    params: {fields: {default: ''}}\n    filters: [fields]"
 )
 
 

@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from molecule.model.types.absent_fields import EMPTY, PRESENT, with_states
 from molecule.connector_base.support.outbound_guard import OutboundGuard
 from molecule.model.settings.outbound_list import OutboundList
+from molecule.model.types.absent_fields import EMPTY, PRESENT, with_states
 from molecule.model.types.exact_number import ExactNumber
 from molecule.sdk import ErrorClass, StaleToken, StepError, testing, warehouses
 from tests.connectors import certificates, snowflake_server
@@ -401,8 +401,8 @@ async def test_a_merge_gives_an_empty_mapped_field_its_default(server, client):
     server.sql("CREATE TABLE cleared (id INT, a INT NOT NULL DEFAULT 7, c INT, kept INT)")
     server.sql("INSERT INTO cleared VALUES (0, 0, 0, 0)")
     types = with_states({}, {"id": PRESENT, "a": EMPTY, "c": EMPTY})
-    merge, rows = step("write", table="cleared", key=["id"]), testing.make_document(None)
-    rows = rows.with_value([{"id": 0}, {"id": 1}], types)
+    merge = testing.make_step(step("write", table="cleared", key=["id"]))
+    rows = testing.make_document(None).with_value([{"id": 0}, {"id": 1}], types)
     await merge.perform(client, merge.prepare(rows, testing.make_context()), testing.make_call())
     stored = server.sql("SELECT a, c, kept FROM cleared ORDER BY id")
     assert stored == [(7, None, 0), (7, None, None)]
