@@ -17,6 +17,7 @@ _HOUR: Final = "$floor($ms / 3600000)"
 _SATURDAY: Final = f"$ms + (6 - ($floor($ms / {_DAY}) + 4) % 7) * {_DAY}"
 _CALCULATED: Final = {
     "k": f"({_HOUR} + 23) % 24 + 1",
+    "S": "($ms % 1000 + 1000) % 1000",
     "K": f"{_HOUR} % 12",
     "F": '$ceil($number($fromMillis($ms, "[D1]")) / 7)',
     "w": f'$ceil($number($fromMillis({_SATURDAY}, "[d1]")) / 7)',
@@ -35,7 +36,7 @@ def formatted(millis: str, mask: str) -> str:
     """Return an expression that formats milliseconds since 1970."""
     parts, plain = [], ""
     for match in _PIECE.finditer(mask):
-        if match[1] in _CALCULATED:
+        if match[1] in _CALCULATED and match[0] != "SSS":
             number = _CALCULATED[match[1]] + (" % 100" if match[0] == "YY" else "")
             parts += [f"$fromMillis($ms, {picture(plain)})"] if plain else []
             parts.append(f'$pad($string({number}), -{len(match[0])}, "0")')

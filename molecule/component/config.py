@@ -78,7 +78,7 @@ class Config:
 
     def expressions(self, name: str) -> Expressions:
         """Return the named expressions of a mapping field; empty if the field is omitted."""
-        return self._maybe(name, Expressions) or Expressions({}, None)
+        return self._maybe(name, Expressions) or Expressions({})
 
     def is_one_expression(self, name: str) -> bool:
         """Return True if a mapping field was written as a single expression (`or_expression`)."""

@@ -157,7 +157,7 @@ class Registry:
     """Steps and operations: every valid `type:` in a list of steps."""
     connectors: dict[str, Component] = field(default_factory=dict)
     triggers: dict[str, Component] = field(default_factory=dict)
-    expressions: Engine = field(default_factory=lambda: create_engine("jlens", Limits()))
+    expressions: Engine = field(default_factory=lambda: create_engine("process", Limits()))
     """The expression engine that compiles the expressions in all component configurations."""
     extension_modules: set[str] = field(default_factory=set)
     """The modules that the entry points of the installed extensions name."""

@@ -1,6 +1,6 @@
 """JSONata expressions and `${...}` templates over documents.
 
-Layer 1: imports only layer 0. It uses no I/O, clock or randomness; the instant and the
-seed are arguments. Start with `expression.py`. `engine.py` resolves the functions that
-expressions can call, and `backend.py` is the interface to the JSONata library.
+Layer 1: imports only layer 0. It uses no I/O or randomness; the instant and the seed are arguments,
+and the clock only ends an evaluation that takes too long. Start with `expression.py`.
+`source_tree.py` parses, `evaluator/` compiles the tree to Python, and `functions/` has the library.
 """

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 
 from molecule.data.rows.columns import Column
+from molecule.model.document import Document
 from molecule.model.errors import StepError
 from molecule.model.types.field_types import FieldTypes
 
@@ -46,6 +47,14 @@ class Columns(Protocol):
         """Return the field types of each row."""
         ...
 
+    def as_column(self) -> Column:
+        """Return the rows' whole values with their types, which is expensive."""
+        ...
+
+    def documents(self) -> list[Document]:
+        """Return the rows as documents."""
+        ...
+
     def take(self, indexes: Sequence[int]) -> Columns:
         """Return the rows at these indexes."""
         ...
@@ -63,12 +72,3 @@ class Evaluated:
     """The result for each row. It is `NOTHING` for a row that failed."""
     errors: dict[int, StepError]
     """The error of each row that failed, by its index."""
-
-
-def rows_at(rows: Columns, indexes: list[int]) -> list[Any]:
-    """Return the whole values of some rows, without building those of the other rows."""
-    if rows.names is None or len(indexes) == len(rows):
-        values = rows.values()
-        return [values[index] for index in indexes]
-    columns = {name: rows.column(name) for name in rows.names}
-    return [{name: column[index] for name, column in columns.items()} for index in indexes]

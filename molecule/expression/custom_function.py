@@ -1,22 +1,22 @@
-"""The definition of functions that expressions can call in addition to JSONata's own.
+"""The definition of a function that expressions can call.
 
-A function is written in Python (most of those that this package adds) or in JSONata (those in a
-repository's `functions/` folder, and a few built-in ones). A JavaScript function has a
-`script_function.ScriptCall` as its `call`.
+A function is written in Python, or in JSONata (those in a repository's `functions/` folder). A
+JavaScript function has a `script_function.ScriptCall` as its `call`.
 
 Invariant: a function is pure and raises an error instead of returning an inexact result.
 """
 
-from collections.abc import Callable
+import json
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any, Final, NoReturn
 
-import orjson
-
 from molecule.expression.backend import ExpressionError
+from molecule.expression.evaluator.values import BOOLEAN, EMPTY, KINDS, TEXT, Procedure, untagged
+from molecule.expression.nothing import NOTHING
 
 REPLACEABLE_FUNCTIONS: Final = (
-    *("format_decimal", "parse_decimal", "running_total"),
+    *("format_decimal", "parse_decimal", "running_total", "zip"),
     *("add_days", "add_months", "days_between", "format_date", "parse_date"),
 )
 """The built-in functions that yield to a repository's own function of the same name."""
@@ -27,8 +27,8 @@ _PREVIEW_LENGTH: Final = 60
 class Function:
     """A function `$name(...)`, implemented by either `call` (Python) or `source` (JSONata).
 
-    A null or missing argument reaches `call` as None, and returning None means no result. A
-    function whose name starts with `_` can be called only by other functions.
+    With a `signature`, `call` works with the evaluator's values; see `evaluator/signatures.py`.
+    Without one, it takes JSON values and None for an empty one, and returns None for no result.
     """
 
     name: str
@@ -40,31 +40,28 @@ class Function:
     file: str = ""
     """The repository file that defines a user-written function."""
     check: Callable[[tuple[str | None, ...]], str] | None = None
-    """Checks `Call.literals` at compile time, and returns an error message or an empty string."""
+    """Checks the string literals among the arguments when compiling, and returns an error or ""."""
     script: str = ""
     """The JavaScript that `call` runs, for a user-written function."""
-
-    def invoke(self, *arguments: Any) -> Any:
-        """Check the argument count and call the implementation. Raises `ExpressionError`."""
-        if self.call is None or not self.arguments_min <= len(arguments) <= self.arguments_max:
-            raise function_error(f"${self.name}: {self.arity_text}, got {len(arguments)}")
-        return self.call(*arguments)
+    signature: str = ""
+    copies: bool = False
+    """Whether the result may contain an argument or a part of one, with its type."""
+    gives_type: bool = False
+    """Whether the result has a type of its own, such as date."""
+    is_arithmetic: bool = False
+    """Whether the result is a number, and the first argument may be an unsettled one."""
 
     @property
     def arity_text(self) -> str:
         """The accepted number of arguments, as a phrase for error messages."""
-        return describe_arity(self.arguments_min, self.arguments_max)
-
-
-def describe_arity(least: int, most: int) -> str:
-    """Return a phrase such as "takes 1 to 2 arguments"."""
-    numbers = str(most) if least == most else f"{least} to {most}"
-    return f"takes {numbers} argument{'' if numbers == '1' else 's'}"
+        least, most = self.arguments_min, self.arguments_max
+        numbers = str(most) if least == most else f"{least} to {most}"
+        return f"takes {numbers} argument{'' if numbers == '1' else 's'}"
 
 
 def function_error(message: str, *, limit: bool = False) -> ExpressionError:
     """Return the error that a function raises for invalid arguments."""
-    return ExpressionError(message, code="function", position=None, limit=limit)
+    return ExpressionError(message, code="function", limit=limit)
 
 
 def reject_argument(name: str, position: int, expected: str, value: Any) -> NoReturn:
@@ -90,12 +87,28 @@ def too_large(name: str, bytes_max: int) -> ExpressionError:
 
 
 def preview(value: Any) -> str:
-    """Return the start of an argument as JSON, for an error message."""
-    if value is None:
-        return "nothing or null"
-    if callable(value):
-        return "a function"
-    serialized = orjson.dumps(value, default=str).decode()
-    return (
-        serialized if len(serialized) <= _PREVIEW_LENGTH else f"{serialized[:_PREVIEW_LENGTH]}..."
-    )
+    """Return the start of a value as JSON, for an error message."""
+    text = ""
+    for part in _json_parts(value):
+        if len(text := text + part) > _PREVIEW_LENGTH:
+            return f"{text[:_PREVIEW_LENGTH]}..."
+    return "nothing or null" if text == "null" else text
+
+
+def _json_parts(value: Any) -> Iterator[str]:
+    """Yield JSON lazily, because a value that repeats its parts can be far too long for it."""
+    if isinstance(value, dict | list):
+        is_object = isinstance(value, dict)
+        yield "{" if is_object else "["
+        for at, item in enumerate(value):
+            yield "," if at else ""
+            yield from _json_parts(item)
+            if isinstance(value, dict):
+                yield ":"
+                yield from _json_parts(value[item])
+        yield "}" if is_object else "]"
+    elif KINDS[type(value)] in (TEXT, BOOLEAN, EMPTY):
+        shown = value[: _PREVIEW_LENGTH + 1] if isinstance(value, str) else untagged(value)
+        yield json.dumps(None if shown is NOTHING else shown, ensure_ascii=False)
+    else:
+        yield "a function" if isinstance(value, Procedure) else str(untagged(value))

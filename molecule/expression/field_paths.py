@@ -28,13 +28,18 @@ _Reads = Iterator[tuple[FieldPath, Need]]
 
 def paths_read(source: str) -> _Reads:
     """Yield each path, and each of its prefixes. Fields of computed values are left out."""
-    return _reads(source_tree.parse(source), (), Need.REQUIRED)
+    return paths_of(source_tree.parse(source))
+
+
+def paths_of(term: Term) -> _Reads:
+    """Like `paths_read`, for a term whose context is the document."""
+    return _reads(term, (), Need.REQUIRED)
 
 
 def alternatives(source: str) -> dict[FieldPath, set[FieldPath]]:
     """Return, for each field in a chain of `??` or `?:`, the fields that stand in for it."""
     others: dict[FieldPath, set[FieldPath]] = {}
-    for term in _terms(source_tree.parse(source)):
+    for term in source_tree.walk(source_tree.parse(source)):
         if term.form is Form.OPERATOR and term.text in ("??", "?:"):
             left, right = (_paths_in(one) for one in term.operands)
             for path in left | right:
@@ -44,15 +49,9 @@ def alternatives(source: str) -> dict[FieldPath, set[FieldPath]]:
 
 def tested_for_existence(source: str) -> Iterator[FieldPath]:
     """Yield the fields that an expression passes to `$exists`."""
-    for term in _terms(source_tree.parse(source)):
+    for term in source_tree.walk(source_tree.parse(source)):
         if term.form is Form.CALL and term.text == "$exists":
             yield from _paths_in(term)
-
-
-def _terms(term: Term) -> Iterator[Term]:
-    yield term
-    for operand in term.operands:
-        yield from _terms(operand)
 
 
 def _paths_in(term: Term) -> set[FieldPath]:

@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
+from molecule.expression.nothing import NOTHING
 from molecule.expression.state.shared_state import SharedState
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
@@ -41,9 +42,7 @@ class _Null:
 
 
 NULL: Final = _Null()
-"""Binds a variable to JSON null, so that `$name = null` is true. It is false for an unbound
-variable.
-"""
+"""Binds a variable to JSON null, where None would leave it missing."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,6 +85,13 @@ class Names:
         """Return the variables of one document, given those that its batch shares."""
         error = self.error or error_in(properties)
         return replace(self, trigger=properties.get("trigger"), error=error)
+
+    def of_row(self, name: str, properties: Mapping[str, Any]) -> Any:
+        """Return one of `PER_DOCUMENT` for a row with these properties, or `NOTHING`."""
+        if name == "properties":
+            return self.typed(name, properties)
+        value = properties.get(name) if name == "trigger" else self.error or error_in(properties)
+        return NOTHING if value is None else value
 
     def typed(self, name: str, properties: Mapping[str, Any]) -> Any:
         """Return a variable with its tags, or None if it is not available."""

@@ -1,24 +1,20 @@
 """Call custom functions that are written in JavaScript. A higher layer supplies the sandbox."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, Final, Protocol
 
 import orjson
 
-from molecule.expression.backend import Program
 from molecule.expression.custom_function import function_error
-from molecule.expression.precision import long_numbers
 from molecule.model.codec import lossless_json
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
 
 JAVASCRIPT: Final = "javascript"
 """The name of the language, of its extra, and of the feature in a version's `components`."""
-
-_INSTANT_AND_SEED: Final[ContextVar[tuple[int, int]]] = ContextVar("instant_and_seed")
 
 
 class ScriptError(Exception):
@@ -66,20 +62,18 @@ class ScriptCall:
     file: str
     code: SandboxedFunction
 
-    def __call__(self, *arguments: Any) -> Any:
-        """Run the function for the interpreter, inside a `ScriptedProgram`."""
-        return long_numbers.for_engine(self.run(arguments, *_INSTANT_AND_SEED.get()))
-
     def run_ahead(self, calls: Iterable[object], now_ms: int, seed: int) -> None:
-        """Prepare the results for several lists of arguments. `run` reports any error."""
+        """Prepare the results for several lists of arguments. A call reports any error."""
         with suppress(SandboxLost, orjson.JSONEncodeError):
-            texts = [orjson.dumps(arguments).decode() for arguments in calls]
+            texts = [
+                lossless_json.dumps(_for_javascript(arguments)).decode() for arguments in calls
+            ]
             self.code.run_ahead(texts, now_ms=now_ms, seed=seed)
 
-    def run(self, arguments: object, now_ms: int, seed: int) -> Any:
+    def __call__(self, arguments: object, now_ms: int, seed: int) -> Any:
         """Return the result. Raises `ExpressionError`, or `StepError` if the sandbox is lost."""
         try:
-            text = orjson.dumps(arguments).decode()
+            text = lossless_json.dumps(_for_javascript(arguments)).decode()
             result = self.code.run(text, now_ms=now_ms, seed=seed)
             return orjson.loads(result) if result[0] == '"' else lossless_json.loads(result)
         except ScriptError as error:
@@ -94,18 +88,11 @@ class ScriptCall:
             raise function_error(f"${self.name}: the result is not valid JSON: {error}") from None
 
 
-class ScriptedProgram:
-    """A program that passes its instant and seed on to the scripts that it calls."""
-
-    def __init__(self, program: Program) -> None:
-        self._program = program
-        self.source, self.names, self.fields = program.source, program.names, program.fields
-
-    def run(
-        self, document: str | None, names: Mapping[str, Any], *, now_ms: int, seed: int
-    ) -> str | None:
-        token = _INSTANT_AND_SEED.set((now_ms, seed))
-        try:
-            return self._program.run(document, names, now_ms=now_ms, seed=seed)
-        finally:
-            _INSTANT_AND_SEED.reset(token)
+def _for_javascript(value: Any) -> Any:
+    """Return arguments in which a number beyond 2^53, which JavaScript would round, is a string."""
+    if isinstance(value, list):
+        return list(map(_for_javascript, value))
+    if isinstance(value, dict):
+        return {name: _for_javascript(cell) for name, cell in value.items()}
+    is_large = isinstance(value, int | ExactNumber) and abs(float(value)) > SAFE_INTEGER_MAX
+    return str(value) if is_large else value

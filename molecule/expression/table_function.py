@@ -4,6 +4,7 @@ from collections.abc import Collection, Mapping
 from typing import Any, Final, Protocol
 
 from molecule.expression.custom_function import Function, function_error, reject_argument
+from molecule.expression.evaluator.values import is_empty, untagged
 
 _KEY_LENGTH_SHOWN: Final = 80
 
@@ -30,7 +31,9 @@ class TableFunction:
     @property
     def function(self) -> Function:
         """The function to register. Storing it would keep the tables in a reference cycle."""
-        return Function("table", 3, 4, self._read, check=self._check)
+        return Function(
+            "table", 3, 4, self._read, check=self._check, signature="<xxxx?>", copies=True
+        )
 
     def _check(self, literals: tuple[str | None, ...]) -> str:
         name, column = literals[0], literals[2]
@@ -50,6 +53,7 @@ class TableFunction:
         return f"table {name} has no column {column!r}; its columns are {', '.join(columns)}"
 
     def _read(self, name: Any, key: Any, column: Any, *fallback: Any) -> Any:
+        name, key, column = map(untagged, (name, key, column))
         if not isinstance(name, str) or name not in self.used or name not in self._tables:
             reject_argument("table", 1, "the name of a valid table, in quotes", name)
         if not isinstance(column, str):
@@ -70,7 +74,7 @@ class TableFunction:
 
 def _key_text(key: Any) -> str:
     """Return a key as the `lookup` step would, or an empty string if there is none."""
-    if key is None:
+    if is_empty(key):
         return ""
     if isinstance(key, bool):
         return "true" if key else "false"

@@ -48,7 +48,10 @@ class StringTemplate:
         )
 
     def _evaluate(self, part: Expression, document: Document, names: Names) -> Any:
-        value = part.value(document, names)
+        return self.required(part, part.value(document, names))
+
+    def required(self, part: Expression, value: Any) -> Any:
+        """Return the result of one of the expressions, which must have one."""
         if value is NOTHING:
             raise data_error(
                 f"{self.field}: ${{{part.source}}} returned no value; check that the field exists",
@@ -62,7 +65,7 @@ class StringTemplate:
             return format_scalar(value)
         fix = "select one value inside the braces, or convert it with $serialize"
         if value is None:
-            fix = f'give it a default, as in ${{{part.source} ?: ""}}'
+            fix = f'give it a default, as in ${{{part.source} ?? ""}}'
         raise data_error(
             f"{self.field}: ${{{part.source}}} must return a string, number or boolean, "
             f"but returned {format_value(value)}; {fix}",
@@ -96,10 +99,7 @@ class Template:
 
     def typed(self, document: Document, names: Names) -> tuple[Any, str]:
         """Return the result of `value` with its type."""
-        value = self.value(document, names)
-        value, declared = (
-            (value, "") if self.fixed else _with_type(self.shape, value, document, names)
-        )
+        value, declared = (self.shape, "") if self.fixed else _typed(self.shape, document, names)
         return names.exposed(value), declared
 
     def text(self, document: Document, names: Names, escape: Escape = str) -> str:
@@ -149,18 +149,16 @@ def tagged_value(template: Template, document: Document, names: Names) -> Any:
     return template.shape if template.fixed else render(template.shape)
 
 
-def _with_type(shape: Any, value: Any, document: Document, names: Names) -> tuple[Any, str]:
+def _typed(shape: Any, document: Document, names: Names) -> tuple[Any, str]:
     match shape:
         case StringTemplate(parts=(Expression() as expression,)):
-            return expression.with_type(value, document, names)
+            value, declared = expression.typed(document, names)
+            return shape.required(expression, value), declared
         case dict():
-            return object_of(
-                {at: _with_type(shape[at], value[at], document, names) for at in shape}
-            )
+            return object_of({at: _typed(part, document, names) for at, part in shape.items()})
         case list():
-            pairs = zip(shape, value, strict=True)
-            return list_of([_with_type(part, item, document, names) for part, item in pairs])
-    return value, ""
+            return list_of([_typed(part, document, names) for part in shape])
+    return _render(shape, document, names), ""
 
 
 def format_scalar(value: str | float) -> str:
@@ -168,6 +166,8 @@ def format_scalar(value: str | float) -> str:
     if isinstance(value, bool):
         return "true" if value else "false"
     text = str(value)
+    if type(value) is float:
+        text = text.removesuffix(".0")
     # Python would format a price of 0.00005 as `5e-05`, which few receivers understand.
     return format(Decimal(text), "f") if isinstance(value, float) and "e" in text else text
 

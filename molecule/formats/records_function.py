@@ -11,7 +11,6 @@ from molecule.expression.custom_function import (
     reject_argument,
     string_argument,
 )
-from molecule.expression.precision import long_numbers
 from molecule.formats.schemas.json_schema import Schema
 from molecule.model.errors import InvalidConfig
 
@@ -74,4 +73,4 @@ def _records(
             values.append(record.value)
     except (InvalidConfig, UnreadableInput) as error:
         raise function_error(f"$records: {error}") from None
-    return long_numbers.for_engine(values)
+    return values

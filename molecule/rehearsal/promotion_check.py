@@ -79,7 +79,7 @@ def main() -> int:
     request = orjson.loads(sys.stdin.buffer.read())
     tests = {path: base64.b64decode(content) for path, content in request["files"].items()}
     limits = Limits.model_validate(request["limits"])
-    registry = discover(expressions=create_engine("jlens", limits))
+    registry = discover(expressions=create_engine("process", limits))
     problems = [
         problem
         for package in request["packages"]

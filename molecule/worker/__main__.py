@@ -11,7 +11,6 @@ import faulthandler
 import os
 import signal
 import sys
-import time
 from functools import partial
 from pathlib import Path
 from typing import TextIO, cast
@@ -108,9 +107,7 @@ async def _run(
     try:
         # Measure CPU time, so that a briefly frozen process does not exceed the expression time
         # limit.
-        expressions = engine_factory.create_engine(
-            "jlens", config.limits, worked_s=time.thread_time
-        )
+        expressions = engine_factory.create_engine("process", config.limits)
         registry = registries.discover(expressions=expressions)
     except InvalidConfig as error:
         # Exit rather than fail every execution that needs the broken component.

@@ -25,6 +25,14 @@ HARMLESS = frozenset(
     | {"molecule.support.protoc"}
 )
 """Members of those modules that have no side effects."""
+EXCEPTIONS = {
+    # The clock only ends an evaluation, and the random numbers come from the execution's seed.
+    "molecule/expression/evaluator/budget.py": {
+        "time.monotonic",
+        "time.thread_time",
+        "random.Random",
+    },
+}
 
 CLOCK_CALLS = frozenset({"now", "utcnow", "today"})
 ORDERLESS_CONSUMERS = frozenset(
@@ -38,7 +46,7 @@ def import_violations(files: Iterable[Source]) -> list[str]:
     found = []
     for source in files:
         for item in imports(source):
-            if item.name in HARMLESS:
+            if item.name in HARMLESS or item.name in EXCEPTIONS.get(source.path, ()):
                 continue
             names = [name for name in item.candidates if _impure(name)]
             if names:

@@ -11,7 +11,8 @@ from typing import Final
 from molecule.boomi.maps.expression_text import substitute
 from molecule.boomi.translation import Step
 from molecule.expression.names import BOUND
-from molecule.expression.tokenizer import Token, bound_variables, tokenize
+from molecule.expression.source_tree import Form, is_operator, parse, walk
+from molecule.expression.tokenizer import Token, tokenize
 
 _AVAILABLE: Final = frozenset({"$", *(f"${name}" for name in BOUND)})
 _OPENING: Final = frozenset("([{")
@@ -53,7 +54,10 @@ class RowValues:
 
     def _needs_only_row(self, tokens: list[Token]) -> bool:
         read = {a.text for a, b in pairwise(tokens) if a.text[0] == "$" and b.text != "("}
-        return read - _AVAILABLE - set(bound_variables(tokens)) == {self._variable}
+        terms = list(walk(parse(" ".join(one.text for one in tokens))))
+        bound = [one.operands[:1] for one in terms if is_operator(one, ":=")]
+        bound += [one.operands[:-1] for one in terms if one.form is Form.LAMBDA]
+        return read - _AVAILABLE - {one.text for each in bound for one in each} == {self._variable}
 
 
 def _unconditional_parts(tokens: Sequence[Token]) -> Iterator[list[Token]]:

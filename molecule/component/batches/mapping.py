@@ -1,20 +1,14 @@
 """Evaluate named expressions for a whole batch, as `Expressions.values` does for one document."""
 
-import re
 from collections.abc import Collection, Mapping
 from operator import or_
-from typing import Any, Final
+from typing import Any
 
 from molecule.component.batches.contract import RowsOutcome
 from molecule.component.batches.own_parents import OwnParents
-from molecule.component.batches.result_types import (
-    result_column,
-    typed_results,
-    with_calculated_types,
-)
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
-from molecule.expression.expression import NOTHING, Expression, Expressions
+from molecule.expression.expression import NOTHING, Expression, Expressions, as_list, result_column
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.errors import StepError
@@ -26,8 +20,6 @@ from molecule.model.types.field_types import (
     merged_types,
 )
 
-_RANDOM: Final = re.compile(r"\$(?:random|shuffle)\b")
-
 
 def evaluate_column(
     expression: Expression, rows: Rows, names: Names
@@ -36,27 +28,7 @@ def evaluate_column(
     copied = (rows.columns or {}).get(expression.copied_field or "")
     if copied is not None and (copied.kind is not Kind.ANY or copied.is_arrow):
         return copied, {}
-    values: list[Any] = [NOTHING] * len(rows)
-    types = [""] * len(rows)
-    errors: dict[int, StepError] = {}
-    for variant, indexes in expression.for_rows(rows, rows.properties, names):
-        if indexes is None:
-            return _column_as_written(variant, rows, names)
-        column, failed = _column_as_written(variant, rows.take(indexes), names)
-        for at, value, declared in zip(indexes, column.values, column.value_types(), strict=True):
-            values[at], types[at] = value, declared
-        errors |= {indexes[at]: error for at, error in failed.items()}
-    return result_column(values, types), dict(sorted(errors.items()))
-
-
-def _column_as_written(
-    variant: Expression, rows: Rows, names: Names
-) -> tuple[Column, Mapping[int, StepError]]:
-    if variant.compiled is not None and (result := variant.compiled.run_in_arrow(rows)):
-        return result, {}
-    evaluated = variant.as_written_over(rows, rows.properties, names)
-    column = typed_results(variant, rows, evaluated.values, names)
-    return with_calculated_types(column, variant.result_type), evaluated.errors
+    return expression.typed_over(rows, rows.properties, names)
 
 
 def evaluate_keys(expression: Expression, rows: Rows, names: Names) -> list[str]:
@@ -97,11 +69,10 @@ def names_for(document: Document, rows: Rows, shared: Names) -> Names:
     return shared if rows.own is None else shared.with_properties(document.properties)
 
 
-def takes_own_parents(expressions: Expressions, count: int) -> bool:
-    """Return whether `map_rows` can evaluate this many rows with `OwnParents`."""
+def takes_own_parents(expressions: Expressions) -> bool:
+    """Return whether `map_rows` can evaluate rows with `OwnParents`."""
     return not any(
-        _RANDOM.search(one.source) or (one.compiled and one.compiled.calls_scripts(count))
-        for one in expressions.items.values()
+        one.program.is_random or one.program.calls_scripts for one in expressions.items.values()
     )
 
 
@@ -111,7 +82,7 @@ def evaluate_columns(
     """Return a column for each expression, and the first error of each row."""
     columns: list[Column] = []
     errors: dict[int, StepError] = {}
-    if sum(bool(_RANDOM.search(one.source)) for one in expressions.items.values()) > 1:
+    if sum(one.program.is_random for one in expressions.items.values()) > 1:
         return _evaluate_together(expressions, rows, names)
     own = names.evaluate(expressions.items, rows) if isinstance(names, OwnParents) else {}
     for name, expression in expressions.items.items():
@@ -183,13 +154,7 @@ def merge_rows(rows: Rows, added: Rows) -> Rows | None:
 
 def _as_lists(column: Column) -> Column:
     types = list(map(list_type, column.value_types()))
-    return Column.of_typed(list(map(_as_list, column.values)), types)
-
-
-def _as_list(value: Any) -> list[Any]:
-    if value is NOTHING:
-        return []
-    return value if isinstance(value, list) else [value]
+    return Column.of_typed(list(map(as_list, column.values)), types)
 
 
 def _count_gaps(column: Column) -> int:

@@ -5,10 +5,9 @@ from dataclasses import dataclass, fields
 from itertools import groupby
 from typing import Any
 
-from molecule.component.batches.result_types import result_column
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.expression.expression import NOTHING, Expression
+from molecule.expression.expression import NOTHING, Expression, result_column
 from molecule.expression.names import NOT_KEPT, Names
 from molecule.model.document import Document
 from molecule.model.errors import StepError

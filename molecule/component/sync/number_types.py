@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable
 from functools import lru_cache
 from typing import Any, Final
 
-from molecule.expression.compiled.values import Unsupported
+from molecule.expression.backend import ExpressionError
 from molecule.expression.field_paths import paths_read
 from molecule.expression.source_tree import Form, Term, parse_completely
 from molecule.model.errors import StepError
@@ -53,7 +53,7 @@ def uses(source: str, operations: re.Pattern[str]) -> bool:
 
     try:
         return has_operation(parse_completely(source))
-    except Unsupported:
+    except ExpressionError:
         return False
 
 

@@ -165,4 +165,4 @@ class _Pages(BasePaginate):
 
 @cache
 def _engine() -> Engine:
-    return create_engine("jlens", Limits(), worked_s=time.thread_time)
+    return create_engine("paging", Limits())

@@ -149,8 +149,7 @@ class SqlCall(CoreCapabilities, standard=True):
             if not isinstance(listed, list) or not listed:
                 message = "arguments: must return a list of values, such as `[id, name]`"
                 raise data_error(message, field="arguments")
-            values = {str(position): value for position, value in enumerate(listed, 1)}
-            values, declared = self._by_position.with_type(values, document, context.names)
+            values, declared = self._by_position.typed(document, context.names)
             types = unnest(declared)
             values = dict(marked_row(values, types))
         return Request(f"call {self._routine}", values, types=types)

@@ -140,6 +140,11 @@ class Column:
         return self._kind
 
     @property
+    def known_kind(self) -> Kind | None:
+        """The `kind`, if it is known without reading the values."""
+        return self._kind
+
+    @property
     def classes(self) -> Values:
         """The classes of the values, from which a target infers a type."""
         if self._kind in (None, Kind.ANY):

@@ -6,7 +6,7 @@ from typing import Final
 
 from molecule.definition.process.state_usage import expressions_in
 from molecule.expression import source_tree
-from molecule.expression.compiled.values import Unsupported
+from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import Function
 from molecule.expression.expression import Expression
 from molecule.expression.field_paths import FieldPath
@@ -19,6 +19,10 @@ PROPERTIES: Final = "$properties"
 _LITERALS: Final = (Form.STRING, Form.NUMBER, Form.CONSTANT, Form.LAMBDA, Form.OPAQUE)
 _WITHOUT_CONTEXT: Final = frozenset({"$now", "$millis", "$random", "$uuid"})
 _CHANGING_CONTEXT: Final = frozenset({".", "[", "{", "^"})
+
+
+class _Untraceable(Exception):
+    """A term may read anything."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,13 +141,13 @@ class _Evaluator:
     def source(self, source: str) -> Value:
         try:
             return self._term(source_tree.parse_completely(source), self.scope["$$"])
-        except Unsupported:
+        except _Untraceable, ExpressionError, RecursionError:
             return computed(self.scope.values())
 
     def _term(self, term: Term, context: Value) -> Value:
         match term.form, term.text:
             case (Form.OPERATOR, "@") | (Form.OPAQUE, "%"):
-                raise Unsupported
+                raise _Untraceable
             case Form.NAME, name:
                 return context.get(name)
             case Form.VARIABLE, name:
@@ -175,7 +179,7 @@ class _Evaluator:
     def _variable(self, name: str) -> Value:
         """Return a variable or a function. A local variable counts where it is assigned."""
         if name == "$eval":
-            raise Unsupported
+            raise _Untraceable
         function = self.functions.get(name[1:])
         if name in self.scope or function is None or not function.source:
             return self.scope.get(name, Value())

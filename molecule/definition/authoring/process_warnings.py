@@ -6,7 +6,6 @@ Every build runs them. A deployment reports the warnings that have a code, and l
 from molecule.definition.authoring import (
     combined_files,
     database_mistakes,
-    date_mistakes,
     list_mistakes,
     order_mistakes,
     overwritten_files,
@@ -31,7 +30,6 @@ def find(definition: ProcessDefinition, root: YamlNode, *, limit: int) -> list[F
     overwritten_files.warn(definition, findings)
     combined_files.warn(definition, findings)
     text_output.warn(definition, findings)
-    date_mistakes.warn(definition, findings)
     progress_mistakes.warn(definition, findings)
     order_mistakes.warn(definition, findings)
     database_mistakes.warn(definition, findings)

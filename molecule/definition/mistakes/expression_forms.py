@@ -21,8 +21,6 @@ from molecule.definition.shapes import expressions
 from molecule.definition.syntax import expression_hints
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression import source_tree
-from molecule.expression.compiled.values import Unsupported
-from molecule.expression.exact import analysis
 from molecule.expression.source_tree import Form, Term
 from molecule.model.types.field_types import Family
 from molecule.model.types.shapes import UNKNOWN
@@ -61,13 +59,7 @@ def is_local_date(text: str) -> bool:
 
 def mistakes(source: str, setting: Setting) -> Iterator[Mistake]:
     """Yield the mistakes in one expression of a setting."""
-    try:
-        tree = source_tree.parse_completely(source)
-    except Unsupported:
-        if analysis.is_too_complex(source):
-            what = "this expression is so deep that it treats decimals and timestamps as strings"
-            yield Mistake(WarningCode.MISREAD_EXPRESSION, what, "divide it among several steps")
-        return
+    tree = source_tree.parse(source)
     if setting.use in (Use.KEY, Use.ORDER) and bare(tree).form is Form.STRING:
         name = quoted_name(bare(tree).text)
         what = f"{source.strip()} is a string, so the key is the same for every document"

@@ -17,7 +17,6 @@ from molecule.definition.mistakes import (
     value_checks,
 )
 from molecule.definition.mistakes.absent_fields import Reader
-from molecule.definition.mistakes.rounding_errors import RoundingCheck
 from molecule.definition.mistakes.sample_evaluation import (
     UNKNOWN,
     Evaluation,
@@ -83,7 +82,6 @@ class Inspector:
             # The step exists to reject the documents that do not fit its rules.
             self._settings = [one for one in self._settings if one.keys == ("when",)]
         self._seen: dict[tuple[Keys, str], set[int]] = defaultdict(set)
-        self._rounding: dict[tuple[Keys, str], RoundingCheck] = {}
         self._mapper = _mapper_before(definition, step) if self._settings else None
         self._repeats = repeated_reads.repeats(definition, step)
         outer = accumulate(step.path.split("/"), "{}/{}".format)
@@ -112,11 +110,7 @@ class Inspector:
                 if isinstance(part, Expression):
                     reader, evaluation = self._reader(setting, part.source), Evaluation()
                     results = _evaluate(evaluation, reader, self._as_read_by(setting, selected))
-                    own = list(self._of_expression(reader, evaluation, results))
-                    found += own
-                    # Another mistake, such as a string in a comparison, can change the result too.
-                    if not any(one.is_likely and one.code not in self._accepted for one in own):
-                        found += self._of_rounding(setting, part, selected)
+                    found += self._of_expression(reader, evaluation, results)
                     found += value_checks.quoted_fields(reader, is_field)
                     if setting.keys == ("by",):
                         found += _of_routes(self._step, results)
@@ -144,15 +138,6 @@ class Inspector:
             (_with_unknown_variables(one, entries if index else earlier), is_certain)
             for index, (one, is_certain) in enumerate(selected)
         ]
-
-    def _of_rounding(
-        self, setting: Setting, expression: Expression, selected: Sequence[tuple[Sample, bool]]
-    ) -> Iterator[Mistake]:
-        if WarningCode.MISREAD_EXPRESSION in self._accepted:
-            return
-        if (key := (setting.keys, expression.source)) not in self._rounding:
-            self._rounding[key] = RoundingCheck(setting, expression, self._step.when)
-        yield from self._rounding[key].mistakes((one.document, one.names) for one, _ in selected)
 
     def _reader(self, setting: Setting, source: str) -> Reader:
         others = (one for one in self._settings if one.keys != setting.keys)

@@ -11,7 +11,6 @@ from molecule.definition.mistakes import (
     expression_forms,
     literal_text,
     settings,
-    tested_decimals,
 )
 from molecule.definition.mistakes.settings import Mistake, Setting, Use
 from molecule.definition.process.model import ProcessDefinition, StepNode
@@ -61,7 +60,6 @@ def find(
     for where, node in all_nodes(root):
         if node.kind == "map" and (step := steps.get((node.line, node.column))):
             found = [*_of_settings(step, partial(is_field, step)), *_of_yaml(step, node)]
-            found += _of_conditions(definition, step)
             if step.capabilities.writes_store is Store.PROPERTIES and not may_read_properties():
                 found.append((("set",), _UNREAD_PROPERTIES))
             findings += (_finding(definition.file, where, node, *one) for one in found)
@@ -105,16 +103,6 @@ def _of_settings(step: StepNode, is_field: literal_text.IsField) -> _Located:
             if isinstance(part, Expression):
                 found += expression_forms.mistakes(part.source, setting)
         yield from ((setting.keys, mistake) for mistake in found)
-
-
-def _of_conditions(definition: ProcessDefinition, step: StepNode) -> _Located:
-    is_declared = partial(tested_decimals.is_declared, definition, step)
-    for setting in settings.of_step(step):
-        is_decimal_string = is_declared if setting.reads_input else lambda _: False
-        for part in setting.parts:
-            if isinstance(part, Expression):
-                found = tested_decimals.mistakes(part.source, is_decimal_string)
-                yield from ((setting.keys, mistake) for mistake in found)
 
 
 def _may_read_properties(definition: ProcessDefinition) -> bool:

@@ -7,7 +7,7 @@ from typing import Final
 
 from molecule.definition.mistakes.settings import Mistake, Setting
 from molecule.definition.syntax.warning_codes import WarningCode
-from molecule.expression.engine import ARGUMENTS_MAX
+from molecule.expression.engine import STANDARD_FUNCTIONS
 from molecule.expression.expression import Expression
 
 IsField = Callable[[str], bool]
@@ -30,7 +30,7 @@ _THEIR_DOCUMENT: Final = re.compile(
 )
 _OWN_VARIABLE: Final = re.compile(
     r"(?<![\w$])\$(?:(?:variables|trigger|properties|parent|environment|execution|error|result)"
-    rf"(?:\.\w+)+|(?:{'|'.join(ARGUMENTS_MAX)})\([^()]{{0,200}}\))"
+    rf"(?:\.\w+)+|(?:{'|'.join(STANDARD_FUNCTIONS)})\([^()]{{0,200}}\))"
 )
 _IN_PATH: Final = re.compile(rf"(?<!\$)\{{({_PATH})\}}|(?<=/):({_PATH})(?=/|$)")
 _MARKED_NAME: Final = re.compile(

@@ -11,7 +11,7 @@ from molecule.definition.process.model import MaxFailed, Options, StepNode, Trig
 from molecule.definition.syntax import removed_settings
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.value_reader import ValueReader
-from molecule.expression.expression import Expression, Expressions, together
+from molecule.expression.expression import Expression, Expressions
 from molecule.model.alerting.deadline import Deadline
 
 _FAILOVER: Final = ("resume", "restart", "hold", "fail")
@@ -297,7 +297,7 @@ class _OptionsParser:
             for name, item in field_node.items.items()
         }
         valid = {name: item for name, item in compiled.items() if item is not None}
-        return together(valid, self.reader.engine) if valid else None
+        return Expressions(valid) if valid else None
 
     def _max_failed(self) -> MaxFailed:
         field_node, where = self.items.get("max_failed"), "options.max_failed"

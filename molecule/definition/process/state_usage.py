@@ -9,8 +9,9 @@ from molecule.component.config import Config
 from molecule.component.purposes import Store
 from molecule.component.sort_key import SortKey
 from molecule.definition.process.model import StepNode
-from molecule.expression import tokenizer
+from molecule.expression import source_tree
 from molecule.expression.expression import Expression, Expressions
+from molecule.expression.source_tree import Form
 from molecule.expression.state.cache_function import CACHED, CACHES
 from molecule.expression.template import StringTemplate, Template
 
@@ -44,8 +45,9 @@ def reads_in(settings: object) -> Iterator[Use]:
             names = sorted(program.fields.get("variables", ()))
             yield from [Use(VARIABLE, name) for name in names] or [Use(VARIABLE, None)]
         if CACHES in program.names:
-            calls = tokenizer.find_calls(list(tokenizer.tokenize(program.source)))
-            named = [Use(CACHE, *call.literals[:2]) for call in calls if call.name == CACHED.name]
+            terms = source_tree.walk(source_tree.parse_completely(program.source))
+            calls = (one for one in terms if (one.form, one.text) == (Form.CALL, f"${CACHED.name}"))
+            named = [Use(CACHE, *source_tree.literals_of(call)[:2]) for call in calls]
             yield from named or [Use(CACHE, None)]
 
 

@@ -14,7 +14,7 @@ from molecule.component.registry import Registry
 from molecule.config import Limits
 from molecule.definition.syntax import keywords
 from molecule.definition.syntax.findings import Findings
-from molecule.expression import tokenizer
+from molecule.expression import source_tree
 from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import Function
 from molecule.expression.engine import Engine
@@ -24,6 +24,7 @@ from molecule.expression.script_function import (
     ScriptCall,
     ScriptError,
 )
+from molecule.expression.source_tree import Form
 from molecule.formats import records_function
 from molecule.model.errors import Finding, InvalidConfig
 
@@ -103,9 +104,8 @@ def _read_function(
         script: Any = registry.step(keywords.SCRIPT).build
         code = script.load_function(name, source, limits)
         return _read_javascript(name, source, code, findings)
-    source_tokens = list(tokenizer.tokenize(source))
-    parameters = tokenizer.parameters(source_tokens)
-    if parameters is None or not tokenizer.is_one_function(source_tokens):
+    parameters = _parameters(source)
+    if parameters is None:
         if not _report_compile_error(source, findings, registry.expressions):
             findings.add((1, 1), "", "the file must contain exactly one function", _FORM_HINT)
         return None
@@ -113,6 +113,15 @@ def _read_function(
         findings.add((1, 1), "", "the function has two parameters with the same name")
         return None
     return Function(name, len(parameters), len(parameters), source=source, file=findings.file)
+
+
+def _parameters(source: str) -> list[str] | None:
+    """Return the parameters, or None unless the source is exactly one function."""
+    try:
+        tree = source_tree.parse_completely(source)
+    except ExpressionError:
+        return None
+    return [one.text for one in tree.operands[:-1]] if tree.form is Form.LAMBDA else None
 
 
 def _read_javascript(

@@ -22,7 +22,7 @@ from molecule.definition.process.model import (
 )
 from molecule.definition.process.state_usage import expressions_in
 from molecule.definition.shapes import flow
-from molecule.expression.compiled.syntax import DOCUMENT
+from molecule.expression.evaluator.inputs import DOCUMENT
 from molecule.expression.field_paths import FieldPath, Need, paths_read
 from molecule.model.naming import renamed_fields
 from molecule.model.records.tally import Role

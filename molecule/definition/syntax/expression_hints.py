@@ -5,7 +5,7 @@ from typing import Final
 
 from molecule.definition.syntax.findings import did_you_mean
 from molecule.expression.backend import ExpressionError
-from molecule.expression.engine import ARGUMENTS_MAX
+from molecule.expression.engine import STANDARD_FUNCTIONS
 
 EARLIER_RESULT: Final = (
     "keep an earlier step's result with `output: {into: NAME}`, and read it as NAME"
@@ -61,9 +61,9 @@ _WORDS: Final = re.compile(r"(?!.* [-+/](?: |$))[\w+][\w @:/.,+!-]*")
 
 def for_function(name: str) -> str:
     """Return the hint for a call of a function that lacks its `$`, or that another language has."""
-    if name.lower() in ARGUMENTS_MAX or name in ARGUMENTS_MAX:
-        return f"write ${name if name in ARGUMENTS_MAX else name.lower()}(...)"
-    similar = did_you_mean(f"${name}", (f"${one}" for one in ARGUMENTS_MAX), or_all=False)
+    if name.lower() in STANDARD_FUNCTIONS or name in STANDARD_FUNCTIONS:
+        return f"write ${name if name in STANDARD_FUNCTIONS else name.lower()}(...)"
+    similar = did_you_mean(f"${name}", (f"${one}" for one in STANDARD_FUNCTIONS), or_all=False)
     return _FUNCTIONS.get(name.lower()) or similar or "a function's name starts with $"
 
 

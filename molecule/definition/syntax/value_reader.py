@@ -24,7 +24,7 @@ from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.expression.backend import ExpressionError
 from molecule.expression.engine import Engine
-from molecule.expression.expression import Expression, compile_one, nested, together
+from molecule.expression.expression import Expression, Expressions, compile_one, nested
 from molecule.expression.template import Template, compile_template
 from molecule.formats.schemas.json_schema import Schema
 from molecule.formats.xml import schema as xml_schema
@@ -376,7 +376,7 @@ class ValueReader:
             )
             return None
         valid = self._mapping_entries(node, where, name, may_nest=declared.or_expression)
-        return together(valid, self.engine) if len(valid) == len(node.items) else None
+        return Expressions(valid) if len(valid) == len(node.items) else None
 
     def _mapping_entries(
         self, node: YamlNode, where: str, name: str, *, may_nest: bool

@@ -1,7 +1,7 @@
 """Calendar functions: `$parse_date`, `$format_date`, `$add_days`, `$add_months`, `$days_between`.
 
 They take a date, a local time or a time with an offset, in ISO 8601. An empty date passes through:
-null or a blank string gives null, and a missing value stays missing.
+None or a blank string gives None.
 """
 
 import calendar
@@ -11,46 +11,13 @@ from datetime import UTC, date, datetime, timedelta
 from typing import Any, Final
 from zoneinfo import ZoneInfo
 
-from molecule.expression.custom_function import Function, function_error, reject_argument
+from molecule.expression.custom_function import function_error, reject_argument
 from molecule.expression.dates import date_pictures, time_functions
 
 _WHOLE_NUMBER: Final = re.compile(r"([+-]?[0-9]{1,9})(?:\.0*)?")
 _DATE_LENGTH: Final = len("2026-01-31")
 _FIRST_YEARS: Final = range(1, 9901)
 _PICTURES_SHOWN: Final = 3
-_OR_NULL: Final = """
-function($date, $second, $third) {{ $exists($date) ? ($_{}($date, $second, $third) ?? null) }}
-"""
-"""A function in Python cannot tell null from a missing value, as an argument or as its result."""
-_DAYS_BETWEEN: Final = """
-function($start, $end, $zone) {
-  $exists($start) and $exists($end) ? ($_days_between($start, $end, $zone) ?? null)
-}
-"""
-_FORMAT_DATE: Final = """
-function($date, $picture, $zone) {
-  $exists($date) ? (
-    $_place := $_date_placed($date, $picture, $zone);
-    $exists($_place) ? $_format_placed($_place) : null
-  )
-}
-"""
-
-
-def functions() -> tuple[Function, ...]:
-    """Return the calendar functions."""
-    return (
-        Function("_parse_date", 3, 3, parse_date),
-        Function("_add_days", 3, 3, add_days),
-        Function("_add_months", 3, 3, add_months),
-        Function("_days_between", 3, 3, days_between),
-        Function("_date_placed", 3, 3, _date_placed),
-        Function("parse_date", 2, 3, source=_OR_NULL.format("parse_date"), check=_check_picture),
-        Function("add_days", 2, 3, source=_OR_NULL.format("add_days")),
-        Function("add_months", 2, 3, source=_OR_NULL.format("add_months")),
-        Function("days_between", 2, 3, source=_DAYS_BETWEEN),
-        Function("format_date", 2, 3, source=_FORMAT_DATE),
-    )
 
 
 def parse_date(text: Any, pictures: Any, options: Any = None) -> str | None:
@@ -81,6 +48,12 @@ def parse_date(text: Any, pictures: Any, options: Any = None) -> str | None:
     raise function_error(f"$parse_date: {text[:60]} does not fit {shown}")
 
 
+def format_date(value: Any, picture: Any, zone: Any = None) -> str | None:
+    """Write a date or time with a picture, in a zone or as it is written."""
+    local = local_time("format_date", value, zone)
+    return None if local is None else time_functions.write("format_date", local, picture)
+
+
 def add_days(value: Any, days: Any, zone: Any = None) -> str | None:
     """Return the same time of day, so many days later."""
     return _moved("add_days", value, days, zone, lambda day, count: day + timedelta(days=count))
@@ -96,6 +69,21 @@ def days_between(start: Any, end: Any, zone: Any = None) -> int | None:
     first = local_time("days_between", start, zone)
     last = local_time("days_between", end, zone, place=2)
     return None if first is None or last is None else (last.date() - first.date()).days
+
+
+def check_parse_date(literals: tuple[str | None, ...]) -> str:
+    """Return the error in a picture that is written in a call of `$parse_date`, if any."""
+    picture = literals[1] if len(literals) > 1 else None
+    return "" if picture is None else _picture_problem(picture, has_century=len(literals) > 2)
+
+
+def check_to_millis(literals: tuple[str | None, ...]) -> str:
+    """Return the error in a picture that is written in a call of `$toMillis`, if any."""
+    picture = literals[1] if len(literals) > 1 else None
+    # A picture without components is left to the call, which lets an empty date pass.
+    if picture is None or "[" not in picture:
+        return ""
+    return _picture_problem(picture, has_century=False, may_be_partial=True)
 
 
 def local_time(name: str, value: Any, zone: Any, *, place: int = 1) -> datetime | None:
@@ -140,21 +128,6 @@ def _months_later(day: date, months: int) -> date:
     return date(year, month + 1, min(day.day, calendar.monthrange(year, month + 1)[1]))
 
 
-def _date_placed(value: Any, picture: Any, zone: Any) -> dict[str, Any] | None:
-    if not isinstance(picture, str):
-        reject_argument("format_date", 2, "a picture string such as [D01].[M01].[Y0001]", picture)
-    if (local := local_time("format_date", value, zone)) is None:
-        return None
-    if local.tzinfo is None:
-        if time_functions.shows_offset(picture):
-            raise function_error(
-                f"$format_date: {value} has no UTC offset for [Z]; pass a time zone as the third "
-                "argument"
-            )
-        local = local.replace(tzinfo=UTC)
-    return time_functions.placed("format_date", local, picture)
-
-
 def _read_options(options: Any) -> tuple[ZoneInfo | None, int | None]:
     if options is None:
         return None, None
@@ -170,14 +143,9 @@ def _read_options(options: Any) -> tuple[ZoneInfo | None, int | None]:
     )
 
 
-def _check_picture(literals: tuple[str | None, ...]) -> str:
-    picture = literals[1] if len(literals) > 1 else None
-    return "" if picture is None else _picture_problem(picture, has_century=len(literals) > 2)
-
-
-def _picture_problem(picture: str, *, has_century: bool) -> str:
+def _picture_problem(picture: str, *, has_century: bool, may_be_partial: bool = False) -> str:
     try:
-        date_pictures.check(picture, has_century=has_century)
+        date_pictures.check(picture, has_century=has_century, may_be_partial=may_be_partial)
     except date_pictures.UnsupportedPicture as error:
         return f"unsupported picture {picture[:60]}: {error}"
     return ""

@@ -12,7 +12,6 @@ from dataclasses import asdict, dataclass, field
 from typing import Any, Final
 
 from molecule.cluster.state.cluster_state import ClusterState
-from molecule.expression.dates.misreadings import IN_TIMELINE as DATE_IN_TIMELINE
 from molecule.model import instants
 from molecule.model.encoding.delayed_requests import DelayedRequest
 from molecule.model.records.field_counts import ABSENT_IN_TIMELINE
@@ -439,11 +438,6 @@ def _explain_completion(
         text += (
             f"; warning: step {step['step']} left out a request that differs from the one that "
             f"was sent for its record: `molecule execution timeline {view['id']}`"
-        )
-    if step := next((one for one in steps if DATE_IN_TIMELINE in one.get("detail", "")), None):
-        text += (
-            f"; warning: step {step['step']} may have dropped or misread a date: "
-            f"`molecule execution timeline {view['id']}`"
         )
     if view.get("repaired"):
         successor = view.get("repaired_by")

@@ -122,7 +122,7 @@ def _compile_pattern(pattern: str, flags: str, replacement: str, limits: Limits)
         f"{orjson.dumps(replacement).decode()})"
     )
     try:
-        return compile_one(source, create_engine("jlens", limits), field="pattern")
+        return compile_one(source, create_engine("pattern", limits), field="pattern")
     except ExpressionError as error:
         if error.limit:
             raise InvalidConfig(f"pattern: {error.message}") from None

@@ -58,7 +58,7 @@ class VariableSet(CoreCapabilities, standard=True):
         self._limits = config.limits
         self._expressions = config.expressions("set").items
         self._assignments = [
-            (name.removesuffix("[]"), Expressions({name: expression}, None))
+            (name.removesuffix("[]"), Expressions({name: expression}))
             for name, expression in self._expressions.items()
         ]
 

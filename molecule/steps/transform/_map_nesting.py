@@ -119,7 +119,7 @@ def _single(field: _Field, rows: list[Document], names: Names) -> tuple[Any, str
     expression = field.content
     if field.fills_empty:
         rows = _filled(rows, _columns(expression))
-    first = expression.value(rows[0], names)
+    first, declared = expression.typed(rows[0], names)
     for row in rows[1:]:
         if (other := expression.value(row, names)) != first:
             is_blank = not field.fills_empty and (_is_empty(first) or _is_empty(other))
@@ -129,7 +129,7 @@ def _single(field: _Field, rows: list[Document], names: Names) -> tuple[Any, str
                 f"and {format_value(other)}; move the field into a list, or {field.advice}{fill}",
                 field=expression.field,
             )
-    return expression.with_type(first, rows[0], names)
+    return first, declared
 
 
 def _filled(rows: list[Document], columns: frozenset[str]) -> list[Document]:

@@ -227,13 +227,13 @@ class Map(CoreCapabilities, standard=True):
         self, documents: Sequence[Document], contexts: Sequence[StepContext]
     ) -> None:
         """Batch the calls of JavaScript functions that `process` will make."""
-        expression = self._whole or self._fields
-        if self._fields is not None and len(self._fields.items) == 1:
-            (expression,) = self._fields.items.values()
-        compiled = expression.compiled if expression and not self._reshapes else None
-        if compiled is not None and compiled.calls_scripts(len(documents)):
-            pairs = zip(documents, contexts, strict=True)
-            compiled.run_scripts_ahead([(one.value, one.properties, at.names) for one, at in pairs])
+        items = self._fields.items.values() if self._fields else filter(None, [self._whole])
+        for program in (one.program for one in items if one.program.calls_scripts):
+            if len(documents) > 1 and not self._reshapes:
+                pairs = zip(documents, contexts, strict=True)
+                program.run_scripts_ahead(
+                    [(one.value, one.types, one.properties, at.names) for one, at in pairs]
+                )
 
     def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome | None:
         """Map a batch by column, unless the step reshapes it."""

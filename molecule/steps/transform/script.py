@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator
 from contextlib import suppress
-from functools import partial
 from typing import Any, Final
 
 from molecule.component.batches.contract import RowsOutcome
@@ -15,10 +14,7 @@ from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.config import Limits
 from molecule.data.rows.row_batches import Rows
-from molecule.expression.backend import ExpressionError
-from molecule.expression.json_text import to_exact_text, to_text
 from molecule.expression.names import Names
-from molecule.expression.precision import long_numbers
 from molecule.expression.script_function import JAVASCRIPT, SandboxedCode, SandboxLost, ScriptError
 from molecule.model.codec import lossless_json
 from molecule.model.document import Document
@@ -29,6 +25,7 @@ from molecule.model.types.field_types import NO_TYPES, FieldTypes, binary_part
 from molecule.model.types.typed_values import may_hold_types, untagged
 from molecule.model.types.value_matching import TypeSource, has_types
 from molecule.steps.transform.javascript_sandbox import JavaScript
+from molecule.steps.transform.script_numbers import ScriptInput
 from molecule.steps.transform.script_sandbox import Python, shared_pool
 
 _NULL: Final = "null"
@@ -107,7 +104,7 @@ class Script(CoreCapabilities, standard=True):
     def process(self, document: Document, context: StepContext) -> Emit:
         """Emit the document with the value that the script returns."""
         inputs = [document.value, visible(document.properties)]
-        value = self._evaluate(inputs, context.names)
+        value = self._run(inputs, context.names)
         return Emit(None, document.with_value(*self._typed(value, document)))
 
     def process_rows(self, rows: Rows, context: StepContext) -> RowsOutcome:
@@ -116,15 +113,13 @@ class Script(CoreCapabilities, standard=True):
         if rows.own:
             own = [visible(pair[1]) for pair in rows.own.values]
         inputs = list(map(list, zip(rows.values(), own, strict=True)))
-        texts = list(map(_plain_json, inputs))
-        results = self._run_many(list(filter(None, texts)), context.names)
+        prepared = list(map(_input_or_none, inputs))
+        results = self._run_many([one.text for one in prepared if one], context.names)
         values, errors = [], {}
-        for index, text in enumerate(texts):
-            value = _value_or_none(next(results)) if text else None
+        for index, given in enumerate(prepared):
+            value = given and given.restored(_value_or_none(next(results)))
             try:
-                values.append(
-                    self._evaluate(inputs[index], context.names) if value is None else value
-                )
+                values.append(self._run(inputs[index], context.names) if value is None else value)
             except StepError as error:
                 errors[index] = error
         kept = rows.where([index not in errors for index in range(len(rows))])
@@ -161,15 +156,11 @@ class Script(CoreCapabilities, standard=True):
                 size = max(size // _SHRINKING, min(size, _SHRINKING))
             done += len(part)
 
-    def _evaluate(self, inputs: list[Any], names: Names) -> Any:
-        return long_numbers.evaluate(partial(self._run, names=names), inputs, has_integers=True)
-
     def _run(self, inputs: list[Any], names: Names) -> Any:
         try:
-            result_json = self._code.run(
-                to_exact_text(inputs), now_ms=names.now_ms, seed=names.seed
-            )
-            value = lossless_json.loads(result_json)
+            given = ScriptInput(inputs)
+            result_json = self._code.run(given.text, now_ms=names.now_ms, seed=names.seed)
+            value = given.restored(lossless_json.loads(result_json))
         except ScriptError as script_error:
             error_class = ErrorClass.LIMIT if script_error.is_limit else ErrorClass.DATA
             raise StepError(
@@ -187,14 +178,10 @@ class Script(CoreCapabilities, standard=True):
         return value
 
 
-def _plain_json(inputs: list[Any]) -> str:
-    """Return a call's arguments as JSON, or an empty string if they need a call of their own."""
-    try:
-        return to_text(inputs)
-    except ExpressionError:
-        with suppress(TypeError):
-            return "" if long_numbers.has_long_fraction(inputs) else to_exact_text(inputs)
-    return ""
+def _input_or_none(inputs: list[Any]) -> ScriptInput | None:
+    with suppress(TypeError):
+        return ScriptInput(inputs)
+    return None
 
 
 def _value_or_none(result_json: str | None) -> Any:

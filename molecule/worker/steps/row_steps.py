@@ -44,7 +44,7 @@ def batch_context(
     context, mapping = context_for(shared, rows.properties), step.capabilities.row_mapping
     if names_of is None:
         return context
-    if mapping is None or step.may_read("error") or not takes_own_parents(mapping, len(rows)):
+    if mapping is None or step.may_read("error") or not takes_own_parents(mapping):
         return None
     return replace(context, names=OwnParents.of(context.names, names_of))
 

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from molecule.config import Limits
 from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import Function
-from molecule.expression.engine import ARGUMENTS_MAX, Engine
+from molecule.expression.engine import STANDARD_FUNCTIONS, Engine
 from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import NOTHING, compile_one
 from molecule.expression.names import Names
@@ -56,7 +56,7 @@ def test_the_reference_has_an_example_of_each_function() -> None:
     shown = {name for source, _ in EXAMPLES for name in re.findall(r"\$(\w+)", source)}
     assert known
     # `$cached` needs an execution, so its example is a process in variables.md.
-    assert known - ARGUMENTS_MAX.keys() - {"cached"} <= shown
+    assert known - STANDARD_FUNCTIONS.keys() - {"cached"} <= shown
 
 
 @pytest.mark.parametrize(

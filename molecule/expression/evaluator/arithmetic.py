@@ -1,0 +1,224 @@
+"""Exact arithmetic.
+
+An operator takes any value, and returns an `int`, a `Decimal` or an empty value for the next
+operator. `settled` turns the last result into a JSON number.
+
+Invariant: only a quotient without a decimal form and a fraction beyond the limit are rounded.
+"""
+
+import math
+import operator
+import re
+from collections.abc import Callable
+from decimal import (
+    MAX_EMAX,
+    MAX_PREC,
+    MIN_EMIN,
+    ROUND_HALF_EVEN,
+    Context,
+    Decimal,
+)
+from typing import Any, Final, Self
+
+from molecule.expression.backend import ExpressionError
+from molecule.expression.custom_function import function_error, preview
+from molecule.expression.evaluator.budget import current
+from molecule.expression.evaluator.values import (
+    DIGITS,
+    KINDS,
+    NUMBER,
+    TEXT,
+    empty_of,
+    is_empty,
+    tagger,
+    with_type,
+)
+from molecule.model.types.exact_number import exact_fraction, exact_integer
+from molecule.model.types.field_types import CALCULATED
+
+type Number = int | Decimal
+
+EXACT: Final = Context(prec=MAX_PREC, Emax=MAX_EMAX, Emin=MIN_EMIN)
+QUOTIENT_DIGITS: Final = 34
+ROUNDED: Final = Context(prec=QUOTIENT_DIGITS, Emax=MAX_EMAX, Emin=MIN_EMIN)
+_NUMBER_TEXT: Final = re.compile(
+    r"\s*[-+]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][-+]?[0-9]{1,3})?\s*", re.ASCII
+)
+_LENGTH_MAX: Final = 2_000
+_MEMO_ENTRIES_MAX: Final = 20_000
+_FLOAT_DIGITS: Final = 15
+_INT64_END: Final = 2**63
+_DECIMAL_INTEGER: Final = tagger(int, CALCULATED)
+_DECIMAL_FLOAT: Final = tagger(float, CALCULATED)
+
+
+class Quotient(Decimal):
+    """A rounded quotient that remembers its operands, so that `100 / 3 * 3` is exactly 100."""
+
+    __slots__ = ("bottom", "top")
+    top: Number
+    bottom: Number
+
+    @classmethod
+    def of(cls, top: Number, bottom: Number) -> Self | Decimal:
+        """Return `top / bottom`."""
+        value = ROUNDED.divide(top, bottom)
+        if EXACT.multiply(value, bottom) == top:
+            return value
+        quotient = cls(value)
+        quotient.top, quotient.bottom = top, bottom
+        return quotient
+
+
+class _Memo(dict[str | float, Decimal | None]):
+    """Parses a string or a float on first use, because prices and rates repeat."""
+
+    def __missing__(self, value: str | float) -> Decimal | None:
+        if isinstance(value, float):
+            text = float.__repr__(value).removesuffix(".0") if math.isfinite(value) else ""
+        elif len(text := value) > _LENGTH_MAX:
+            return None
+        number = Decimal(text) if _NUMBER_TEXT.fullmatch(text) else None
+        if number is not None:
+            if len(self) >= _MEMO_ENTRIES_MAX:
+                self.clear()
+            self[value] = number
+        return number
+
+
+_PARSED: Final = _Memo()
+
+
+def to_number(value: Any) -> Number | None:
+    """Return a number, or text that spells one, exactly. Return None for any other value."""
+    class_ = type(value)
+    if class_ is float or class_ is str:
+        return _PARSED[value]
+    if class_ is int or class_ is Decimal or class_ is Quotient:
+        return value  # type: ignore[no-any-return]
+    kind = KINDS[class_]
+    if kind is NUMBER and isinstance(value, int):
+        return Decimal(value) if class_.is_decimal else int(value)
+    return _PARSED[value] if kind is DIGITS or kind is NUMBER or kind is TEXT else None
+
+
+def _failed(symbol: str, left: Any, right: Any) -> Any:
+    """Return the result for operands that are not both numbers, or raise their error."""
+    for side, value, code in (("left", left, "T2001"), ("right", right, "T2002")):
+        if not is_empty(value) and to_number(value) is None:
+            message = f"the {side} side of {symbol} must be a number, but got {preview(value)}"
+            raise ExpressionError(message, code=code)
+    return empty_of(left, right)
+
+
+def _parts(number: Number) -> tuple[Number, Number]:
+    return (number.top, number.bottom) if type(number) is Quotient else (number, 1)
+
+
+def _of_quotients(symbol: str, left: Number, right: Number) -> Decimal:
+    (a, b), (c, d) = _parts(left), _parts(right)
+    if symbol == "*":
+        return Quotient.of(EXACT.multiply(a, c), EXACT.multiply(b, d))
+    first, second = EXACT.multiply(a, d), EXACT.multiply(c, b)
+    if symbol == "/":
+        return Quotient.of(first, second)
+    top = EXACT.add(first, second) if symbol == "+" else EXACT.subtract(first, second)
+    return Quotient.of(top, EXACT.multiply(b, d))
+
+
+def _operator(
+    symbol: str, of_integers: Callable[[int, int], int], of_decimals: Callable[..., Decimal]
+) -> Callable[[Any, Any], Any]:
+    def calculate(left: Any, right: Any) -> Any:
+        first = left if type(left) is int or type(left) is Decimal else to_number(left)
+        second = right if type(right) is int or type(right) is Decimal else to_number(right)
+        if first is None or second is None:
+            return _failed(symbol, left, right)
+        if type(first) is int and type(second) is int:
+            return of_integers(first, second)
+        if type(first) is Quotient or type(second) is Quotient:
+            return _of_quotients(symbol, first, second)
+        return of_decimals(first, second)
+
+    return calculate
+
+
+def _divide(left: Any, right: Any) -> Any:
+    first, second = to_number(left), to_number(right)
+    if first is None or second is None:
+        return _failed("/", left, right)
+    if not second:
+        if not first:
+            return None
+        raise ExpressionError("division by zero", code="D1001")
+    if type(first) is Quotient or type(second) is Quotient:
+        return _of_quotients("/", first, second)
+    return Quotient.of(first, second)
+
+
+def _remainder(left: Any, right: Any) -> Any:
+    first, second = to_number(left), to_number(right)
+    if first is None or second is None:
+        return _failed("%", left, right)
+    if not second:
+        return None
+    if type(first) is int and type(second) is int:
+        return abs(first) % abs(second) * (-1 if first < 0 else 1)
+    return EXACT.remainder(first, second)
+
+
+OPERATORS: Final = {
+    "+": _operator("+", operator.add, EXACT.add),
+    "-": _operator("-", operator.sub, EXACT.subtract),
+    "*": _operator("*", operator.mul, EXACT.multiply),
+    "/": _divide,
+    "%": _remainder,
+}
+
+
+def negate(value: Any) -> Any:
+    """Apply the sign `-`."""
+    if not is_empty(value) and to_number(value) is None:
+        message = f"the operand of - must be a number, but got {preview(value)}"
+        raise ExpressionError(message, code="D1002")
+    return OPERATORS["*"](value, -1)
+
+
+def rounded(number: Number, places: int, rounding: str = ROUND_HALF_EVEN) -> Decimal:
+    """Return a number with this many decimal places."""
+    exact = Decimal(number) if isinstance(number, int) else number
+    return exact.quantize(EXACT.scaleb(1, -places), rounding, EXACT)
+
+
+def settled(result: Any) -> Any:
+    """Return a result as a JSON number. It has the type decimal unless it is an integer."""
+    if type(result) is int:
+        if -_INT64_END <= result < _INT64_END:
+            return result
+        return _long_number(Decimal(result))
+    if not isinstance(result, Decimal):
+        return result
+    text = str(result)
+    if len(text) <= _FLOAT_DIGITS and "E" not in text:
+        nearest = float(text)
+        return _DECIMAL_INTEGER(nearest) if nearest.is_integer() else _DECIMAL_FLOAT(nearest)
+    return with_type(_long_number(result), CALCULATED)
+
+
+def _long_number(number: Decimal) -> Any:
+    digits_max = current().limits.expression_digits_max
+    if number and abs(number.adjusted()) >= min(digits_max, QUOTIENT_DIGITS):
+        if Decimal(repr(nearest := float(number))) == number:
+            return nearest  # It is written with an exponent.
+        if abs(number.adjusted()) >= digits_max:
+            raise too_many_digits()
+    whole, _, fraction = format(Context(digits_max).plus(number), "f").partition(".")
+    if fraction := fraction.rstrip("0"):
+        return exact_fraction(f"{whole}.{fraction}")
+    return exact_integer(int(whole))
+
+
+def too_many_digits(subject: str = "") -> ExpressionError:
+    """Return the error for a number beyond the limit."""
+    limit = f"{current().limits.expression_digits_max} digits (expression_digits_max)"
+    return function_error(f"{subject}a number exceeds the limit of {limit}", limit=True)

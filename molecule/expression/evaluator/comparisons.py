@@ -1,0 +1,162 @@
+"""Truth, equality and order.
+
+Null and missing are the same. Text that meets a number is read as a number, and two strings compare
+as text unless both are ISO 8601 dates or times.
+"""
+
+import operator
+from collections.abc import Callable, Hashable
+from typing import Any, Final
+
+from molecule.expression.backend import ExpressionError
+from molecule.expression.custom_function import preview
+from molecule.expression.dates import instant_order
+from molecule.expression.evaluator.arithmetic import to_number
+from molecule.expression.evaluator.budget import current
+from molecule.expression.evaluator.values import (
+    BOOLEAN,
+    DIGITS,
+    EMPTY,
+    FUNCTION,
+    KINDS,
+    LIST,
+    NUMERIC,
+    OBJECT,
+    TEXT,
+    empty_of,
+    items_of,
+)
+
+_DATE_LENGTH: Final = len("2026-01-31")
+_ORDERED: Final = (TEXT, *NUMERIC, EMPTY)
+
+
+def truth(value: Any) -> bool:
+    """Return whether a value counts as true. Zero, empty values and functions do not."""
+    kind = KINDS[type(value)]
+    if kind is DIGITS:
+        return to_number(value) != 0
+    if kind is LIST:
+        current().work(len(value))
+        return any(map(truth, value))
+    return kind is not FUNCTION and bool(value)
+
+
+def may_be_time(text: str) -> bool:
+    """Return False for a string that is certainly no date or time."""
+    return text[4:5] == "-" == text[7:8]
+
+
+def _time_sign(left: str, right: str) -> int | None:
+    if may_be_time(left) and may_be_time(right) and not len(left) == len(right) == _DATE_LENGTH:
+        return instant_order.sign(left, right)
+    return None
+
+
+def equal(left: Any, right: Any) -> bool:
+    """Apply `=`."""
+    first, second = KINDS[type(left)], KINDS[type(right)]
+    if first is TEXT and second is TEXT:
+        return bool(left == right) or _time_sign(left, right) == 0
+    if first in NUMERIC or second in NUMERIC:
+        number = to_number(left)
+        return number == to_number(right) if number is not None else _is_same_text(left, right)
+    if first is not second:
+        return False
+    if first is LIST:
+        current().work(len(left) + 1)
+        return len(left) == len(right) and all(map(equal, left, right))
+    if first is OBJECT:
+        current().work(len(left) + 1)
+        return all(equal(left.get(name), right.get(name)) for name in left.keys() | right.keys())
+    return left is right if first is FUNCTION else bool(left) is bool(right)
+
+
+def _is_same_text(left: Any, right: Any) -> bool:
+    return isinstance(left, str) and left == right  # A decimal can be `NaN`.
+
+
+def is_member(value: Any, items: Any) -> bool:
+    """Apply `in`."""
+    items = items_of(items)
+    if len(items) > 1:
+        current().work(len(items))
+    if type(value) is str and to_number(value) is None and not may_be_time(value):
+        return value in items
+    return any(equal(value, item) for item in items)
+
+
+def _ordering(symbol: str, holds: Callable[[Any, Any], bool]) -> Callable[[Any, Any], Any]:
+    def compare(left: Any, right: Any) -> Any:
+        first, second = KINDS[type(left)], KINDS[type(right)]
+        if first is TEXT and second is TEXT:
+            sign = _time_sign(left, right)
+            return holds(left, right) if sign is None else holds(sign, 0)
+        one, other = to_number(left), to_number(right)
+        if one is not None and other is not None:
+            return holds(one, other)
+        if EMPTY in (first, second) and first in _ORDERED and second in _ORDERED:
+            return empty_of(left, right)
+        message = (
+            f"{symbol} compares two numbers or two strings, but got {preview(left)} and "
+            f"{preview(right)}"
+        )
+        raise ExpressionError(message, code="T2009")
+
+    return compare
+
+
+ORDERINGS: Final = {
+    "<": _ordering("<", operator.lt),
+    "<=": _ordering("<=", operator.le),
+    ">": _ordering(">", operator.gt),
+    ">=": _ordering(">=", operator.ge),
+}
+
+
+def sort_keys(values: list[Any]) -> list[Any]:
+    """Return keys that Python orders as `<` orders these values, none of which is empty."""
+    current().work(len(values))
+    classes = set(map(type, values))
+    if classes <= {int, float}:
+        return values
+    if {KINDS[one] for one in classes} == {TEXT}:
+        ranks = list(map(instant_order.rank, values)) if all(map(may_be_time, values)) else [None]
+        return values if None in ranks else ranks
+    numbers = list(map(to_number, values))
+    for number, value in zip(numbers, values, strict=True):
+        if number is None:
+            message = f"only numbers or only strings can be ordered, but got {preview(value)}"
+            raise ExpressionError(message, code="T2008")
+    return numbers
+
+
+def sorted_positions(columns: list[list[Any]], directions: str) -> list[int]:
+    """Return the order of items by several keys. Empty keys come last, and ties keep theirs."""
+    order = list(range(len(columns[0])))
+    for values, direction in zip(reversed(columns), reversed(directions), strict=True):
+        present = [at for at in order if KINDS[type(values[at])] is not EMPTY]
+        keys = dict(zip(present, sort_keys([values[at] for at in present]), strict=True))
+        present.sort(key=keys.__getitem__, reverse=direction == ">")
+        order = present + [at for at in order if at not in keys]
+    return order
+
+
+def identity(value: Any) -> Hashable:
+    """Return a key that is the same for equal values, except that text is never a number."""
+    kind = KINDS[type(value)]
+    if kind is TEXT:
+        return (may_be_time(value) and instant_order.rank(value)) or str(value)
+    if kind in NUMERIC:
+        number = to_number(value)
+        return str(value) if number is None else number
+    if kind is OBJECT:
+        current().work(len(value) + 1)
+        keys = ((name, identity(item)) for name, item in value.items())
+        return frozenset(pair for pair in keys if pair[1] is not None)
+    if kind is LIST:
+        current().work(len(value) + 1)
+        return tuple(map(identity, value))
+    if kind is BOOLEAN:
+        return b"true" if value else b"false"  # Python would take true for 1.
+    return None if kind is EMPTY else id(value).to_bytes(8)
