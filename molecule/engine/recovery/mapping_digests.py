@@ -59,7 +59,7 @@ def _plain(value: object) -> object:
 
 def _sources(expression: Expression) -> Iterator[str]:
     """Yield the source of an expression, and of each function that it may call."""
-    unseen = dict(expression.engine.functions) if expression.engine else {}
+    unseen = {name: one for name, one in expression.program.used.items() if one.file}
     waiting = [expression.source]
     while waiting:
         yield (source := waiting.pop())
