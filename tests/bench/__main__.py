@@ -43,6 +43,7 @@ from tests.bench import (
     singer,
     source_version,
     standby,
+    typed_maps,
 )
 from tests.bench.applications import as2, change_capture, edi_interchanges
 from tests.bench.applications import workload as applications
@@ -199,6 +200,7 @@ _SELF_CONTAINED: Final = {
     replay.NAME: replay.measure,
     kernels.NAME: kernels.measure,
     decimals.NAME: decimals.measure,
+    typed_maps.NAME: typed_maps.measure,
     sync.NAME: sync.measure,
 }
 """The workloads that start whatever they need in a folder."""
@@ -249,6 +251,7 @@ _DESCRIPTIONS: Final = {
     "replica-tables": "CPU time for replicating 1,000 tables, of which 10 change (one node)",
     "replay": "replaying 10,000 executions: CPU, memory and an API's latency (one node)",
     "decimals": "a load with operators on decimals, relative to decimal functions (no cluster)",
+    "typed-maps": f"maps of typed columns, relative to {earlier_release.RELEASE} (no cluster)",
     "kernels": "column kernels, relative to one document at a time (no cluster)",
     "stored-keys": "cost per key, memory and failover with 10,000,000 keys in the keyed store",
     "keyed-scan": "elections and latency while three voters scan 10,000,000 stored keys",

@@ -1,13 +1,18 @@
 """Evaluate one expression that builds the whole value of each row of a batch."""
 
+from contextlib import suppress
+from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 from molecule.component.batches.contract import RowsOutcome
 from molecule.component.batches.mapping import evaluate_column, map_rows, merge_rows, without_failed
+from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.expression import source_tree
+from molecule.expression.backend import ExpressionError
+from molecule.expression.engine import Engine
 from molecule.expression.evaluator.program import Program
-from molecule.expression.expression import Expression, Expressions
+from molecule.expression.expression import NOTHING, Expression, Expressions, compile_one
 from molecule.expression.names import Names
 from molecule.expression.source_tree import Form, Term
 from molecule.model.types.field_types import own_types
@@ -15,7 +20,15 @@ from molecule.model.types.field_types import own_types
 type _Layer = Expressions | None
 """An object that is merged into the result. None stands for the row itself."""
 
-_LAYERS: WeakKeyDictionary[Program, list[_Layer]] = WeakKeyDictionary()
+
+class _EachField(NamedTuple):
+    """`$merge($each($, function($v, $k) { {key: value} }))`, for rows of `v` and `k`."""
+
+    key: Expression
+    value: Expression
+
+
+_PLANS: WeakKeyDictionary[Program, list[_Layer] | _EachField] = WeakKeyDictionary()
 
 
 def map_whole_rows(expression: Expression, rows: Rows, names: Names) -> RowsOutcome:
@@ -33,15 +46,13 @@ def map_whole_rows(expression: Expression, rows: Rows, names: Names) -> RowsOutc
 
 def _by_column(expression: Expression, rows: Rows, names: Names) -> RowsOutcome | None:
     """Map objects and their `$merge` field by field, which leaves copied columns untouched."""
-    program = expression.program
-    if program not in _LAYERS:
-        tree = program.tree
-        is_assigning = any(source_tree.is_operator(one, ":=") for one in source_tree.walk(tree))
-        _LAYERS[program] = [] if is_assigning or program.is_random else _layers(expression, tree)
-    layers = _LAYERS[program]
-    if not layers or (
-        None in layers and any(one.has_bytes for one in rows.fields().values() if not one.is_arrow)
-    ):
+    if expression.program not in _PLANS:
+        _PLANS[expression.program] = _plan(expression)
+    layers = _PLANS[expression.program]
+    if isinstance(layers, _EachField):
+        return _each_column(layers, rows, names)
+    cells = (one for one in rows.fields().values() if not one.is_arrow)
+    if not layers or (None in layers and any(one.has_bytes for one in cells)):
         return None
     outcomes = [RowsOutcome(rows) if one is None else map_rows(one, rows, names) for one in layers]
     errors = {at: error for one in reversed(outcomes) for at, error in one.errors.items()}
@@ -54,6 +65,47 @@ def _by_column(expression: Expression, rows: Rows, names: Names) -> RowsOutcome 
             )
         merged = layer if merged is None else merge_rows(merged, layer)
     return None if merged is None else RowsOutcome(merged, dict(sorted(errors.items())))
+
+
+def _each_column(plan: _EachField, rows: Rows, names: Names) -> RowsOutcome | None:
+    """Return the mapped rows, or None if any cell fails or has no result."""
+    columns = {}
+    for name, column in rows.fields().items():
+        cells = Rows(len(rows), {"v": column, "k": Column([name] * len(rows), Kind.TEXT)})
+        (key,) = plan.key.over(cells.slice(0, 1), {}, names).values
+        columns[key], errors = evaluate_column(plan.value, cells, names)
+        if errors or type(key) is not str or NOTHING in columns[key].values:
+            return None
+    return RowsOutcome(rows.with_columns(columns))
+
+
+def _plan(expression: Expression) -> list[_Layer] | _EachField:
+    tree = source_tree.without_parentheses(expression.program.tree)
+    is_assigning = any(source_tree.is_operator(one, ":=") for one in source_tree.walk(tree))
+    if is_assigning or expression.program.is_random:
+        return []
+    match tree:
+        case Term(Form.CALL, "$merge", _, (Term(Form.CALL, "$each", _, (*row, function)),)):
+            is_row = all((one.form, one.text) == (Form.VARIABLE, "$") for one in row)
+            return (is_row and _each_field(expression, function)) or []
+    return _layers(expression, tree)
+
+
+def _each_field(expression: Expression, function: Term) -> _EachField | None:
+    match function, expression.engine:
+        case Term(Form.LAMBDA, _, _, (v, k, body), detail=""), Engine() as engine:
+            body = source_tree.without_parentheses(body)
+        case _:
+            return None
+    if body.form is not Form.OBJECT or len(body.operands) != 2 or v.text == k.text:
+        return None
+    key, value = (expression.source[one.position : one.end] for one in body.operands)
+    with suppress(ExpressionError):  # The key may depend on the value, for example.
+        alone = compile_one(f"({k.text} := 0; {key}; {v.text} := 0; {value})", engine)
+        if alone.is_constant and not alone.program.names:
+            sources = (f"({k.text} := k; {key})", f"({k.text} := k; {v.text} := v; {value})")
+            return _EachField(*(compile_one(one, engine) for one in sources))
+    return None
 
 
 def _layers(expression: Expression, term: Term) -> list[_Layer]:
