@@ -49,7 +49,9 @@ class Function:
     gives_type: bool = False
     """Whether the result has a type of its own, such as date."""
     is_arithmetic: bool = False
-    """Whether the result is a number, and the first argument may be an unsettled one."""
+    """Whether the result is a number, and the arguments may be unsettled ones."""
+    operation: Callable[..., Any] | None = None
+    """A faster `call` that returns a `Decimal`, for a result that only further arithmetic reads."""
 
     @property
     def arity_text(self) -> str:

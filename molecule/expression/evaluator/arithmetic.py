@@ -48,6 +48,7 @@ _LENGTH_MAX: Final = 2_000
 _MEMO_ENTRIES_MAX: Final = 20_000
 _FLOAT_DIGITS: Final = 15
 _INT64_END: Final = 2**63
+_UNITS: Final = {places: EXACT.scaleb(1, -places) for places in range(10)}
 _DECIMAL_INTEGER: Final = tagger(int, CALCULATED)
 _DECIMAL_FLOAT: Final = tagger(float, CALCULATED)
 
@@ -89,17 +90,34 @@ class _Memo(dict[str | float, Decimal | None]):
 _PARSED: Final = _Memo()
 
 
+class _Readers(dict[type, Callable[[Any], Number | None]]):
+    def __missing__(self, class_: type) -> Callable[[Any], Number | None]:
+        reader: Callable[[Any], Number | None] = _PARSED.__getitem__
+        if issubclass(class_, Decimal):
+            reader = _unchanged
+        elif KINDS[class_] not in (TEXT, DIGITS, NUMBER):
+            reader = _no_number
+        elif issubclass(class_, int):
+            reader = Decimal if getattr(class_, "is_decimal", False) else int
+        self[class_] = reader
+        return reader
+
+
+def _unchanged(number: Decimal) -> Decimal:
+    return number
+
+
+def _no_number(_value: Any) -> None:
+    return None
+
+
+READERS: Final = _Readers()
+"""For each class, the function that `to_number` applies to its values."""
+
+
 def to_number(value: Any) -> Number | None:
     """Return a number, or text that spells one, exactly. Return None for any other value."""
-    class_ = type(value)
-    if class_ is float or class_ is str:
-        return _PARSED[value]
-    if class_ is int or class_ is Decimal or class_ is Quotient:
-        return value  # type: ignore[no-any-return]
-    kind = KINDS[class_]
-    if kind is NUMBER and isinstance(value, int):
-        return Decimal(value) if class_.is_decimal else int(value)
-    return _PARSED[value] if kind is DIGITS or kind is NUMBER or kind is TEXT else None
+    return READERS[type(value)](value)
 
 
 def _failed(symbol: str, left: Any, right: Any) -> Any:
@@ -130,21 +148,24 @@ def _operator(
     symbol: str, of_integers: Callable[[int, int], int], of_decimals: Callable[..., Decimal]
 ) -> Callable[[Any, Any], Any]:
     def calculate(left: Any, right: Any) -> Any:
-        first = left if type(left) is int or type(left) is Decimal else to_number(left)
-        second = right if type(right) is int or type(right) is Decimal else to_number(right)
+        one, other = type(left), type(right)
+        if one is int is other:
+            return of_integers(left, right)
+        first = left if one is Decimal else READERS[one](left)
+        second = right if other is Decimal else READERS[other](right)
         if first is None or second is None:
             return _failed(symbol, left, right)
-        if type(first) is int and type(second) is int:
-            return of_integers(first, second)
-        if type(first) is Quotient or type(second) is Quotient:
+        if one is Quotient or other is Quotient:
             return _of_quotients(symbol, first, second)
+        if type(first) is int is type(second):
+            return of_integers(first, second)
         return of_decimals(first, second)
 
     return calculate
 
 
 def _divide(left: Any, right: Any) -> Any:
-    first, second = to_number(left), to_number(right)
+    first, second = READERS[type(left)](left), READERS[type(right)](right)
     if first is None or second is None:
         return _failed("/", left, right)
     if not second:
@@ -157,7 +178,7 @@ def _divide(left: Any, right: Any) -> Any:
 
 
 def _remainder(left: Any, right: Any) -> Any:
-    first, second = to_number(left), to_number(right)
+    first, second = READERS[type(left)](left), READERS[type(right)](right)
     if first is None or second is None:
         return _failed("%", left, right)
     if not second:
@@ -187,7 +208,7 @@ def negate(value: Any) -> Any:
 def rounded(number: Number, places: int, rounding: str = ROUND_HALF_EVEN) -> Decimal:
     """Return a number with this many decimal places."""
     exact = Decimal(number) if isinstance(number, int) else number
-    return exact.quantize(EXACT.scaleb(1, -places), rounding, EXACT)
+    return exact.quantize(_UNITS.get(places) or EXACT.scaleb(1, -places), rounding, EXACT)
 
 
 def settled(result: Any) -> Any:

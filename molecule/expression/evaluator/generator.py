@@ -280,7 +280,7 @@ class Generator:
         native = self.native_of(term)
         is_partial = any(map(is_placeholder, arguments))
         if native and not is_partial and not (term.detail and self._may_be_function(arguments[0])):
-            return self.located(term, self._native_call(term, native, copied=copied))
+            return self.located(term, self.native_call(term, native, copied=copied))
         if native:
             function = self._function(native.function.name) or ""
         else:
@@ -312,13 +312,13 @@ class Generator:
             return is_composed or native.function.copies or any(map(is_placeholder, term.operands))
         return term.form not in (Form.NAME, Form.STRING) and not is_operator(term, ".", "&")
 
-    def _native_call(self, term: Term, native: procedures.Native, *, copied: bool) -> str:
+    def native_call(self, term: Term, native: procedures.Native, *, copied: bool) -> str:
+        """Return code for a call of a function in Python."""
         module, function = self.module, native.function
-        self.used[function.name] = function
+        self.used.setdefault(function.name, self.library.functions[function.name])
         copied = copied and function.copies
-        if function.is_arithmetic and term.operands:
-            first = operator_code.number(self, term.operands[0])
-            values = [first, *(self.value(one) for one in term.operands[1:])]
+        if function.is_arithmetic:
+            values = self.operands(term, partial(operator_code.number, self))
         else:
             values = [self.value(one, copied=copied) for one in term.operands]
         if self._may_take_context(term, native.signature):

@@ -216,6 +216,8 @@ def _imported_column(column: Column, *, is_copied: bool) -> list[Any]:
         return values
     classes = set(map(type, values))
     if not classes <= PLAIN_SCALARS:
+        if not declared and classes - PLAIN_SCALARS <= {dict, list} and not column.has_bytes:
+            return values
         return [imported(value, declared, is_copied=is_copied) for value in values]
     if not is_needed:
         return values

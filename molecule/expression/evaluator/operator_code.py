@@ -17,6 +17,7 @@ from molecule.expression.source_tree import (
     Term,
     assigned_in,
     is_operator,
+    is_placeholder,
     without_parentheses,
 )
 from molecule.model.types.exact_number import SAFE_INTEGER_MAX, exact_fraction, exact_integer
@@ -106,6 +107,14 @@ def number(writer: Generator, term: Term) -> str:
     term, module = folded(term), writer.module
     if term.form is Form.NUMBER and "*" not in writer.replaced:
         return module.constant(arithmetic.to_number(value := literal(term)) or value)
+    native = writer.native_of(term)
+    if (
+        native
+        and native.unsettled
+        and len(term.operands) == native.function.arguments_max
+        and not any(map(is_placeholder, term.operands))
+    ):
+        return writer.located(term, writer.native_call(term, native.unsettled, copied=False))
     if not is_operator(term, *arithmetic.OPERATORS):
         return writer.value(term)
     function = writer.replaced.get(term.text, arithmetic.OPERATORS[term.text])
@@ -256,5 +265,8 @@ def _ordering(writer: Generator, term: Term) -> str:
         return writer.located(term, module.call(function, *operands))
     (first, name), constant = module.saved(number(writer, left)), module.constant(value)
     general = writer.located(term, module.call(function, name, constant))
-    numbers = module.constant(_JSON_NUMBERS)
+    numbers, exact = module.constant(_JSON_NUMBERS), module.fresh("t")
+    read = f"({exact} := {module.constant(arithmetic.READERS)}[type({name})]({name}))"
+    bound = module.constant(arithmetic.to_number(value))
+    general = f"({general} if {read} is None else {exact} {term.text} {bound})"
     return f"({name} {term.text} {constant} if type({first}) in {numbers} else {general})"

@@ -1,6 +1,7 @@
 """Functions as values: lambdas, library functions, partial applications and chains."""
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any, Final, NamedTuple, override
 
 from molecule.expression.backend import ExpressionError
@@ -101,6 +102,9 @@ class Native(dict[tuple[type, ...], Callable[..., Any]]):
         self.function, self.name = function, f"${function.name}"
         self.signature = Signature(function.signature) if function.signature else None
         self.value = _NativeValue(self)
+        self.unsettled: Native | None = None
+        if function.operation is not None:
+            self.unsettled = Native(replace(function, call=function.operation, operation=None))
 
     def __bool__(self) -> bool:
         return True

@@ -1,6 +1,7 @@
 """Turn the evaluator's values into JSON values and their declared types."""
 
 from functools import lru_cache
+from itertools import compress, repeat
 from typing import Any, Final
 
 from molecule.expression.backend import ExpressionError
@@ -41,6 +42,8 @@ def exported_column(results: list[Any], *, keeps_types: bool) -> tuple[list[Any]
     tagged = classes - PLAIN_SCALARS
     if not tagged:
         return results, ""
+    if classes == {dict} and (flat := _flat_objects(results, keeps_types)):
+        return flat
     if not all(issubclass(one, Tagged) for one in tagged):
         pairs = [exported(one, keeps_types=keeps_types) for one in results]
         return [value for value, _ in pairs], [declared for _, declared in pairs]
@@ -53,6 +56,29 @@ def exported_column(results: list[Any], *, keeps_types: bool) -> tuple[list[Any]
     if len(distinct := set(types.values())) == 1 or not keeps_types:
         return values, distinct.pop()
     return values, list(map(types.__getitem__, map(type, results)))
+
+
+def _flat_objects(objects: list[Any], keeps_types: bool) -> tuple[list[Any], list[str]] | None:  # noqa: FBT001
+    """Export objects by column, if they have the same fields and only small single values."""
+    names = tuple(objects[0])
+    if not names or not all(map(names.__eq__, map(tuple, objects))):
+        return None
+    columns, types, size = [], [], 0
+    for cells in zip(*map(dict.values, objects), strict=True):
+        if not all(
+            one in PLAIN_SCALARS or issubclass(one, Tagged) for one in set(map(type, cells))
+        ):
+            return None
+        values, declared = exported_column(list(cells), keeps_types=keeps_types)
+        size += max([len(one) for one in values if type(one) is str], default=0)
+        columns.append(values)
+        types.append([declared] * len(cells) if isinstance(declared, str) else declared)
+    if size + len("".join(names)) > _UNCHECKED_BYTES:
+        return None
+    shapes = list(zip(*types, strict=True))
+    nested = {one: nest(dict(compress(zip(names, one, strict=True), one))) for one in set(shapes)}
+    rebuilt = map(dict, map(zip, repeat(names), zip(*columns, strict=True)))
+    return list(rebuilt), list(map(nested.__getitem__, shapes))
 
 
 class _Exporter:

@@ -5,12 +5,13 @@ An empty value fits every parameter. A built-in function reads text where it req
 
 import re
 from collections.abc import Callable, Iterator
+from decimal import Decimal
 from functools import lru_cache, partial
 from typing import Any, Final, NamedTuple
 
 from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import preview
-from molecule.expression.evaluator.arithmetic import to_number
+from molecule.expression.evaluator.arithmetic import READERS, to_number
 from molecule.expression.evaluator.values import (
     BOOLEAN,
     DIGITS,
@@ -134,7 +135,8 @@ class Signature:
         self, name: str, function: Callable[..., Any], classes: tuple[type, ...]
     ) -> Callable[..., Any]:
         """Return what to call with arguments of these classes, if no context is needed."""
-        places = self.places("".join(KINDS[one] for one in classes)) or []
+        kinds = "".join(KINDS[one] for one in classes)
+        places = self.places(kinds) or []
         given = [one for one, at in places if at is not None]
         is_direct = [at for _, at in places[: len(classes)]] == list(range(len(classes)))
         if not places or not is_direct or len(given) != len(classes):
@@ -147,6 +149,8 @@ class Signature:
             return empty_of
         if not any(converters):
             return function
+        if {one.symbols for one in given} == {NUMBER} and len(given) <= 2 and EMPTY not in kinds:
+            return _of_numbers(function, classes, partial(self.call, name, function, None))
         if (first := converters[0]) and not any(converters[1:]):
             return lambda value, *rest: function(first(value), *rest)
         return lambda *arguments: function(
@@ -166,6 +170,24 @@ class Signature:
         return function(*values)
 
 
+def _of_numbers(
+    function: Callable[..., Any], classes: tuple[type, ...], general: Callable[..., Any]
+) -> Callable[..., Any]:
+    """Return a faster form of `general` for one or two numbers, which may be text."""
+    read, read_other = READERS[classes[0]], READERS[classes[-1]]
+
+    def of_one(value: Any) -> Any:
+        return general((value,)) if (number := read(value)) is None else function(number)
+
+    def of_two(left: Any, right: Any) -> Any:
+        first, second = read(left), read_other(right)
+        return (
+            general((left, right)) if first is None or second is None else function(first, second)
+        )
+
+    return of_one if len(classes) == 1 else of_two
+
+
 def _passes_on(value: Any) -> Any:
     return value
 
@@ -181,7 +203,11 @@ def _converter(name: str, at: int, one: Parameter, class_: type) -> Callable[[An
         is_operand = at == 1 or one.symbols in (NUMBER, "sf")
         return _passes_on if is_operand else partial(_reject, name, at, one)
     if one.symbols == NUMBER:
-        return None if class_ is int else partial(_number, name, at, one)
+        return (
+            None
+            if class_ is int or issubclass(class_, Decimal)
+            else partial(_number, name, at, one)
+        )
     if one.symbols == LIST:
         return partial(_checked_items, name, at, one) if one.items or kind is not LIST else None
     if kind in (TEXT, DIGITS) and TEXT in one.symbols and NUMBER not in one.symbols:

@@ -29,11 +29,12 @@ from molecule.model.types.field_types import CALCULATED
 
 _AS_DECIMAL: Final = tagger(str, CALCULATED)
 _SHORT_LENGTH: Final = 20
+_FEW_PLACES: Final = 6
 
 
 def _written(name: str, number: Number) -> Any:
     text = str(number)
-    if "E" in text or text.startswith("-0"):
+    if "E" in text or not number:
         text = format(number or EXACT.abs(number), "f")
     if len(text) > _SHORT_LENGTH:
         digits = len(text.lstrip("-").removeprefix("0.").replace(".", ""))
@@ -47,6 +48,8 @@ def _of_two(name: str, operation: Callable[..., Decimal]) -> Callable[[Number, N
 
 
 def _places(name: str, position: int, value: Number) -> int:
+    if type(value) is int and 0 <= value <= _FEW_PLACES:
+        return value
     most = current().limits.expression_digits_max
     if not 0 <= value <= most or value != int(value):
         reject_argument(name, position, f"an integer from 0 to {most}", value)
@@ -120,9 +123,9 @@ def _running_total(
 _of_numbers: Final = partial(added, is_arithmetic=True)
 FUNCTIONS: Final = (
     _of_numbers("decimal", "<n>", partial(_written, "decimal")),
-    _of_numbers("add", "<nn>", _of_two("add", EXACT.add)),
-    _of_numbers("sub", "<nn>", _of_two("sub", EXACT.subtract)),
-    _of_numbers("mul", "<nn>", _of_two("mul", EXACT.multiply)),
+    _of_numbers("add", "<nn>", _of_two("add", EXACT.add), operation=EXACT.add),
+    _of_numbers("sub", "<nn>", _of_two("sub", EXACT.subtract), operation=EXACT.subtract),
+    _of_numbers("mul", "<nn>", _of_two("mul", EXACT.multiply), operation=EXACT.multiply),
     _of_numbers("div", "<nnn>", _divide),
     _of_numbers("round_half_up", "<nn>", _round_half_up),
     added("format_decimal", "<nso?>", _format, check=number_pictures.check_call),
