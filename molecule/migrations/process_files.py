@@ -230,7 +230,7 @@ def _migrate_accepted_warnings(editor: _Editor, root: YamlNode) -> None:
     """Delete the removed codes. Accepting `uncleared_field` stated that an update is partial."""
     parts = [Part("", "", (), root, root), *_steps(root.items.get("steps"), ("steps",), root, "")]
     keeping = [one.path for one in parts if "uncleared_field" in _accepted(one)]
-    last_map, partial = None, {}
+    last_map, partial = None, dict[tuple[str | int, ...], Part]()
     for part in parts:
         is_keeping = any(part.path[: len(path)] == path for path in keeping)
         if part.type == "map":

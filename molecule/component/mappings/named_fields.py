@@ -190,7 +190,7 @@ class NamedFields:
 
     def _changes(self, plans: Plans, value: dict[str, Any], given: _Input) -> dict[str, Any]:
         """Return the fields that a partial input has set or cleared."""
-        changes = {}
+        changes: dict[str, Any] = {}
         for name, plan in plans.items():
             lacking = [self._state_of_path(name, path, given) == UNCHANGED for path in plan.paths]
             if name not in value:

@@ -39,9 +39,6 @@ class Statements:
         self.rebuilds = plan.resets_schema and self.columns != existing
         """Whether the table must be replaced, because it loses a column or a type changes."""
         self._sources = {name: f"S.C{at}" for at, name in enumerate(plan.batch_schema.names)}
-        for name in plan.resets:
-            default = plan.schema.field(name).metadata[RESETTABLE].decode()
-            self._sources[name] = f"COALESCE({self._sources[name]}, {default})"
 
     def _type_of(self, field: Any, existing: ColumnType | None) -> ColumnType:
         new = ColumnType.of(field.type)
@@ -74,9 +71,13 @@ class Statements:
         """Yield the statements that append, replace or merge, for one transaction."""
         types = enumerate(self.columns.values())
         parsed = {at for at, type_ in types if type_.name in SEMI_STRUCTURED}
+        cells = {at: f"PARSE_JSON(C{at})" for at in parsed}
+        for at, field in enumerate(self._plan.schema):
+            if field.name in self._plan.resets:
+                default = field.metadata[RESETTABLE].decode()
+                cells[at] = f"COALESCE({cells.get(at, f'C{at}')}, {default})"
         values = ", ".join(
-            f"PARSE_JSON(C{at}) AS C{at}" if at in parsed else f"C{at}"
-            for at in range(len(self._sources))
+            f"{cells[at]} AS C{at}" if at in cells else f"C{at}" for at in range(len(self._sources))
         )
         source = f"(SELECT {values} FROM {staged.table}) AS S"
         if self._plan.mode is WriteMode.MERGE:

@@ -401,7 +401,7 @@ async def test_a_merge_gives_an_empty_mapped_field_its_default(server, client):
     server.sql("CREATE TABLE cleared (id INT, a INT NOT NULL DEFAULT 7, c INT, kept INT)")
     server.sql("INSERT INTO cleared VALUES (0, 0, 0, 0)")
     types = with_states({}, {"id": PRESENT, "a": EMPTY, "c": EMPTY})
-    merge = testing.make_step(step("write", table="cleared", key=["id"]))
+    merge = testing.make_step(step("write", table="cleared", key=["id"])).component
     rows = testing.make_document(None).with_value([{"id": 0}, {"id": 1}], types)
     await merge.perform(client, merge.prepare(rows, testing.make_context()), testing.make_call())
     stored = server.sql("SELECT a, c, kept FROM cleared ORDER BY id")

@@ -66,6 +66,31 @@ async def test_an_upsert_clears_a_field_or_gives_it_the_default(target, way, cou
     assert await stored(target) == expected(count)
 
 
+DIFF = "{id: d, type: diff, by: id}, "
+BETWEEN = {
+    "diff": DIFF + "{id: v, type: map, to: value}",
+    "diff and map": DIFF + "{id: v, type: map, to: {id: value.id, n: value.n, s: value.s}}",
+    "validate": "{id: v, type: validate, schema: {properties: {id: {type: integer}}}}",
+    "script": """{id: p, type: script, code: 'return {**document, "x": 1}'}""",
+    "lookup": """{id: l, type: sql.lookup, connection: db, parameters: {id: id},
+        statement: 'SELECT id FROM t WHERE id = :id', output: {into: x}}""",
+    "join": """{id: j, type: join, by: id, missing: keep, set: {x: id},
+        source: [{id: q, type: sql.query, connection: db, statement: 'SELECT id FROM t'}]}""",
+    "foreach": "{id: e, type: foreach, steps: [{id: x, type: filter, if: id >= 0}]}",
+}
+
+
+@pytest.mark.parametrize("database", ["sqlite"], indirect=True)
+@pytest.mark.parametrize("count", [8, 1_200])
+@pytest.mark.parametrize("steps", BETWEEN)
+async def test_an_empty_field_survives_other_steps(target, steps, count):
+    await store(target, range(count))
+    write, between = f"{UPSERT}, new_columns: ignore", f"{MAP}{BETWEEN[steps]}, "
+    outcome = await target.load(write, records(count), between=between).outcome()
+    assert (outcome.error, outcome.dead_letters) == ("", ())
+    assert await stored(target) == expected(count)
+
+
 async def test_an_explicit_null_is_not_the_default_and_an_insert_uses_defaults(target):
     rows = [{"id": 0, "owner": {"n": 5}, "s": None}, {"id": 1}]
     for write in (UPSERT, "type: sql.insert, table: t"):
