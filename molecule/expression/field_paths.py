@@ -36,28 +36,6 @@ def paths_of(term: Term) -> _Reads:
     return _reads(term, (), Need.REQUIRED)
 
 
-def alternatives(source: str) -> dict[FieldPath, set[FieldPath]]:
-    """Return, for each field in a chain of `??` or `?:`, the fields that stand in for it."""
-    others: dict[FieldPath, set[FieldPath]] = {}
-    for term in source_tree.walk(source_tree.parse(source)):
-        if term.form is Form.OPERATOR and term.text in ("??", "?:"):
-            left, right = (_paths_in(one) for one in term.operands)
-            for path in left | right:
-                others.setdefault(path, set()).update(right if path in left else left)
-    return others
-
-
-def tested_for_existence(source: str) -> Iterator[FieldPath]:
-    """Yield the fields that an expression passes to `$exists`."""
-    for term in source_tree.walk(source_tree.parse(source)):
-        if term.form is Form.CALL and term.text == "$exists":
-            yield from _paths_in(term)
-
-
-def _paths_in(term: Term) -> set[FieldPath]:
-    return {path for path, _ in _reads(term, (), Need.OPTIONAL)}
-
-
 def _reads(term: Term, context: FieldPath | None, need: Need) -> _Reads:
     if term.form is Form.NAME and context is not None:
         yield (*context, term.text), need

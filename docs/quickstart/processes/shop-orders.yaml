@@ -6,7 +6,7 @@ steps:
   - {id: lines, type: split, path: items}
   - id: row
     type: map
-    to: {order_no: $parent.id, sku: $uppercase(sku), total: "$mul(quantity, price)"}
+    to: {order_no: $parent.id, sku: $uppercase(sku), total: quantity * price}
   - id: store
     type: sql.insert
     connection: erp

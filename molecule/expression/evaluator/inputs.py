@@ -111,13 +111,13 @@ def imported(value: Any, declared: str = "", *, is_copied: bool = True) -> Any:
     has_tags = may_hold_types(value)
     if not has_tags and not (declared and (is_copied or _has_decimals(declared))):
         return value
-    result = _imported_part(value, declared, is_copied)
+    result = _imported_part(value, declared, is_copied, has_tags=has_tags)
     if not has_tags:
         result.original = value
     return result
 
 
-def _imported_part(value: Any, declared: str, is_copied: bool) -> Any:  # noqa: FBT001
+def _imported_part(value: Any, declared: str, is_copied: bool, *, has_tags: bool = True) -> Any:  # noqa: FBT001
     kind = type(value)
     if kind in PLAIN_SCALARS:
         return _scalar(value, declared, is_copied) if declared else value
@@ -126,11 +126,15 @@ def _imported_part(value: Any, declared: str, is_copied: bool) -> Any:  # noqa: 
         types = unnest(declared)
         result = TaggedObject(value)
         for name, cell in value.items():
-            if name in types or type(cell) not in PLAIN_SCALARS:
-                result[name] = _imported_part(cell, types.get(name, ""), is_copied)
+            if name in types or (has_tags and type(cell) not in PLAIN_SCALARS):
+                result[name] = _imported_part(
+                    cell, types.get(name, ""), is_copied, has_tags=has_tags
+                )
     elif kind is list or kind is tuple:
         shared = item_type(declared)
-        result = TaggedList([_imported_part(item, shared, is_copied) for item in value])
+        result = TaggedList(
+            [_imported_part(item, shared, is_copied, has_tags=has_tags) for item in value]
+        )
     elif kind is bytes:
         return _imported_part(base64.b64encode(value).decode(), declared or BINARY, is_copied)
     elif isinstance(value, Typed):

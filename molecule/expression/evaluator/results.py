@@ -14,7 +14,7 @@ from molecule.expression.evaluator.values import (
     TaggedList,
     TaggedObject,
 )
-from molecule.model.types.field_types import nest, unnest
+from molecule.model.types.field_types import completed, nest, unnest
 from molecule.model.types.typed_values import list_of
 
 _ITEM_BYTES: Final = 4
@@ -107,8 +107,8 @@ class _Exporter:
                 check_size(self._size)
             if depth > 1:
                 self._run.work()
-        # The parts show every type of a record, but not that of an array, of JSON or of no parts.
-        return result, own if own and not (declared and unnest(own)) else declared
+        # The parts of a record may have tags of their own, but those of an array or of JSON do not.
+        return result, completed(declared, own) if unnest(own) else own or declared
 
     def _object(self, value: dict[str, Any], depth: int) -> tuple[Any, str]:
         fields, types, size = dict(value), [], _ITEM_BYTES * (len(value) + 1)

@@ -22,12 +22,15 @@ from molecule.expression.evaluator.values import (
     TEXT,
     Procedure,
     Sequence,
+    TaggedObject,
     collapsed,
     is_empty,
     list_of,
 )
 from molecule.expression.functions.declaration import added, standard
 from molecule.expression.nothing import NOTHING
+from molecule.model.types.absent_fields import PRESENT, states_of, with_states
+from molecule.model.types.field_types import nest, unnest
 
 _TYPE_NAMES: Final = {
     TEXT: "string",
@@ -129,7 +132,15 @@ def _merge(objects: list[dict[str, Any]]) -> dict[str, Any]:
     merged: dict[str, Any] = {}
     for fields in objects:
         merged.update(fields)
-    return merged
+    known = [states_of(unnest(one.declared)) for one in objects if type(one) is TaggedObject]
+    if not any(known):
+        return merged
+    # A field that a mapping has named, and that no object has, is still to be written.
+    states = {name: state for each in known for name, state in each.items()}
+    result = TaggedObject(merged)
+    result.declared = nest(with_states({}, states | dict.fromkeys(merged, PRESENT)))
+    result.original = None
+    return result
 
 
 def _each(fields: dict[str, Any], function: Procedure) -> Any:
