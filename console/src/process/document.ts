@@ -1,9 +1,8 @@
 /** Parse YAML with source ranges, reading scalars the way the server does. */
 
-import "@/api/json";
-
 import { isAlias, isMap, isScalar, isSeq, parseDocument } from "yaml";
 import type { Pair, ParsedNode } from "yaml";
+import { WrittenNumber } from "@/api/json";
 
 export type KeyPath = readonly (string | number)[];
 export type Fields = Record<string, unknown>;
@@ -32,7 +31,8 @@ const CACHED_LENGTH_MIN = 1000;
 const cache = new Map<string, YamlDocument>();
 
 export function isFields(value: unknown): value is Fields {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
+  const isScalar = typeof value !== "object" || value === null || value instanceof WrittenNumber;
+  return !isScalar && !Array.isArray(value);
 }
 
 /** Return the value of an unquoted scalar, by the rules of `safe_yaml.py`. */

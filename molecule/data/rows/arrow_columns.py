@@ -1,7 +1,6 @@
 """A column whose values are an Arrow array, so that moving rows needs no object for each value.
 
-Invariant: expressions read the values as they are. Integers are within 2^53, and the fields of
-objects are sorted.
+Invariant: expressions read the values as they are. Integers are within 2^53.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -133,7 +132,7 @@ def objects_of(fields: Mapping[str, Column]) -> ArrowColumn | None:
         not one.is_arrow or one.kind is Kind.ANY or "\0" in name for name, one in fields.items()
     ):
         return None
-    named = sorted(fields.items())
+    named = list(fields.items())
     packed = arrow_arrays.pack_objects({name: one.packed for name, one in named})
     count = len(named[0][1].array)
     size_bytes = sum(one.size_bytes + count * len(f'"{name}":') for name, one in named)

@@ -15,6 +15,7 @@ from typing import Any, Final, NamedTuple
 
 import orjson
 
+from molecule.formats.xml.names import SEQUENCE
 from molecule.component.batches.external_sort import ExternalSort, Record
 from molecule.data.lists.list_builder import Spilled
 from molecule.model.codec import payload
@@ -173,7 +174,9 @@ def are_equal(new: Any, old: Any) -> bool:
 
 def _have_same_value(new: Any, old: Any) -> bool:
     if isinstance(new, dict) and isinstance(old, dict):
-        return all(_have_same_value(new.get(name), old.get(name)) for name in new.keys() | old)
+        # An XML element that has only gained the sequence of its children has the same content.
+        names = (new.keys() - {SEQUENCE}) | old.keys()
+        return all(_have_same_value(new.get(name), old.get(name)) for name in names)
     if isinstance(new, list) and isinstance(old, list):
         return len(new) == len(old) and all(map(_have_same_value, new, old))
     if new != old:

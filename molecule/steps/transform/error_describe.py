@@ -29,8 +29,7 @@ _NAMED_COLUMN: Final = re.compile(r"""^(?:to\.|values\.)?([^:]+): |\b[Cc]olumn [
         summary="Add the file, row, column and reason of its error to a rejected document.",
         fields={
             "columns": Field.texts(
-                "Order of the document's fields, which a trigger without a schema sorts by name. "
-                "Other fields follow these.",
+                "Fields of the document that come first, in this order. Other fields follow.",
                 required=False,
             ),
             "file": Field.template(

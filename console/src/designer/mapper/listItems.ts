@@ -1,5 +1,6 @@
 /** Take one item of a source list, and find what flattening the list would lose. */
 
+import { WrittenNumber } from "@/api/json";
 import type { Fields } from "@/process/document";
 import { findReferences, pathKey, quoteName, startsWith, writePath } from "../expressions/paths";
 import type { Path } from "../expressions/paths";
@@ -30,7 +31,9 @@ function listsAt(value: unknown, [name, ...rest]: Path): unknown[][] {
 function identifyingValues(lists: readonly unknown[][], field: string): ItemChoice["value"][] {
   const values = lists.map((items) => items.map((item) => isRecord(item) && item[field]));
   const isKey = (each: unknown): each is string | number =>
-    typeof each === "number" || (typeof each === "string" && each !== "");
+    typeof each === "number" ||
+    each instanceof WrittenNumber ||
+    (typeof each === "string" && each !== "");
   const identifies = values.every((own) => own.every(isKey) && new Set(own).size === own.length);
   const distinct = [...new Set(values.flat().filter(isKey))];
   // A value that no other document has, such as a line's own ID, would select nothing later.

@@ -1,5 +1,7 @@
 /** Describe the fields of sample documents, or of a JSON Schema, as a tree. */
 
+import { WrittenNumber } from "@/api/json";
+
 export type ValueType = "string" | "number" | "boolean" | "object" | "any";
 
 export interface Shape {
@@ -37,7 +39,7 @@ const DEPTH_MAX = 12;
 const ITEMS_MAX = 50;
 
 function isRawNumber(value: unknown): boolean {
-  return (JSON as { isRawJSON?: (value: unknown) => boolean }).isRawJSON?.(value) ?? false;
+  return value instanceof WrittenNumber;
 }
 
 export function isRecord(value: unknown): value is Record<string, unknown> {

@@ -1,5 +1,6 @@
 import { Code, CornerDownRight, ListChecks, Plus, X } from "lucide-react";
 import { useContext, useMemo, useState } from "react";
+import { WrittenNumber } from "@/api/json";
 import { valueAt } from "@/process/document";
 import { Button, IconButton } from "@/ui";
 import { ExpressionInput } from "../../expressions/ExpressionInput";
@@ -62,7 +63,11 @@ function RuleRow({ label, rule, fields, onChange, onRemove }: RuleProps) {
   const [isChosen, setChosen] = useState(!!rule.field);
   const { takes } = operatorOf(rule.operator);
   const values = fields.find(({ field }) => field === rule.field)?.values ?? [];
-  const examples = values.filter((value) => value != null && typeof value !== "object").map(String);
+  const examples = values
+    .filter(
+      (value) => value instanceof WrittenNumber || (value != null && typeof value !== "object"),
+    )
+    .map(String);
   const missing = rule.field || rule.value ? whatIsMissing(rule) : "";
   function changeField(typed: string) {
     const known = fields.find(({ field }) => nameOfField(field) === typed);

@@ -23,7 +23,6 @@ export function FailedDocuments({ placement: { step, store } }: { placement: Pla
   const folders = new Set(useNames("connection", "file"));
   const covered = coveredSteps(step);
   const { shape } = useStepSample(covered[0]!.id);
-  const input = useStepSample(undefined);
   const list = emptyCatch(step);
   const rejectsRows =
     writesRows(step) || sendsRequests(step) || (step.type === "validate" && !step.data.rejected);
@@ -45,9 +44,7 @@ export function FailedDocuments({ placement: { step, store } }: { placement: Pla
     const read = typeof producer === "object" ? producer : undefined;
     const path = /\.(read|get)$/.test(read?.type ?? "") ? read?.data.path : undefined;
     const file = typeof path === "string" && !readsDocument(path) ? path : undefined;
-    // A trigger sorts the fields by name, but its sample has the order of the file.
-    const columns = read ? undefined : input.shape.children.map(({ name }) => name);
-    const change = (text: string) => addReport(text, step, { connection, isTable, columns, file });
+    const change = (text: string) => addReport(text, step, { connection, isTable, file });
     const after = parseProcess(change(store.read().text)).steps;
     const unconnected = after.find(({ type, data }) => type === "file.write" && !data.connection);
     store.edit(change, (unconnected ?? after.find(({ id }) => id === step.id)!).keyPath);

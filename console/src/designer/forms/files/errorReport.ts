@@ -9,7 +9,6 @@ export interface Report {
   connection?: string;
   /** CSV cannot hold nested fields. */
   isTable: boolean;
-  columns?: string[];
   /** The path of the source file, if a step reads it. */
   file?: string;
 }
@@ -71,7 +70,7 @@ function enclose(text: string, step: Step): [string, string] {
 
 /** Cover a step with the report of a block next to it, or else with a new one. */
 export function addReport(text: string, step: Step, report: Report): string {
-  const { connection, isTable, columns, file } = report;
+  const { connection, isTable, file } = report;
   const [enclosed, id] = enclose(text, step);
   const block = find(enclosed, id);
   const list = emptyCatch(block);
@@ -86,7 +85,6 @@ export function addReport(text: string, step: Step, report: Report): string {
       id: "describe-errors",
       type: "error.describe",
       ...(file && { file }),
-      ...(columns?.length && { columns }),
     },
     { id: "combine-errors", type: "combine", format: isTable ? "csv" : "json_lines" },
     {

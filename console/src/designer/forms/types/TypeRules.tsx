@@ -106,16 +106,7 @@ export function TypeRules({ label, value, onChange }: ControlProps) {
   const { shape } = useStepSample(useContext(FormContext).step);
   const [added, setAdded] = useState<string[]>([]);
   const offered = shape.children.slice(0, OFFERED_MAX).map(({ name }) => name);
-  // A run sorts the fields by name, which would move the rows under the user's pointer.
-  const inFileOrder = useStepSample(undefined)
-    .shape.children.map(({ name }) => name)
-    .filter((name) => offered.includes(name));
-  const names = new Set([
-    ...inFileOrder,
-    ...offered,
-    ...added,
-    ...Object.keys(isRecord(value) ? value : {}),
-  ]);
+  const names = new Set([...offered, ...added, ...Object.keys(isRecord(value) ? value : {})]);
   function add(input: HTMLInputElement) {
     if (input.value) setAdded([...added, input.value]);
     input.value = "";

@@ -25,7 +25,6 @@ export function describeBinary(content: string): string {
 export function withoutBinary(value: unknown): unknown {
   if (isBinary(value)) return `(${describeBinary(value)})`;
   if (Array.isArray(value)) return value.map(withoutBinary);
-  // A long number is a raw JSON value, which has no prototype and must not be copied.
-  if (!isFields(value) || !Object.getPrototypeOf(value)) return value;
+  if (!isFields(value)) return value;
   return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, withoutBinary(each)]));
 }

@@ -1,6 +1,6 @@
 /** Convert a document to a flat list of editable fields, and back. */
 
-import { parseJson } from "@/api/json";
+import { parseJson, WrittenNumber } from "@/api/json";
 
 export type Path = (string | number)[];
 export type Kind = "text" | "number" | "boolean" | "null" | "list" | "object";
@@ -19,9 +19,7 @@ function kindOf(value: unknown): Kind {
   if (typeof value === "string") return "text";
   if (typeof value === "boolean") return "boolean";
   if (Array.isArray(value)) return "list";
-  // A number that JavaScript cannot hold is an object with its digits.
-  const { isRawJSON } = JSON as { isRawJSON?: (value: unknown) => boolean };
-  return typeof value === "number" || isRawJSON?.(value) ? "number" : "object";
+  return typeof value === "number" || value instanceof WrittenNumber ? "number" : "object";
 }
 
 export function toFields(value: unknown, path: Path = []): DocumentField[] {
