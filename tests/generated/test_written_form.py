@@ -10,6 +10,7 @@ import pytest
 from molecule.model.codec import lossless_json
 from molecule.model.document import Document
 from molecule.model.settings.limits import Limits
+from molecule.steps.lists.diff_entries import are_equal
 from tests.fakes.loads import Load
 from tests.generated.test_container_types import HOPS, Case, a_process_of, listed
 
@@ -142,6 +143,12 @@ async def test_a_script_keeps_the_order_of_fields(tmp_path, language, count):
     content, lines = '{"z":1,"a":{"y":2,"b":3}}\n' * count, "format: json_lines"
     steps = [f"script, language: {language}, code: return document"]
     assert await copied(tmp_path, content, lines, steps, lines) == content
+
+
+def test_diff_finds_no_change_in_another_form():
+    new = lossless_json.loads('{"z":1.10,"a":[1,2],"#order":["a","z","a"]}')
+    assert are_equal(new, {"a": [1, 2], "z": 1.1})
+    assert not are_equal(new, new | {"#order": ["z", "a", "a"]})
 
 
 XML = "format: xml, layout: {record: rows/row}"

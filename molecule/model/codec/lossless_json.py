@@ -51,15 +51,20 @@ def loads(content: bytes | str) -> Any:
     """
     content = _as_bytes(content)
     value = orjson.loads(content)
-    if content.count(b"[") + content.count(b"{") > _DEPTH_MAX:
-        _check_depth(value)
-    return _with_digits(value, content)
+    may_be_deep = content.count(b"[") + content.count(b"{") > _DEPTH_MAX
+    written = _written_with_room(value) if may_be_deep else orjson.dumps(value)
+    return _with_digits(value, content, written)
 
 
 def loads_stored(content: bytes | str) -> Any:
     """Parse JSON that Molecule wrote, which needs no depth check."""
     content = _as_bytes(content)
-    return _with_digits(orjson.loads(content), content)
+    value = orjson.loads(content)
+    try:
+        written = orjson.dumps(value)
+    except TypeError:  # It is nested too deeply.
+        written = b""
+    return _with_digits(value, content, written)
 
 
 def dumps(value: Any, *, default: Callable[[Any], Any] | None = None, option: int = 0) -> bytes:
@@ -112,25 +117,19 @@ def _as_bytes(content: bytes | str) -> bytes:
     return content.encode(errors="surrogatepass") if isinstance(content, str) else bytes(content)
 
 
-def _with_digits(value: Any, content: bytes) -> Any:
+def _with_digits(value: Any, content: bytes, written: bytes) -> Any:
     """Return the value that `orjson` made of `content`, or parse again if that has lost digits.
 
-    The exact parser is several times slower. Compact JSON is cleared fastest by writing it again.
+    The exact parser is several times slower. Compact JSON is cleared fastest by comparing it with
+    the value as `orjson` has `written` it.
     """
-    if _is_written_as(value, content.rstrip()) and not _has_tiny_number(content):
+    if written == content.rstrip() and not _has_tiny_number(content):
         return value
     if _has_long_number(content):
         return json.loads(content, parse_int=exact_integer, parse_float=exact_fraction)
     if _may_have_spelled_number(content):
         return _FRACTION_DECODER.decode(content.decode())
     return value
-
-
-def _is_written_as(value: Any, content: bytes) -> bool:
-    try:
-        return orjson.dumps(value) == content
-    except TypeError:  # It is nested too deeply.
-        return False
 
 
 def _has_tiny_number(content: bytes) -> bool:
@@ -195,11 +194,12 @@ def comparable(value: Any, default: Callable[[Any], Any] | None = None) -> Any:
     return float(value) if isinstance(value, float) else serializable(value, default)
 
 
-def _check_depth(value: Any) -> None:
+def _written_with_room(value: Any) -> bytes:
+    """Return a value's JSON, or raise `JSONDecodeError` if it leaves no room for wrappers."""
     for _ in range(_WRAPPER_DEPTH):
         value = [value]
     try:
-        orjson.dumps(value)
+        return orjson.dumps(value)[_WRAPPER_DEPTH:-_WRAPPER_DEPTH]
     except TypeError:
         message = f"nested more than {_DEPTH_MAX} levels deep"
         raise orjson.JSONDecodeError(message, "", 0) from None

@@ -15,9 +15,9 @@ from typing import Any, Final, NamedTuple
 
 import orjson
 
-from molecule.formats.xml.names import SEQUENCE
 from molecule.component.batches.external_sort import ExternalSort, Record
 from molecule.data.lists.list_builder import Spilled
+from molecule.formats.xml.names import SEQUENCE
 from molecule.model.codec import payload
 from molecule.model.document import DocumentRef
 from molecule.model.types.exact_number import ExactNumber, is_float_result_of

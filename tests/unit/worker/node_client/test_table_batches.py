@@ -48,3 +48,20 @@ async def test_a_limit_ends_a_batch(cluster):
 async def test_a_write_among_reads_is_refused(cluster):
     with pytest.raises(StepError, match="takes only get"):
         await cluster.calls.read_rows([put("a")])
+
+
+def put_if(expected):
+    return TableChange("t", "a", "put", value="2", condition="equals", expected=expected)
+
+
+@pytest.mark.parametrize(
+    ("rules", "stored"),
+    [(EQUAL_ROWS_RULES, '{"z":1.10,"a":2.0}'), (EQUAL_ROWS_RULES - 1, '{"a":2,"z":1.1}')],
+)
+async def test_a_row_keeps_its_form_once_the_cluster_compares_values(cluster, rules, stored):
+    cluster._machine.state.rules_version = rules
+    batches = TableBatches(cluster.calls._apply, rules)
+    await batches.write([put("a", '{"z":1.10,"a":2.0}')], "k1")
+    assert await batches.read([TableChange("t", "a", "get")]) == [KeyAnswer("done", stored)]
+    assert (await batches.write([put_if('{"z":1.2,"a":2}')], "k2")).count == 0
+    assert (await batches.write([put_if('{"a":2.00,"z":1.1}')], "k3")).count == 1
