@@ -18,6 +18,7 @@ from decimal import (
     Context,
     Decimal,
 )
+from functools import partial
 from typing import Any, Final, Self
 
 from molecule.expression.backend import ExpressionError
@@ -35,6 +36,7 @@ from molecule.expression.evaluator.values import (
 )
 from molecule.model.types.exact_number import exact_fraction, exact_integer
 from molecule.model.types.field_types import CALCULATED
+from molecule.model.types.quantities import MONEY, quantity
 
 type Number = int | Decimal
 
@@ -97,6 +99,8 @@ class _Readers(dict[type, Callable[[Any], Number | None]]):
             reader = _unchanged
         elif KINDS[class_] not in (TEXT, DIGITS, NUMBER):
             reader = _no_number
+        elif getattr(class_, "quantity_type", "") == MONEY:
+            reader = partial(quantity, declared=MONEY)
         elif issubclass(class_, int):
             reader = Decimal if getattr(class_, "is_decimal", False) else int
         self[class_] = reader

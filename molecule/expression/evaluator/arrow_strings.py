@@ -12,6 +12,7 @@ from molecule.data.rows.arrow_columns import ArrowColumn
 from molecule.data.rows.columns import Column, Kind
 from molecule.expression.source_tree import Form, Term, without_parentheses
 from molecule.model.types.field_types import CALCULATED, Family, is_decimal, parse
+from molecule.model.types.quantities import MONEY
 
 _DIGITS: Final = 18
 _PLACES_MAX: Final = 6
@@ -53,6 +54,7 @@ def _strings(term: Term, columns: Mapping[str, Column], *, as_test: bool = False
     if not (column and column.is_arrow and column.kind is Kind.TEXT and column.mixed is None):
         raise Unsupported
     is_text = parse(column.declared).family in (Family.TEXT, Family.UNKNOWN)
+    is_text &= column.declared != MONEY
     if not (is_text or is_decimal(column.declared)) or (as_test and is_decimal(column.declared)):
         raise Unsupported
     return column.array

@@ -1,11 +1,11 @@
 """Truth, equality and order.
 
 Null and missing are the same. Text that meets a number is read as a number, and two strings compare
-as text unless both are ISO 8601 dates or times.
+as text unless both are ISO 8601 dates or times, or one has the type `interval`.
 """
 
 import operator
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Sequence
 from typing import Any, Final
 
 from molecule.expression.backend import ExpressionError
@@ -26,8 +26,10 @@ from molecule.expression.evaluator.values import (
     empty_of,
     items_of,
 )
+from molecule.model.types.quantities import quantity
 
 _DATE_LENGTH: Final = len("2026-01-31")
+_INTERVAL_STARTS: Final = frozenset(f"P{second}" for second in "T-0123456789")
 _ORDERED: Final = (TEXT, *NUMERIC, EMPTY)
 
 
@@ -43,14 +45,24 @@ def truth(value: Any) -> bool:
 
 
 def may_be_time(text: str) -> bool:
-    """Return False for a string that is certainly no date or time."""
-    return text[4:5] == "-" == text[7:8]
+    """Return False for a string that is certainly no date, time or interval."""
+    return text[4:5] == "-" == text[7:8] or text[:2] in _INTERVAL_STARTS
+
+
+def _lengths(texts: Sequence[str]) -> list[Any] | None:
+    """Return the seconds of each interval, if any has that type and all have its form."""
+    declared = next(filter(None, (getattr(one, "quantity_type", "") for one in texts)), "")
+    seconds = [quantity(one, declared) for one in texts] if declared else [None]
+    return None if None in seconds else seconds
 
 
 def _time_sign(left: str, right: str) -> int | None:
-    if may_be_time(left) and may_be_time(right) and not len(left) == len(right) == _DATE_LENGTH:
-        return instant_order.sign(left, right)
-    return None
+    if not (may_be_time(left) and may_be_time(right)):
+        return None
+    if left[0] == "P":
+        seconds = _lengths((left, right))
+        return None if seconds is None else int(seconds[0].compare(seconds[1]))
+    return None if len(left) == len(right) == _DATE_LENGTH else instant_order.sign(left, right)
 
 
 def equal(left: Any, right: Any) -> bool:
@@ -60,7 +72,7 @@ def equal(left: Any, right: Any) -> bool:
         return bool(left == right) or _time_sign(left, right) == 0
     if first in NUMERIC or second in NUMERIC:
         number = to_number(left)
-        return number == to_number(right) if number is not None else _is_same_text(left, right)
+        return (number is not None and number == to_number(right)) or _is_same_text(left, right)
     if first is not second:
         return False
     if first is LIST:
@@ -73,7 +85,7 @@ def equal(left: Any, right: Any) -> bool:
 
 
 def _is_same_text(left: Any, right: Any) -> bool:
-    return isinstance(left, str) and left == right  # A decimal can be `NaN`.
+    return isinstance(left, str) and left == right  # Such as `NaN`, or an amount of money.
 
 
 def is_member(value: Any, items: Any) -> bool:
@@ -122,7 +134,7 @@ def sort_keys(values: list[Any]) -> list[Any]:
         return values
     if {KINDS[one] for one in classes} == {TEXT}:
         ranks = list(map(instant_order.rank, values)) if all(map(may_be_time, values)) else [None]
-        return values if None in ranks else ranks
+        return (_lengths(values) or values) if None in ranks else ranks
     numbers = list(map(to_number, values))
     for number, value in zip(numbers, values, strict=True):
         if number is None:
@@ -146,7 +158,10 @@ def identity(value: Any) -> Hashable:
     """Return a key that is the same for equal values, except that text is never a number."""
     kind = KINDS[type(value)]
     if kind is TEXT:
-        return (may_be_time(value) and instant_order.rank(value)) or str(value)
+        if not may_be_time(value):
+            return str(value)
+        seconds = _lengths((value,))
+        return (b"interval", *seconds) if seconds else instant_order.rank(value) or str(value)
     if kind in NUMERIC:
         number = to_number(value)
         return str(value) if number is None else number

@@ -25,6 +25,7 @@ from molecule.model.types.field_types import (
     unnest,
     value_type,
 )
+from molecule.model.types.quantities import is_quantity
 from molecule.model.types.typed_values import Typed, may_hold_types, unwrapped
 
 DOCUMENT: Final = "$"
@@ -153,20 +154,26 @@ def _scalar(value: Any, declared: str, is_copied: bool) -> Any:  # noqa: FBT001
     return _converter(kind, declared, is_copied)(value)
 
 
+def _has_own_order(declared: str) -> bool:
+    return is_decimal(declared) or is_quantity(declared)
+
+
 def _unchanged(value: Any) -> Any:
     return value
 
 
 @lru_cache(maxsize=4096)
 def _converter(kind: type, declared: str, is_copied: bool) -> Callable[[Any], Any]:  # noqa: FBT001
-    matters = is_copied or (kind in (str, int) and is_decimal(declared))
+    matters = is_copied or (kind in (str, int) and _has_own_order(declared))
     return tagger(kind, declared) if matters and declared and kind is not Nothing else _unchanged
 
 
 @lru_cache(maxsize=1024)
 def _has_decimals(declared: str) -> bool:
     fields = unnest(declared)
-    return any(map(_has_decimals, fields.values())) if fields else is_decimal(item_type(declared))
+    return (
+        any(map(_has_decimals, fields.values())) if fields else _has_own_order(item_type(declared))
+    )
 
 
 def column(
@@ -215,7 +222,7 @@ def _field_of(column: Column, name: str) -> Column:
 
 def _imported_column(column: Column, *, is_copied: bool) -> list[Any]:
     values, declared = column.values, column.declared
-    is_needed = bool(declared) and (is_copied or is_decimal(declared))
+    is_needed = bool(declared) and (is_copied or _has_own_order(declared))
     if not is_needed and column.known_kind in (Kind.TEXT, Kind.INTEGER):
         return values
     classes = set(map(type, values))

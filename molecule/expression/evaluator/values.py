@@ -13,6 +13,7 @@ from typing import Any, ClassVar, Final
 from molecule.expression.nothing import NOTHING, Nothing
 from molecule.model.types.exact_number import ExactNumber, SpelledFloat
 from molecule.model.types.field_types import is_decimal
+from molecule.model.types.quantities import MONEY, is_quantity
 
 TEXT: Final = "s"
 NUMBER: Final = "n"
@@ -36,6 +37,8 @@ class Tagged:
     __slots__ = ()
     declared: ClassVar[str]
     is_decimal: ClassVar[bool]
+    quantity_type: ClassVar[str]
+    """The type of an amount of money or an interval, even if results do not have it."""
     base: ClassVar[type]
     plain: ClassVar[Callable[[Any], Any]]
 
@@ -127,7 +130,8 @@ def tagger(base: Any, declared: str, *, hides_type: bool = False) -> Callable[[A
     facts = {
         "__slots__": (),
         "declared": "" if hides_type else declared,
-        "is_decimal": is_decimal(declared),
+        "is_decimal": is_decimal(declared) or declared == MONEY,
+        "quantity_type": declared if base is str and is_quantity(declared) else "",
         "base": base,
         "plain": staticmethod(_value_of if is_constant else _copier(base, base)),
     }

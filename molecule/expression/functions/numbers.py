@@ -42,6 +42,8 @@ def _number(value: Any) -> Any:
     if _OTHER_BASE.fullmatch(value):
         return settled(int(value, 0))
     number, form = to_number(value), _JSON_NUMBER.fullmatch(value)
+    if number is not None and getattr(value, "quantity_type", ""):
+        return settled(number)
     if number is None or form is None:
         raise function_error(
             f"$number: {preview(value)} is not a number; read other formats with $parse_decimal"

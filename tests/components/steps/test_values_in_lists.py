@@ -92,6 +92,33 @@ async def test_money_and_intervals_compare_by_value():
     assert await field("type: aggregate, max: {v: v}", lengths, "interval") == ["P1M"]
 
 
+@pytest.mark.parametrize("count", [1, 300])
+@pytest.mark.parametrize(
+    ("declared", "value", "expression", "expected"),
+    [
+        ("money", "$1,200.50", "v > 9 and v = 1200.5 and v = '$1,200.50'", True),
+        ("money", "-$1,200.50", "[v * 2, $number(v), $add(v, 1)]", [-2401, -1200.5, "-1199.50"]),
+        ("money", "$0.00", "v ? 'due' : 'paid: ' & v", "paid: $0.00"),
+        ("money", "$1,200.50", "v", "$1,200.50"),
+        ("interval", "P1M", "v > 'P9D' and v = 'P30D' and v in ['PT720H']", True),
+        ("interval", "P1M", "[$max([v, 'P9D']), $sort([v, 'P9D'])[0]]", ["P1M", "P9D"]),
+        ("", "P1M", "v > 'P9D'", False),
+    ],
+)
+async def test_expressions_read_money_and_intervals(declared, value, expression, expected, count):
+    step = f'type: map, to: {{v: "{expression}"}}'
+    assert await field(step, [value] * count, declared) == [expected] * count
+
+
+async def test_a_mapping_passes_its_types_to_a_statement():
+    steps = """type: map, to: {q: v / 3, day: "$parse_date('05.03.2026', '[D01].[M01].[Y0001]')"}},
+      {id: t, type: sql.transform,
+       statement: 'SELECT round(q, 2) AS q, day + 1 AS day FROM documents'"""
+    (result,) = await run(steps, [10])
+    assert result.value == {"q": 3.33, "day": "2026-03-06"}
+    assert result.types == {"q": CALCULATED, "day": "date"}
+
+
 @pytest.mark.parametrize(
     ("text", "amount"),
     [("1.234,50 €", "1234.50"), ("($5.00)", "-5.00"), ("¥120", "120"), ("KD 1.234", "None")],

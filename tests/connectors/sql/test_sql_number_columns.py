@@ -4,6 +4,7 @@
 
 import json
 from dataclasses import replace
+from datetime import date
 from decimal import Decimal
 
 import pytest
@@ -85,6 +86,27 @@ async def test_a_quotient_is_not_rounded_to_cents_unasked(numbers):
     else:
         with pytest.raises(StepError, match="would be rounded"):
             await write(numbers, {"type": "sql.insert"}, [THIRD])
+
+
+@pytest.mark.parametrize("count", [1, 300])
+async def test_the_results_of_a_map_get_their_own_column_types(target, count):
+    await target.run("DROP TABLE IF EXISTS results")
+    between = """{id: m, type: map, to: {id: id, total: '$mul(3, price)', share: price / 3,
+      day: "$parse_date(day, '[D01].[M01].[Y0001]')", seen: "$instant(seen, 'Europe/Berlin')"}}, """
+    row = {"price": "4.10", "day": "05.03.2026", "seen": "2026-07-01T08:15:00"}
+    rows = [{"id": at, **row} for at in range(count)]
+    for _ in range(2):
+        load = target.load("type: sql.insert, table: results, create: true", rows, between=between)
+        assert (await load.outcome()).error == ""
+    ((total, share, day, seen),) = await target.run(
+        "SELECT DISTINCT total, share, day, seen FROM results"
+    )
+    assert (float(total), float(share)) == (12.3, 41 / 30)
+    if "sqlite" in target.settings:
+        assert (total, day, seen) == (12.3, "2026-03-05", "2026-07-01T06:15:00.000Z")
+    else:
+        assert (type(total), type(share), day) == (Decimal, Decimal, date(2026, 3, 5))
+        assert seen.isoformat().startswith("2026-07-01T06:15:00")
 
 
 async def test_a_float_beyond_the_decimals_keeps_its_value(numbers):
