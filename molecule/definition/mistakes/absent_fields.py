@@ -6,20 +6,19 @@ from itertools import islice
 from typing import Any, Final, NamedTuple
 
 from molecule.definition.analysis import step_roles
-from molecule.definition.mistakes.sample_evaluation import UNKNOWN, Visit, field_of, items_of
+from molecule.definition.mistakes.observed_terms import UNKNOWN, Visit, items_of
 from molecule.definition.mistakes.settings import Mistake, Setting
 from molecule.definition.mistakes.terms import (
     bare,
     is_operator,
     quoted_name,
     text_of,
-    walk,
     with_literal,
 )
 from molecule.definition.process.model import StepNode
 from molecule.definition.shapes import problems
 from molecule.definition.syntax.warning_codes import WarningCode
-from molecule.expression.source_tree import Form, Term
+from molecule.expression.source_tree import Form, Term, walk
 from molecule.model.naming import renamed_fields
 
 _NAMES_MAX: Final = 300
@@ -103,7 +102,7 @@ def _explain(
     unread = [one for one in names if one not in read]
     if typo := [one for one in unread if problems.is_typo(name, [one.lstrip("@")])]:
         return mistake(f"did you mean `{typo[0]}`?")
-    if name in reader.optional or not any(visit.is_certain for visit in visits):
+    if name in reader.optional:
         return None
     if not any(map(str.isdigit, name)) and (near := get_close_matches(name, unread, 1, _SIMILAR)):
         return mistake(f"did you mean `{near[0]}`?")
@@ -198,7 +197,7 @@ def _search(value: Any, name: str, depth: int) -> tuple[str, ...]:
         if found := [at for at, one in objects if name in one]:
             return tuple(map(quoted_name, (*found[0], name)))
         fields = ((at, one, key) for at, one in objects for key in _names([one]))
-        level = [((*at, key), field_of(one, key)) for at, one, key in islice(fields, _NAMES_MAX)]
+        level = [((*at, key), one[key]) for at, one, key in islice(fields, _NAMES_MAX)]
     return ()
 
 

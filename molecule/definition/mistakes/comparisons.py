@@ -4,16 +4,14 @@ import re
 import unicodedata
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
-from itertools import pairwise
 from typing import Any, Final
 
 from molecule.definition.mistakes.expression_forms import DATE_HINT, is_local_date
-from molecule.definition.mistakes.sample_evaluation import UNKNOWN, Visit, is_number
-from molecule.definition.mistakes.terms import bare, is_operator, text_of
+from molecule.definition.mistakes.observed_terms import Visit, is_number
+from molecule.definition.mistakes.terms import bare, text_of
 from molecule.definition.mistakes.value_tests import all_present, is_day, is_on_day, present
 from molecule.expression.dates import instant_order
 from molecule.expression.source_tree import Form, Term
-from molecule.model.types.typed_values import unwrapped
 
 _AMOUNT: Final = re.compile(r"[-(]?([^\w\s])[ -]?\d[\d.,' ]*\)?|-?\d[\d.,'\s]*([^\w\s])")
 _CURRENCY: Final = r"(?:[A-Z]{3}|[A-Z]{1,2}\$|kr\.?|Kč|zł|Ft|lei|Rp|R)"
@@ -36,28 +34,22 @@ class Comparisons:
 
     def of_order(self, term: Term, values: Sequence[Any]) -> _Found:
         """Yield the mistake in ordering the values of a term, with its fix."""
-        name, stored = self._text(term), self._stored(term, values)
+        name = self._text(term)
         what = f"{name} is a string, and is ordered character by character"
-        if all_present(stored, _is_money):
+        if all_present(values, _is_money):
             yield what, _MONEY_HINT
-        elif all_present(stored, _is_duration):
+        elif all_present(values, _is_duration):
             yield what, _DURATION_HINT
         elif all_present(values, _is_date) and any(map(is_local_date, present(values))):
             yield what, DATE_HINT
-        elif all_present(values, instant_order.is_timestamp_text) and any(
-            _is_misordered(*pair) for pair in pairwise(sorted(present(values)))
-        ):
-            yield self._untyped(name)
 
     def of_operator(self, term: Term) -> _Found:
         """Yield the mistakes in a comparison, with their fixes."""
         columns = [[one.operands[side] for one in self._visits[term]] for side in (0, 1)]
-        stored = list(map(self._stored, term.operands, columns))
         for side, symbol in enumerate((term.text, _MIRRORED.get(term.text, term.text))):
-            operand, own, other = bare(term.operands[side]), stored[side], stored[1 - side]
+            operand, own, other = bare(term.operands[side]), columns[side], columns[1 - side]
             name, is_equality = self._text(operand), symbol in ("=", "!=")
-            is_time = name == "$now()" or all_present(own, instant_order.is_timestamp_text)
-            if is_equality and is_time and all_present(other, is_day):
+            if is_equality and name == "$now()" and all_present(other, is_day):
                 what = f"{name} has a time of day, so it never equals a date"
                 yield what, _day_hint(name, own)
             elif operand.form is Form.STRING:
@@ -71,32 +63,9 @@ class Comparisons:
                     yield from self.of_order(operand, own)
             elif all_present(own, _is_money) and all_present(other, is_number):
                 yield f"{name} is a string, so it never equals a number", _MONEY_HINT
-            elif any(
-                a != b and instant_order.sign(a, b) == 0 for a, b in zip(*columns, strict=True)
-            ):
-                yield self._untyped(name)
 
     def _text(self, term: Term) -> str:
         return text_of(bare(term), self._source)
-
-    @staticmethod
-    def _untyped(name: str) -> tuple[str, str]:
-        what = f"{name} is compared as a string, but the times differ in offset or format"
-        return what, f'write $instant({name}, "UTC"), or declare the type timestamptz'
-
-    def _stored(self, term: Term, values: Sequence[Any]) -> Sequence[Any]:
-        """Return the values of a term, including the typed fields that are not followed."""
-        while is_operator(term := bare(term), "."):
-            term = term.operands[-1]
-        visits = self._visits.get(term, ()) if term.form is Form.NAME else ()
-        if len(visits) != len(values):
-            return values
-        return [
-            unwrapped(owner.get(term.text))[0]
-            if value is UNKNOWN and isinstance(owner := visit.operands[0], dict)
-            else value
-            for value, visit in zip(values, visits, strict=True)
-        ]
 
 
 def _day_hint(name: str, times: Sequence[Any]) -> str:
@@ -125,9 +94,3 @@ def _is_duration(value: Any) -> bool:
 
 def _is_date(value: Any) -> bool:
     return isinstance(value, str) and (is_local_date(value) or is_day(value[:10]))
-
-
-def _is_misordered(lower: str, higher: str) -> bool:
-    """Return whether two timestamps in string order are, or can be, in another order as times."""
-    offsets = {datetime.fromisoformat(one).utcoffset() for one in (lower, higher)}
-    return instant_order.sign(lower, higher) == 1 or len(offsets - {None}) > 1

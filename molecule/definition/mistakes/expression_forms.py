@@ -14,14 +14,14 @@ from molecule.definition.mistakes.terms import (
     is_operator,
     quoted_name,
     text_of,
-    walk,
     with_literal,
 )
 from molecule.definition.shapes import expressions
 from molecule.definition.syntax import expression_hints
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression import source_tree
-from molecule.expression.source_tree import Form, Term
+from molecule.expression.evaluator.arithmetic import to_number
+from molecule.expression.source_tree import Form, Term, walk
 from molecule.model.types.field_types import Family
 from molecule.model.types.shapes import UNKNOWN
 
@@ -47,7 +47,7 @@ _SECONDS: Final = (60, 3_600, 86_400, 7 * 86_400, 30 * 86_400)
 _TYPES: Final = ("string", "number", "boolean", "null", "array", "object", "function")
 _PATTERN: Final = re.compile(r"\\[dswDSW.|]|\[\^?\w-\w.*\]|^\^\w|\.[*+]|^/.+/[gi]*$")
 _LOCAL_DATE: Final = re.compile(r"[0-9]{1,2}[./-][0-9]{1,2}[./-][0-9]{4}\b")
-DATE_HINT: Final = 'convert such a date first, as in $instant(FIELD, "UTC", "[D01].[M01].[Y0001]")'
+DATE_HINT: Final = 'convert such a date first, as in $parse_date(FIELD, "[D01].[M01].[Y0001]")'
 
 _Found = Iterator[tuple[str, str]]
 
@@ -59,7 +59,7 @@ def is_local_date(text: str) -> bool:
 
 def mistakes(source: str, setting: Setting) -> Iterator[Mistake]:
     """Yield the mistakes in one expression of a setting."""
-    tree = source_tree.parse(source)
+    tree = source_tree.parse_completely(source)
     if setting.use in (Use.KEY, Use.ORDER) and bare(tree).form is Form.STRING:
         name = quoted_name(bare(tree).text)
         what = f"{source.strip()} is a string, so the key is the same for every document"
@@ -97,7 +97,7 @@ def _of_term(term: Term, source: str) -> _Found:
         yield from _of_logic(term, source)
     elif is_operator(term, *_COMPARISONS):
         yield from _of_comparison(term, source)
-    elif is_operator(term, "+", "-", "*", "/") and Form.STRING in (x.form for x in term.operands):
+    elif is_operator(term, "+", "-", "*", "/") and any(map(_is_word, term.operands)):
         hint = "join strings with &" if term.text == "+" else "put a field's name in backticks"
         yield f"{term.text} needs numbers, but {text_of(term, source)} has a string", hint
     elif is_operator(term, "+", "-") and is_in_milliseconds(term.operands[0]):
@@ -126,6 +126,11 @@ def _of_term(term: Term, source: str) -> _Found:
                 yield what, f'write "{key.text}" in quotes'
 
 
+def _is_word(term: Term) -> bool:
+    """Return whether a term is a string that spells no number."""
+    return term.form is Form.STRING and to_number(term.text) is None
+
+
 def is_in_milliseconds(term: Term) -> bool:
     """Return whether a term is the result of `$toMillis` or `$millis`."""
     return bare(term).form is Form.CALL and bare(term).text in ("$toMillis", "$millis")
@@ -147,7 +152,7 @@ def _of_logic(term: Term, source: str) -> _Found:
             what = f"`{term.text} {text_of(one, source)}` compares nothing, and gives true or false"
             is_default = not any(is_operator(x, *_COMPARISONS) for x in walk(term.operands[0]))
             is_default &= not is_literal(term.operands[0])
-            yield what, "for a default, write ?:" if is_default else 'write FIELD in ["a", "b"]'
+            yield what, "for a default, write ??" if is_default else 'write FIELD in ["a", "b"]'
     left, right = term.operands
     if term.text == "or" and is_operator(right, "and"):
         compared = [one.operands[0] for one in (left, right.operands[0]) if is_operator(one, "=")]
@@ -204,11 +209,9 @@ def _of_literal(comparison: Term, other: Term, literal: Term, source: str) -> _F
     elif is_string and re.fullmatch(r"[%*][^\W\d].*|[%*]@.+|.*[^\W\d][-_ ]?[%*]", literal.text):
         what = f'{comparison.text} has no wildcards, so "{literal.text}" must match exactly'
         yield what, f"use $contains({name}, ...) with a string or a /regular expression/"
-    if other.form is Form.CALL or is_operator(other, "&"):
+    if other.form is Form.CALL and is_string:
         family = expressions.infer(source[other.position : other.end], UNKNOWN, {}).family
-        if family is Family.TEXT and literal.form is Form.NUMBER:
-            yield f"{name} is a string, and {literal.text} a number", f"write $number({name})"
-        elif family in (Family.INTEGER, Family.BOOLEAN) and is_string:
+        if family is Family.BOOLEAN or (family is Family.INTEGER and _is_word(literal)):
             yield f'{name} is no string, unlike "{literal.text}"', "remove the quotes"
     if (
         is_string

@@ -17,17 +17,9 @@ from molecule.definition.mistakes import (
     value_checks,
 )
 from molecule.definition.mistakes.absent_fields import Reader
-from molecule.definition.mistakes.sample_evaluation import (
-    UNKNOWN,
-    Evaluation,
-    Exhausted,
-    field_of,
-    followed,
-    items_of,
-    truth,
-)
-from molecule.definition.mistakes.settings import Mistake, Setting
-from molecule.definition.mistakes.terms import is_operator, walk
+from molecule.definition.mistakes.observed_terms import ITEMS_MAX, UNKNOWN, Evaluation, Exhausted
+from molecule.definition.mistakes.settings import Mistake, Setting, Use
+from molecule.definition.mistakes.terms import is_operator
 from molecule.definition.mistakes.value_tests import folded
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.shapes.problems import Keys
@@ -35,8 +27,10 @@ from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression import source_tree
 from molecule.expression.expression import Expression
 from molecule.expression.names import Names
-from molecule.expression.source_tree import Form
+from molecule.expression.source_tree import Form, walk
 from molecule.model.document import Document
+from molecule.model.types import field_types
+from molecule.model.types.field_types import Family, item_type
 from molecule.model.types.typed_values import tagged
 
 _EVALUATIONS_MAX: Final = 2_000
@@ -58,7 +52,7 @@ def sample_of(document: Document, names: Names) -> Sample:
     variables = ("parent", "properties", "variables", "trigger", "environment", "execution")
     values = {f"${name}": names.typed(name, document.properties) for name in variables}
     known = {name: value for name, value in values.items() if isinstance(value, dict)}
-    root = followed(tagged(document.value, document.declared))
+    root = tagged(document.value, document.declared)
     return Sample(document, names, {**known, "$$": root})
 
 
@@ -98,7 +92,7 @@ class Inspector:
         """Return the mistakes that these documents reveal, unless the process accepts them."""
         found: list[Mistake] = []
         samples = samples[: max(1, _EVALUATIONS_MAX // max(1, len(self._settings)))]
-        selected = [(one, True) for one in samples]
+        selected = samples
         is_field = settings.unless_read(self._settings, partial(_has_single_value, samples))
         for setting in self._settings:
             if len(found) >= _FOUND_MAX:
@@ -108,36 +102,40 @@ class Inspector:
                 found += literal_text.by_fields(setting, is_field)
             for part in setting.parts:
                 if isinstance(part, Expression):
-                    reader, evaluation = self._reader(setting, part.source), Evaluation()
-                    results = _evaluate(evaluation, reader, self._as_read_by(setting, selected))
+                    reader = self._reader(setting, part.source)
+                    evaluation = Evaluation(part, reader.tree)
+                    results = _evaluate(evaluation, setting, self._known(setting, part, selected))
                     found += self._of_expression(reader, evaluation, results)
                     found += value_checks.quoted_fields(reader, is_field)
                     if setting.keys == ("by",):
                         found += _of_routes(self._step, results)
                     if setting.keys == ("when",):
-                        pairs = zip(samples, map(truth, results), strict=False)
-                        selected = [(x, holds is True) for x, holds in pairs if holds is not False]
-        if self._repeats and sum(is_certain for _, is_certain in selected) > 1:
+                        pairs = zip(samples, results, strict=False)
+                        selected = [one for one, holds in pairs if holds is True]
+        if self._repeats and len(selected) > 1:
             found.append(multiplied_rows.mistake())
         return [one for one in dict.fromkeys(found) if one.code not in self._accepted]
 
-    def _as_read_by(
-        self, setting: Setting, selected: Sequence[tuple[Sample, bool]]
-    ) -> Sequence[tuple[Sample, bool]]:
-        """Return the samples with the variables that the step sets before it reads a setting.
-
-        The samples were taken before the step, so the values of these variables are unknown.
-        """
-        if self._step.capabilities.writes_store is not Store.VARIABLES:
-            return selected
-        entries = list(step_roles.assignments(self._step))
-        is_entry = setting.keys[0] == "set" and setting.name in entries
-        earlier = entries[: entries.index(setting.name)] if is_entry else []
+    def _known(
+        self, setting: Setting, expression: Expression, samples: Sequence[Sample]
+    ) -> Sequence[Sample]:
+        """Return the samples for which an expression reads nothing that the step itself sets."""
+        program = expression.program
+        if "result" in program.names and any(one.names.result is None for one in samples):
+            return []
+        is_writer = self._step.capabilities.writes_store is Store.VARIABLES
+        if not is_writer or "variables" not in program.names:
+            return samples
+        entries = [one.removesuffix("[]") for one in step_roles.assignments(self._step)]
+        name = setting.name.removesuffix("[]")
+        earlier = (
+            entries[: entries.index(name)] if setting.keys[0] == "set" and name in entries else []
+        )
+        read = set(program.fields.get("variables", entries))
+        if not read.isdisjoint(earlier):
+            return []
         # A later document also sees all that the step has set for the documents before it.
-        return [
-            (_with_unknown_variables(one, entries if index else earlier), is_certain)
-            for index, (one, is_certain) in enumerate(selected)
-        ]
+        return samples if read.isdisjoint(entries) or len(samples) == 1 else []
 
     def _reader(self, setting: Setting, source: str) -> Reader:
         others = (one for one in self._settings if one.keys != setting.keys)
@@ -163,15 +161,6 @@ class Inspector:
             yield from value_checks.ValueChecks(reader, evaluation.visits).mistakes(results)
 
 
-def _with_unknown_variables(sample: Sample, names: Sequence[str]) -> Sample:
-    if not names:
-        return sample
-    known = sample.variables.get("$variables", {})
-    values = {name: field_of(known, name) for name in known}
-    values |= {name.removesuffix("[]"): UNKNOWN for name in names}
-    return sample._replace(variables={**sample.variables, "$variables": values})
-
-
 def _of_routes(step: StepNode, keys: list[Any]) -> Iterator[Mistake]:
     paths = step.config.named.values()
     wanted = {text for path in paths if path.has("is") for text in path.texts("is")}
@@ -183,15 +172,20 @@ def _of_routes(step: StepNode, keys: list[Any]) -> Iterator[Mistake]:
             yield Mistake(WarningCode.MISREAD_EXPRESSION, what, hint)
 
 
-def _evaluate(
-    evaluation: Evaluation, reader: Reader, samples: Sequence[tuple[Sample, bool]]
-) -> list[Any]:
+def _evaluate(evaluation: Evaluation, setting: Setting, samples: Sequence[Sample]) -> list[Any]:
     results: list[Any] = []
     with suppress(Exhausted):
-        for (_, _, variables), evaluation.is_certain in samples:
+        for document, names, variables in samples:
             root = variables["$$"]
-            values = items_of(root) if reader.setting.reads_items_of(root) else [root]
-            results += (evaluation.value(reader.tree, x, {**variables, "$$": x}) for x in values)
+            is_list = setting.reads_items_of(root)
+            shared = item_type(document.declared) if is_list else ""
+            for one in root[:ITEMS_MAX] if is_list else [root]:
+                own = {**variables, "$$": tagged(one, shared)}
+                result, declared = evaluation.value(own, document.properties, names)
+                # A step orders money and intervals by value if their type says what they are.
+                is_ordered = setting.use in (Use.ORDER, Use.EXTREME)
+                is_typed = declared and field_types.parse(declared).family is not Family.TEXT
+                results.append(UNKNOWN if is_ordered and is_typed else result)
     return results or [UNKNOWN]
 
 

@@ -11,12 +11,11 @@ from molecule.definition.analysis import step_roles
 from molecule.definition.mistakes import settings
 from molecule.definition.mistakes.settings import Mistake
 from molecule.definition.mistakes.shared_fields import SharedFields
-from molecule.definition.mistakes.terms import walk
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.definition.process.state_usage import expressions_in
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression import source_tree
-from molecule.expression.source_tree import Form
+from molecule.expression.source_tree import Form, walk
 
 _POSITION: Final = re.compile(
     r"(?i)(?:^|[?&/])\$?(?:page(?:_?(?:number|no|token))?|offset|skip|start(?:_?at)?"

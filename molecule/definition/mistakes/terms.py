@@ -1,15 +1,6 @@
 """Read the tree of an expression."""
 
-from collections.abc import Iterator
-
 from molecule.expression.source_tree import Form, Term
-
-
-def walk(term: Term) -> Iterator[Term]:
-    """Yield a term and all terms inside it."""
-    yield term
-    for operand in term.operands:
-        yield from walk(operand)
 
 
 def bare(term: Term) -> Term:

@@ -3,13 +3,14 @@
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from decimal import Decimal
 from functools import cached_property
 from typing import Any, Final
 
 from molecule.definition.mistakes.absent_fields import Reader
 from molecule.definition.mistakes.comparisons import Comparisons
 from molecule.definition.mistakes.expression_forms import is_in_milliseconds
-from molecule.definition.mistakes.sample_evaluation import (
+from molecule.definition.mistakes.observed_terms import (
     UNKNOWN,
     Matches,
     Visit,
@@ -23,7 +24,6 @@ from molecule.definition.mistakes.terms import (
     is_operator,
     quoted_name,
     text_of,
-    walk,
     with_literal,
 )
 from molecule.definition.mistakes.value_tests import (
@@ -34,14 +34,14 @@ from molecule.definition.mistakes.value_tests import (
     is_false_flag,
     is_flag,
     is_in_seconds,
-    is_numeric,
     rounds_down_at_tie,
     sorts_wrongly,
     splits_before_spaces,
 )
 from molecule.definition.syntax.warning_codes import WarningCode
-from molecule.expression.nothing import NOTHING
-from molecule.expression.source_tree import Form, Term
+from molecule.expression.evaluator.arithmetic import to_number
+from molecule.expression.evaluator.values import is_empty
+from molecule.expression.source_tree import Form, Term, walk
 
 _PLURAL: Final = re.compile(r"(?i)(?:[^su]s|skus|list)$")
 _TOTALS: Final = ("$sum", "$average", "$min", "$max")
@@ -86,9 +86,6 @@ class ValueChecks:
     def _is_only_test(self, term: Term) -> bool:
         """Return whether nothing else in the expression can allow for the term's other values."""
         return self._mentions[self._text(term)] == 1
-
-    def _certain(self, term: Term, index: int) -> list[Any]:
-        return [one.operands[index] for one in self._visits[term] if one.is_certain]
 
     def _of_field(
         self, term: Term, values: Sequence[Any], key: str, *, is_mapping: bool = False
@@ -140,7 +137,7 @@ class ValueChecks:
             hint = f"write a comparison, as in {self._text(owner)}[{self._text(predicate)} > 0]"
             yield f"{written} selects by position, because {predicate.text} is a number", hint
         elif (predicate.form, predicate.text) == (Form.NUMBER, "1"):
-            is_short = any(isinstance(x, list) and len(x) == 1 for x in self._certain(term, 0))
+            is_short = any(isinstance(x[0], list) and len(x[0]) == 1 for x in visits)
             if is_short and self._is_only_test(owner) and "??" not in self._reader.source:
                 yield f"{written} is the second item, which a document lacks", "the first is [0]"
         if predicate.form is Form.NUMBER:
@@ -161,9 +158,7 @@ class ValueChecks:
             hint = "select one of its fields" if is_object else f'write $join({name}, ", ")'
             yield f"{name} is no single value, and & writes it as JSON", hint
         elif symbol == "&":
-            if is_only_use and None in self._certain(term, side):
-                hint = f'write ({name} ?: "") for an empty string'
-                yield f'{name} is null in a document, and & writes "null" for it', hint
+            return
         elif symbol == "in":
             if side == 0:
                 listed = [item for one in other for item in items_of(one)]
@@ -171,7 +166,7 @@ class ValueChecks:
             elif all_present(
                 [x for one in own for x in items_of(one)], lambda x: isinstance(x, dict)
             ):
-                if all_present(other, lambda one: type(one) in (str, int, float)):
+                if all_present(other, lambda one: type(one) in (str, Decimal)):
                     yield f"{name} holds objects, and no single values", f"write {name}.FIELD"
             elif any(
                 isinstance(a, str) and isinstance(b, str) and b in a != b
@@ -182,18 +177,16 @@ class ValueChecks:
         elif symbol in ("=", "!="):
             yield from self._of_equality(term, side, own, other)
             if with_literal(term) and is_only_use:
-                yield from self._of_emptiness(term, name, self._certain(term, side), other[0])
+                yield from self._of_emptiness(term, name, own, other[0])
         elif symbol in ("+", "-", "*", "/") or all_present(other, is_number):
-            if all_present(self._certain(term, side), lambda one: isinstance(one, str)):
-                joins = symbol == "+" and not all_present(own, is_numeric)
-                convert = "$decimal" if symbol in ("+", "-", "*", "/") else "$number"
-                hint = "join strings with &" if joins else f"write {convert}({name})"
-                yield f"{name} is a string, but {symbol} needs a number", hint
+            if all_present(own, lambda one: isinstance(one, str) and to_number(one) is None):
+                hint = "join strings with &" if symbol == "+" else "read it with $parse_decimal"
+                yield f"{name} is a string that is no number, but {symbol} needs one", hint
             elif any(isinstance(one, list) for one in own):
                 hint = "calculate for each item, as in lines.(price * quantity)"
                 yield f"{name} is a list, but {symbol} needs one number", hint
             elif symbol in ("+", "-") and is_only_use and self._lacks_addend(term, side):
-                what = f"a document lacks {name}, so {self._text(term)} has no result for it"
+                what = f"{name} is empty in a document, so {self._text(term)} is empty too"
                 yield what, f"write ({name} ?? 0)"
         else:
             pairs = dict.fromkeys(
@@ -204,12 +197,13 @@ class ValueChecks:
                 yield from self._of_order(term.operands[side], pair, hint)
 
     def _lacks_addend(self, term: Term, side: int) -> bool:
-        visits = (one.operands for one in self._visits[term] if one.is_certain)
+        visits = (one.operands for one in self._visits[term])
         is_field = bare(term.operands[side]).form is Form.NAME or is_operator(
             term.operands[side], "."
         )
         has_other = not is_literal(term.operands[1 - side])
-        return is_field and has_other and any(x[side] is NOTHING is not x[1 - side] for x in visits)
+        is_lacking = any(is_empty(x[side]) and not is_empty(x[1 - side]) for x in visits)
+        return is_field and has_other and is_lacking
 
     def _of_order(self, term: Term, values: Sequence[Any], hint: str) -> _Found:
         what = f"{self._text(term)} is a string, and is ordered character by character"
@@ -222,7 +216,7 @@ class ValueChecks:
         name, value = self._text(term.operands[side]), self._text(term.operands[1 - side])
         if not self._is_only_alternative(term, side):
             return
-        is_scalar = all_present(other, lambda one: type(one) in (str, int, float, bool))
+        is_scalar = all_present(other, lambda one: type(one) in (str, Decimal, bool))
         if is_scalar and any(isinstance(one, list) for one in own):
             hint = f"write {value} in {name}, or `split` the list to test each item"
             yield f"{name} is a list, so it never equals {value}", hint
@@ -230,11 +224,6 @@ class ValueChecks:
             yield f"{name} is an object, so it never equals {value}", "compare one of its fields"
         elif value == '"null"' and None in own:
             yield f'{name} is null, which is not the string "null"', "remove the quotes"
-        elif all_present(own, is_numeric) and all_present(other, is_number):
-            yield f"{name} is a string, so it never equals a number", f"write $number({name})"
-        elif all_present(own, is_number) and all_present(other, is_numeric):
-            if term.text == "in" or with_literal(term):
-                yield f"{name} is a number, so it never equals a string", "remove the quotes"
         elif all_present(own, lambda one: isinstance(one, bool)):
             if all_present(other, lambda one: is_number(one) or isinstance(one, str)):
                 yield f"{name} is a boolean, so it never equals {value}", "write true or false"
@@ -263,35 +252,30 @@ class ValueChecks:
         return len(kinds) <= 1 and len(texts) == len(forms)
 
     def _of_emptiness(self, term: Term, name: str, own: list[Any], literal: Any) -> _Found:
-        written, is_empty = self._text(term), literal is None or literal == ""
-        lacks = any(one is NOTHING for one in own)
-        if lacks and term.text == "=" and is_empty:
-            hint = f'write $not($exists({name})), or ({name} ?: "") = "" for any empty value'
-            yield f"a document lacks {name}, and {written} is false for it", hint
-        elif lacks and term.text == "!=" and not is_empty:
-            hint = f"write $not({written.replace('!=', '=')}), or test $exists({name}) first"
-            yield f"a document lacks {name}, and {written} is false for it", hint
-        elif is_empty and [] in own:
+        if literal is not None and literal != "":
+            return
+        written, has_empty = self._text(term), any(map(is_empty, own))
+        if [] in own:
             what = f"{name} is an empty list in a document, which {written} does not test"
             yield what, f"compare $count({name}) with 0"
-        elif is_empty and ("" if literal is None else None) in own and literal not in own:
-            actual = "an empty string" if literal is None else "null"
-            hint = f'write ({name} ?: "") {term.text} "" to cover null and empty strings'
+        elif has_empty != ("" in own) and has_empty == (literal == ""):
+            actual = "null or missing" if has_empty else "an empty string"
+            hint = f'write ({name} ?? "") {term.text} "" to cover both'
             yield f"{name} is {actual} in a document, which {written} does not test", hint
 
     def _of_test(self, term: Term, tested: Term, values: list[Any]) -> _Found:
         name = self._text(tested)
         if term.text in ("??", "$exists"):
             is_plain_default = term.text == "??" and self._text(term.operands[1]) in ("null", '""')
-            # A mapping may tell a missing field from an empty one on purpose, as for a PATCH.
+            # A mapping may tell a missing field from an empty string on purpose.
             is_condition = self._reader.setting.keys[-1] in ("if", "when")
-            is_always_set = is_condition or not any(x is NOTHING or x is UNKNOWN for x in values)
+            is_always_set = is_condition or not any(is_empty(x) or x is UNKNOWN for x in values)
             is_guard = self._mentions[name] > 1 + (self._reader.source.count(f"? {name} "))
             if not is_always_set or is_plain_default or is_guard:
                 return
-            what = f"{name} is null or empty in a document, which {term.text} takes for a value"
-            if None in values or "" in values:
-                test = f'write ({name} ?: "") != ""'
+            what = f'{name} is "" or [] in a document, which {term.text} takes for a value'
+            if "" in values:
+                test = f'write ({name} ?? "") != ""'
                 yield what, "write ?: instead" if term.text == "??" else test
             elif [] in values and term.text == "$exists":
                 yield what, f"write $count({name}) > 0"
@@ -323,8 +307,6 @@ class ValueChecks:
         ):
             what = "$count($) is 1, because an expression sees one document at a time"
             yield what, "use the `aggregate` step to count documents"
-        elif function == "$count" and None in values and self._is_only_test(argument):
-            yield f"{name} is null in a document, so $count gives 1", f"write $count({name} ?: [])"
         elif function == "$substring" and all(map(ends_at_third, visits)):
             what = f"the third argument of {self._text(term)} reaches beyond the string"
             yield what, "give the length, and not the end position"
@@ -340,16 +322,8 @@ class ValueChecks:
         elif function == "$split" and any(map(splits_before_spaces, visits)):
             if "$trim" not in self._reader.source and "$number" not in self._reader.source:
                 yield f"the parts of {name} keep a leading space", "add .$trim($) after the $split"
-        elif function == "$string" and None in self._certain(term, 0):
-            if self._is_only_test(argument):
-                what = f'{name} is null in a document, and $string gives "null" for it'
-                yield what, f'write $string({name} ?: "")'
         elif function == "$fromMillis" and all_present(values, is_in_seconds):
             yield f"{name} seems to be in seconds, and gives a day in 1970", f"write {name} * 1000"
-        elif function in _TOTALS and all_present(
-            [x for one in values for x in items_of(one)], is_numeric
-        ):
-            yield f"{name} has strings, but {function} needs numbers", f"write {name}.$decimal($)"
 
 
 def quoted_fields(reader: Reader, is_field: Callable[[str], bool]) -> Iterator[Mistake]:

@@ -5,6 +5,7 @@ from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import Any, Final
 
+from molecule.expression.dates import instant_order
 from molecule.expression.nothing import NOTHING
 
 _NUMERIC: Final = re.compile(r"[-+]?[0-9]{1,15}(?:\.[0-9]+)?")
@@ -27,13 +28,13 @@ def is_flag(value: Any) -> bool:
 
 def is_in_seconds(value: Any) -> bool:
     """Return whether a number would be a time of our century in seconds."""
-    return type(value) in (int, float) and 5e8 < value < 5e9
+    return type(value) is Decimal and 500_000_000 < value < 5_000_000_000
 
 
 def rounds_down_at_tie(arguments: tuple[Any, ...]) -> bool:
-    match (*arguments, 0.0)[:2]:
-        case (float(number), float(places)) if abs(number) < 1e15 and abs(places) < 10:
-            scaled = abs(Decimal(repr(number)).scaleb(int(places)))
+    match (*arguments, Decimal(0))[:2]:
+        case (Decimal() as value, Decimal() as places) if abs(value) < 10**15 and abs(places) < 10:
+            scaled = abs(value.scaleb(int(places)))
             return scaled % 2 == Decimal("0.5")
     return False
 
@@ -50,12 +51,14 @@ def is_day(value: Any) -> bool:
 
 
 def is_on_day(time: Any, day: Any) -> bool:
-    return is_day(day) and isinstance(time, str) and time.startswith((f"{day}T", f"{day} "))
+    """Return whether a timestamp is on a date, and later than its start."""
+    is_same_day = is_day(day) and isinstance(time, str) and time.startswith(day)
+    return is_same_day and instant_order.sign(time, day) == 1
 
 
 def ends_at_third(arguments: tuple[Any, ...]) -> bool:
     match arguments:
-        case (str(text), float(start), float(length)):
+        case (str(text), Decimal() as start, Decimal() as length):
             return 0 < start < length <= len(text) < start + length
     return False
 

@@ -58,6 +58,7 @@ _VALUES: Final = {
 """The removed value of each field that stays, with its upgrade step."""
 
 WARNING_CODES: Final = {
+    "misread_date": "delete the code, because `$toMillis` now fails for a date that does not fit",
     "omitted_column": "delete the code, because a file now has a column for each mapped field",
     "uncleared_field": (
         "delete the code, and set `partial: true` on the mapping if an update must leave a field "

@@ -19,6 +19,7 @@ from molecule.definition.syntax import (
     literal_types,
     misread_numbers,
     removed_settings,
+    unreadable_pictures,
 )
 from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
@@ -141,10 +142,12 @@ class ValueReader:
             )
             return None
         try:
-            return compile_one(node.text, self.engine, field=name)
+            expression = compile_one(node.text, self.engine, field=name)
         except ExpressionError as error:
             self._report_expression_error(node, where, error)
             return None
+        unreadable_pictures.refuse(node.text, (node.line, node.column), where, self.findings)
+        return expression
 
     def text(self, node: YamlNode, where: str) -> str | None:
         """Read a plain string, which must not contain `${`."""
@@ -404,7 +407,7 @@ class ValueReader:
     def _template(self, node: YamlNode, where: str, name: str) -> Template | None:
         misread_numbers.warn(node, where, self.findings)
         try:
-            return compile_template(
+            template = compile_template(
                 node.document_value(),
                 self.engine,
                 field=name,
@@ -413,6 +416,8 @@ class ValueReader:
         except ExpressionError:
             self._report_template_errors(node, where, name)
             return None
+        unreadable_pictures.refuse_in_template(template, node, where, self.findings)
+        return template
 
     def _report_template_errors(self, node: YamlNode, where: str, name: str) -> None:
         """Record one error for each string under `node` that is an invalid template."""

@@ -54,7 +54,6 @@ class WarningCode(StrEnum):
     LITERAL_EXPRESSION = auto()
     LOST_SORT_ORDER = auto()
     MALFORMED_OUTPUT = auto()
-    MISREAD_DATE = auto()
     MISREAD_EXPRESSION = auto()
     MISREAD_NUMBER = auto()
     MISREAD_YAML = auto()

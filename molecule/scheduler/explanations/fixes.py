@@ -156,12 +156,12 @@ FIXES: Final[Mapping[str, tuple[NextStepKind, str]]] = {
 """The place and the wording of the fix, by cause or else by error code."""
 
 _NEEDS_NUMBER: Final = (
-    "An operand in {step} is no number. Convert a string with $decimal(FIELD), join strings with "
-    "& instead of +, and give a null a default with (FIELD ?: 0)."
+    "An operand in {step} is no number. Join strings with & instead of +, read a format such as "
+    '"1.234,50" with $parse_decimal, and give an empty string a default with (FIELD ?: 0).'
 )
 _UNLIKE_TYPES: Final = (
-    "The comparison in {step} has two kinds of value. Convert a string with $number(FIELD), remove "
-    "the quotes around a number, or give a null a default with (FIELD ?: 0)."
+    "The comparison in {step} has two kinds of value. Select one item of a list with [0], read a "
+    "formatted number with $parse_decimal, or give an empty string a default with (FIELD ?: 0)."
 )
 _NO_FUNCTION: Final = "Start the function's name in {step} with $, as in $sum(lines.price)."
 
@@ -171,11 +171,11 @@ EXPRESSION_FIXES: Final[Mapping[str, str]] = {
     **dict.fromkeys(("T1005", "T1006"), _NO_FUNCTION),
     "T0410": (
         "A function in {step} got the wrong kind of value. Convert it with $string or $number, "
-        'give a null a default with (FIELD ?: ""), or select one item of a list with [0].'
+        "or select one item of a list with [0]."
     ),
     "T0412": (
         "A function in {step} got a list with the wrong kind of items. Convert each item, as in "
-        "lines.price.$decimal($), and leave out nulls with LIST[$ != null]."
+        'lines.id.$string($), and leave out empty strings with LIST[$ != ""].'
     ),
     "D3030": (
         'A string in {step} is no plain number. Read a format such as "1.234,50" with '

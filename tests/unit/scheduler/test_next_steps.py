@@ -120,7 +120,7 @@ def test_a_429_leads_to_the_command_that_limits_the_rate():
 @pytest.mark.parametrize(
     ("source", "advice"),
     [
-        ("text * 2", "$decimal(FIELD)"),
+        ("text * 2", "$parse_decimal"),
         ("text > 2", "two kinds of value"),
         ("sum(1)", "with $"),
         ("$uppercase(1)", "$string"),

@@ -15,7 +15,6 @@ STEP_FUNCTIONS = "https://github.com/localstack/localstack/pull/11906"
 JSON_PATH = "https://docs.aws.amazon.com/step-functions/latest/dg/amazon-states-language-paths.html"
 OPERATORS = "https://docs.anyreach.ai/workflows/expressions/jsonata-cookbook"
 NO_MATCH = "https://support.fuuz.com/portal/en/kb/articles/jsonata-tutorial"
-UNEQUAL = "https://github.com/jsonata-js/jsonata/issues/668"
 MISSING = "https://github.com/jsonata-js/jsonata/issues/476"
 EXISTS = "https://github.com/jsonata-js/jsonata/pull/12"
 SINGLETON = "https://github.com/jsonata-js/jsonata/issues/330"
@@ -258,17 +257,8 @@ MISTAKES = {
         HABIT, TO, "buyer.name: name", "buyer: {name: name}", "buyer: {name"
     ),
     # Types and missing values
-    "string = number": Mistake(N8N_TYPES, IF, "qty = 9", "$number(qty) = 9", "$number(qty)"),
-    "number = string": Mistake(N8N_TYPES, IF, 'id = "1"', "id = 1", "number"),
     "string = boolean": Mistake(N8N_TYPES, IF, "active = true", 'active = "true"', '"true"'),
-    "query parameter = number": Mistake(
-        N8N_TYPES, IF, "$trigger.query.limit = 5", '$trigger.query.limit = "5"', "$number("
-    ),
-    "string > number": Mistake(N8N_NUMBER, IF, "qty > 9", "$number(qty) > 9", "$number"),
-    "string * number": Mistake(N8N_NUMBER, VALUE, "qty * 2", "$decimal(qty) * 2", "$decimal"),
-    "digits compared as text": Mistake(
-        N8N_NUMBER, IF, 'qty > "9"', "$number(qty) > 9", "$number(qty)"
-    ),
+    "digits compared as text": Mistake(N8N_NUMBER, IF, 'qty > "9"', "qty > 9", "$number(qty)"),
     "digits sorted as text": Mistake(
         N8N_NUMBER, SORT, "qty", "{by: qty, as: number}", "as: number"
     ),
@@ -276,23 +266,15 @@ MISTAKES = {
         HABIT,
         IF,
         '`Order Date` > "15.01.2026"',
-        '$instant(`Order Date`, "UTC", "[D01].[M01].[Y0001]") > "2026-01-15"',
-        "$instant",
+        '$parse_date(`Order Date`, "[D01].[M01].[Y0001]") > "2026-01-15"',
+        "$parse_date",
     ),
     '"false" as a condition': Mistake(
         HABIT, VALUE, "active ? 1 : 0", 'active = "true" ? 1 : 0', "counts as true"
     ),
     "string as a whole condition": Mistake(HABIT, IF, "name", 'name != ""', "compare the value"),
     "value's case": Mistake(HABIT, IF, 'status = "Paid"', 'status = "paid"', "$lowercase"),
-    "!= on a missing field": Mistake(UNEQUAL, IF, 'coupon != "X"', '$not(coupon = "X")', "$not("),
-    "= null on a missing field": Mistake(
-        MISSING, IF, "coupon = null", "$not($exists(coupon))", "$exists"
-    ),
     '!= "" on null': Mistake(HABIT, IF, 'note != ""', "note != null", "null"),
-    "$exists on null": Mistake(EXISTS, IF, "$exists(note)", "note != null", "null"),
-    "null in a string": Mistake(
-        HABIT, VALUE, 'name & ": " & note', 'name & ": " & (note ? note : "")', '"null"'
-    ),
     # Lists
     "list of one item": Mistake(SINGLETON, TO, "skus: lines.sku", '"skus[]": lines.sku', "skus[]"),
     "objects of one item": Mistake(
@@ -353,7 +335,6 @@ MISTAKES = {
     "sum with a missing field": Mistake(
         MISSING, VALUE, "total + fee", "total + (fee ?? 0)", "?? 0"
     ),
-    "binary fraction": Mistake(HABIT, VALUE, "total * 1.1", "$decimal(total) * 1.1", "$decimal"),
     "and before or": Mistake(
         HABIT,
         IF,
@@ -449,13 +430,9 @@ MISTAKES = {
     "rounding at a tie": Mistake(
         HABIT, VALUE, "$round(total)", "$round_half_up(total, 0)", "$round_half_up"
     ),
-    "cents of a float": Mistake(
-        HABIT, VALUE, "$ceil(fee * 3 * 100)", "$round(fee * 3 * 100)", "rounding"
-    ),
     "spaces after commas": Mistake(
         HABIT, VALUE, '$split(name & ", x", ",")[1]', '$split(name & ", x", ", ")[1]', "$trim"
     ),
-    "$string of null": Mistake(HABIT, VALUE, "$string(note)", '$string(note ?: "")', '"null"'),
     "alternatives in parentheses": Mistake(
         HABIT, IF, 'status = ("paid" or "new")', 'status in ["paid", "new"]', " in ["
     ),

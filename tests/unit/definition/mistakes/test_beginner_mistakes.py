@@ -63,6 +63,12 @@ def test_a_mistake_is_reported_with_its_fix_and_its_correction_is_not(name):
         (IF, '$not($exists(coupon)) or coupon != "X"'),
         (IF, 'note != null and note != ""'),
         (IF, "coupon != null"),
+        (IF, 'qty = 9 and id = "1" and qty > 8 and $trigger.query.limit = 5'),
+        (IF, 'coupon != "X" or coupon = null'),
+        (IF, "$exists(note)"),
+        (VALUE, "qty * 2 + total * 1.1 + $sum([qty])"),
+        (VALUE, "name & note & $string(note)"),
+        (VALUE, "$substring(day, 5, 2) = 1"),
         (IF, 'status in ["paid", "new"] and total > 1'),
         (VALUE, "id = 2 ? name & note : name"),
         (VALUE, "note ? name & note : name"),
@@ -98,19 +104,18 @@ def test_a_correct_process_that_resembles_a_mistake_is_not_reported(steps, text)
     assert reports(steps.replace("@@", text)) == []
 
 
-@pytest.mark.parametrize(("terms", "count"), [(100, 0), (200, 1)])
-def test_an_expression_that_is_too_deep_for_decimals_is_reported(terms, count):
-    found = linted(repository(VALUE.replace("@@", " + ".join(["total"] * terms))))
-    assert (len(found), sum("so deep" in line for line in found)) == (count, count)
+@pytest.mark.parametrize("terms", [60, 200])
+def test_a_long_calculation_is_not_reported(terms):
+    assert reports(VALUE.replace("@@", " + ".join(["total"] * terms))) == []
 
 
 def test_only_the_documents_that_when_selects_are_inspected():
-    step = "- {id: m, type: map, when: id = %d, to: {a: name & note}}"
-    assert reports(step % 2) == []
-    assert len(reports(step % 1)) == 1
+    step = "- {id: m, type: map, when: id = %d, to: {a: total + fee}}"
+    assert reports(step % 1) == []
+    assert len(reports(step % 2)) == 1
 
 
-@pytest.mark.parametrize("name", ["n8n braces", "string = number", "field as a literal"])
+@pytest.mark.parametrize("name", ["n8n braces", "string = boolean", "field as a literal"])
 def test_a_step_a_block_or_the_process_accepts_a_warning(name):
     steps = MISTAKES[name].steps.replace("@@", MISTAKES[name].wrong)
     accepted = "accept_warnings: [literal_expression, misread_expression]"
@@ -148,8 +153,8 @@ def test_a_schedule_for_one_hour_names_its_minute(cron, count):
 
 
 def test_no_warning_quotes_a_value_of_a_document():
-    documents = [{"status": " Secret ", "qty": "4711", "tags": ["hidden"], "a@example.com": 1}]
-    condition = 'gone = 1 or status = "secret" or qty = 1 or tags = "x"'
+    documents = [{"status": " Secret ", "qty": 4711, "tags": ["hidden"], "a@example.com": 1}]
+    condition = 'gone = 1 or status = "secret" or qty = true or tags = "x"'
     found = reports(IF.replace("@@", condition), documents)
     assert len(found) == 4
     assert not any(value in str(found) for value in ("Secret", "4711", "hidden", "example"))

@@ -22,37 +22,6 @@ def codes(*steps):
     return [one.code for one in (*found.warnings, *found.suggestions) if one.code]
 
 
-def fixed_width(kind):
-    layout = {"columns": [{"name": "open", "width": 4, "kind": kind}]}
-    read = {"type": "file.read", "connection": "f", "path": "in.txt"}
-    return {**read, "format": "fixed_width", "layout": layout}
-
-
-OPEN = {"type": "map", "to": {"open": "$sub(net, paid)", "lines": "lines"}}
-FILTER = {"type": "filter", "if": "open != null"}
-
-
-@pytest.mark.parametrize(
-    ("earlier", "source", "warns"),
-    [
-        ([], "$sub(net, paid) ? 1 : 2", True),
-        ([], "$not($decimal(net))", True),
-        ([], "$sub(net, paid) != 0 ? 1 : 2", False),
-        ([], "open ? 1 : 2", False),
-        ([OPEN], "open ? 1 : 2", True),
-        ([OPEN, FILTER], "open and true", True),
-        ([OPEN], "open ?: 0", False),
-        ([OPEN], "lines.(open ? 1 : 2)", False),
-        ([OPEN, {"type": "map", "to": {"open": "open > 0"}}], "open ? 1 : 2", False),
-        ([{**OPEN, "types": {"open": "decimal"}}], "open ? 1 : 2", False),
-        ([fixed_width("number")], "open ?: 5", True),
-        ([fixed_width("text")], "open ?: 5", False),
-    ],
-)
-def test_a_decimal_string_as_a_condition(earlier, source, warns):
-    assert codes(*earlier, {"type": "map", "to": {"x": source}}) == ["misread_expression"] * warns
-
-
 def transform(output):
     xslt = (
         '<x:stylesheet version="2.0" xmlns:x="http://www.w3.org/1999/XSL/Transform">'

@@ -9,9 +9,9 @@ from molecule.model.records import field_counts, tally
 from tests.fakes.batched_execution import BatchedExecution
 from tests.fakes.executions import a_process, documents
 
-STEPS = "steps: [{id: read, type: target.rows, of: rows}, {id: f, type: filter, if: qty = 1}]"
+STEPS = "steps: [{id: read, type: target.rows, of: rows}, {id: f, type: filter, if: qty = true}]"
 WARNING = (
-    "in step f, qty is a string, so it never equals a number; write $number(qty) "
+    'in step f, qty is a string, so it never equals true; compare it with a string, such as "true" '
     "[misread_expression]"
 )
 
@@ -28,11 +28,11 @@ def test_a_mistake_is_in_the_view_unless_it_is_left_out(batch_rows):
     packed, details = run(a_process(STEPS), [{"qty": "1"}] * 70, batch_rows)
     assert field_counts.view(packed) == {"source_warnings": [WARNING]}
     assert field_counts.view(packed, with_mistakes=False) == {}
-    assert sum("write $number(qty)" in detail for detail in details) == 1
+    assert sum("compare it with a string" in detail for detail in details) == 1
 
 
 def test_a_mistake_is_still_reported_when_clean_inputs_would_have_ended_the_inspection():
-    wrong, right = a_process(STEPS), a_process(STEPS.replace("= 1", "= 2"))
+    wrong, right = a_process(STEPS), a_process(STEPS.replace("= true", "= 2"))
     for _ in range(30):
         assert field_counts.warnings(run(wrong, [{"qty": "1"}])[0]) == (WARNING,)
         assert field_counts.warnings(run(right, [{"qty": 1}])[0]) == ()
@@ -73,7 +73,7 @@ def test_an_error_in_an_inspection_does_not_fail_the_execution(monkeypatch):
 
 @pytest.mark.parametrize("steps", [STEPS, "steps: [{id: m, type: map, to: {a: rows}}]"])
 def test_the_unreadable_records_of_a_watched_file_are_in_the_view(steps):
-    row = Document("0", {"rows": [{"qty": 1}]}, properties={"trigger": {BAD_RECORDS: 2}})
+    row = Document("0", {"rows": [{"qty": True}]}, properties={"trigger": {BAD_RECORDS: 2}})
 
     finish = BatchedExecution(a_process(steps), (row,), batch_rows=100).run()
 
