@@ -40,7 +40,6 @@ class Cache:
     name: str
     indexes: dict[str, Index]
     profile: profiles.Profile | None
-    has_one_entry_per_document: bool
 
     def index(self, id_: str | None) -> Index:
         if id_ not in self.indexes:
@@ -69,8 +68,7 @@ def read(translation: Translation, id_: str | None) -> Cache:
     profile = None
     if body.get("profile") and body.get("profileType") != "profile.none":
         profile = profiles.read(translation.require(body.get("profile"), "profile"))
-    is_single = body.get("enforceSingleLucene") == "true"
-    return Cache(translation.names[component.id], indexes, profile, is_single)
+    return Cache(translation.names[component.id], indexes, profile)
 
 
 def lookup(translation: Translation, cache: Cache, matches: str, element_key: str | None) -> str:

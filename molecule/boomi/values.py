@@ -364,8 +364,3 @@ def comparison(kind: str, left: str, right: str) -> str:
         f"the comparison {kind} is unknown, or its pattern is not a constant",
         "write the condition with `$contains`",
     )
-
-
-def date_picture(mask: str) -> str:
-    """Convert a Java date mask to a quoted JSONata picture."""
-    return date_masks.picture(mask)

@@ -515,11 +515,6 @@ class ClusterKeys(Protocol):
         """Read or change one row of a key table."""
         ...
 
-    @property
-    def batches_rows(self) -> bool:
-        """Always true: `read_rows` and `write_rows` put many rows into one command."""
-        ...
-
     async def read_rows(self, reads: Sequence[TableChange]) -> list[KeyAnswer]:
         """Return the result of each `get`, with one commit for up to 1,000 rows."""
         ...

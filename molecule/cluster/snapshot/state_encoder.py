@@ -423,5 +423,3 @@ _ENCODERS: Final[Mapping[str, Callable[[ClusterState, str], bytes | None]]] = {
     "upgrades": upgrade_commands.encode,
     **alert_rows.ENCODERS,
 }
-
-TABLES: Final = tuple(_ENCODERS)

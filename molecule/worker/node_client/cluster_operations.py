@@ -80,11 +80,6 @@ class ClusterOperations:
         )
         return await self._apply(command, effect_key)
 
-    @property
-    def batches_rows(self) -> bool:
-        """Whether one command can hold several rows."""
-        return True
-
     async def read_rows(self, reads: Sequence[TableChange]) -> list[KeyAnswer]:
         """Read many rows."""
         return await table_batches.TableBatches(self._apply, self._rules).read(reads)

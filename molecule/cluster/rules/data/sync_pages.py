@@ -58,11 +58,6 @@ def heads(state: ClusterState, *scope: str) -> Iterator[tuple[RecordType, wire.L
         yield RecordType(*key.decode().split("/", 2)), wire.LinksHead.FromString(entry.value)
 
 
-def record_types(state: ClusterState, environment: str, process: str) -> list[str]:
-    """Return the names of the record types for which a process has stored anything."""
-    return [name.record for name, _ in heads(state, environment, process)]
-
-
 def read(state: ClusterState, request: wire.ReadLinks) -> wire.LinkRows:
     """Return the first of the requested rows."""
     name = RecordType(request.environment, request.process, request.record)
