@@ -13,6 +13,7 @@ from molecule.model.types.shapes import UNKNOWN, Shape
 
 if TYPE_CHECKING:
     from molecule.component.doubts import FindDoubts
+    from molecule.component.keys.mapped_keys import MappedKeys
     from molecule.component.mappings.named_fields import NamedFields
     from molecule.component.sync.sides import SyncSide
     from molecule.component.writes import Writes
@@ -299,6 +300,8 @@ class CoreCapabilities(Capabilities):
     """The settings of an incremental read, whose position the cluster stores."""
     claims_keys: bool = False
     """The step claims each document's key, and the claims are released if the execution fails."""
+    mapped_keys: "MappedKeys | None" = None
+    """The step's mapping, in which the parser selects the fields that later keys read."""
     compares_baseline: bool = False
     """The step compares its list, by the setting `by`, with that of the last completed run."""
     leases_items: bool = False

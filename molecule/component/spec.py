@@ -85,6 +85,8 @@ class Field:
     output of the nested steps, instead of the input document.
     """
     _: KW_ONLY
+    is_key: bool = False
+    """For an expression or a mapping: True if results are stored, and must match in later runs."""
     value_schema: ValueSchema | None = None
     """For a template field: the schema that its literal parts must match."""
     is_xsd: bool = False
@@ -125,6 +127,10 @@ class Field:
             return replace(self, since=release)
         added = tuple((value, release) for value in values)
         return replace(self, values_since=self.values_since + added)
+
+    def as_key(self) -> "Field":
+        """Return a copy whose expressions spell their results as in a stored key."""
+        return replace(self, is_key=True)
 
     def with_effect_key(self, header: str) -> "Field":
         """Return a copy of a map of headers, in which the component sets `header` itself."""

@@ -1,7 +1,8 @@
 """Find the keys of a process that cannot be kept as releases up to 0.8.0 computed them.
 
 Those releases told null from missing, so `"p-" & (ref ?? id)` was the same key for many records. A
-record that such a key has protected gets a new key today, and would be sent again.
+record that such a key has protected gets a new key today, and would be sent again. So does one
+whose key has a text that was built where no `map` can keep its former spelling.
 """
 
 import re
@@ -10,6 +11,7 @@ from typing import Final
 
 from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.expression.source_tree import Form, Term, parse
+from molecule.migrations.expressions import has_fallback
 from molecule.migrations.process_settings import scalars, steps_in, text
 
 CHECKED: Final = "# keys: checked"
@@ -22,42 +24,56 @@ _OWN_KEY_FIELDS: Final[Mapping[str, tuple[str, ...]]] = {
     "running_total": ("by",),
 }
 _MAY_HAVE_KEY: Final = re.compile("|".join((*_KEY_FIELDS, *_OWN_KEY_FIELDS)).encode())
+_MAPPINGS: Final[Mapping[str, tuple[str, ...]]] = {
+    "map": ("to",),
+    "set": ("set",),
+    "variable.set": ("set",),
+    "split": ("path",),
+    "aggregate": ("by",),
+}
+_MERGING: Final = ("aggregate", "collect", "combine", "diff", "join", "sql.transform")
+"""The steps whose output lacks the properties of each input."""
 _CONDITION: Final = r"\?\?|!=|null|\$exists|\$count"
 _SPELLING: Final = ("&", "$string", "$serialize")
 
 
 def may_have_any(package: bytes) -> bool:
     """Return False if a package certainly has no such key, without parsing it."""
-    return bool(_MAY_HAVE_KEY.search(package) and re.search(_CONDITION.encode(), package))
+    operations = "|".join((_CONDITION, *map(re.escape, _SPELLING))).encode()
+    return bool(_MAY_HAVE_KEY.search(package) and re.search(operations, package))
 
 
 def find(process: YamlNode) -> Iterator[str]:
     """Yield a description of each such key."""
-    steps = list(steps_in(process))
-    for part in (process.items.get("trigger", process), *steps):
-        maps = [one for one in steps[: _index(steps, part)] if text(one, "type") == "map"]
+    trigger, steps = process.items.get("trigger", process), list(steps_in(process))
+    for index, part in enumerate((trigger, *steps)):
+        earlier = steps[: max(index - 1, 0)]
         for name in (*_KEY_FIELDS, *_OWN_KEY_FIELDS.get(text(part, "type"), ())):
-            sources = _with_mapped(scalars(part.items.get(name)), maps)
-            if _depends_on_empty_values(sources, is_compared=name == "compare"):
-                owner = f"step {text(part, 'id')}" if "id" in part.items else "trigger"
+            sources, unreachable = _traced(list(scalars(part.items.get(name))), earlier)
+            is_lost = any(one in source for source in unreachable for one in _SPELLING)
+            if is_lost or _depends_on_empty_values(sources, is_compared=name == "compare"):
+                owner = f"step {text(part, 'id')}" if index else "trigger"
                 yield f"`{name}` in {owner}"
 
 
-def _index(steps: Sequence[YamlNode], part: YamlNode) -> int:
-    return next((at for at, one in enumerate(steps) if one is part), 0)
+def _traced(sources: list[str], earlier: Sequence[YamlNode]) -> tuple[list[str], list[str]]:
+    """Return a key's expressions followed by those of the fields that it may read.
 
-
-def _with_mapped(keys: Iterator[str], maps: Sequence[YamlNode]) -> list[str]:
-    """Return key expressions, followed by those of the mapped fields that they may read."""
-    sources = list(keys)
-    for to in (one.items["to"] for one in reversed(maps) if "to" in one.items):
-        read = " ".join(sources)
+    The second list has those whose results reach the key only in today's spelling.
+    """
+    unreachable: list[str] = []
+    keeps_spellings = True
+    for step in reversed(earlier) if sources else ():
+        type_, read = text(step, "type"), " ".join(sources)
         reads_all = re.search(r"\$(?![\w.])|\*\*", read) is not None
-        for name, node in (to.items or {"": to}).items():
-            word = rf"\b{re.escape(name.removesuffix('[]'))}\b"
-            if reads_all or re.search(word, read):
-                sources += scalars(node)
-    return sources
+        keeps_spellings &= type_ not in _MERGING and "nest" not in step.items
+        for mapping in filter(None, map(step.items.get, _MAPPINGS.get(type_, ()))):
+            for name, node in (mapping.items or {"": mapping}).items():
+                word = rf"\b{re.escape(name.removesuffix('[]'))}\b"
+                if (reads_all and "set" not in step.items) or re.search(word, read):
+                    sources += scalars(node)
+                    unreachable += () if keeps_spellings and type_ == "map" else scalars(node)
+    return sources, unreachable
 
 
 def _depends_on_empty_values(sources: Sequence[str], *, is_compared: bool) -> bool:
@@ -74,15 +90,6 @@ def _depends_on_empty_values(sources: Sequence[str], *, is_compared: bool) -> bo
             return True
         is_spelled |= any(term.text in _SPELLING for term, _ in terms)
     return False
-
-
-def has_fallback(term: Term) -> bool:
-    """Return whether an expression has a `??` whose right side is not a constant."""
-    is_default = (term.form, term.text) == (Form.OPERATOR, "??")
-    constants = (Form.STRING, Form.NUMBER, Form.CONSTANT)
-    return (is_default and term.operands[1].form not in constants) or any(
-        map(has_fallback, term.operands)
-    )
 
 
 def _walk(term: Term, *, is_spelled: bool) -> Iterator[tuple[Term, bool]]:

@@ -69,7 +69,7 @@ FIELDS: Final = {
         "Expression for a deduplication key; messages with the same key share one "
         "execution. Default: the broker's message id plus the body.",
         required=False,
-    ),
+    ).as_key(),
 }
 """The fields that all broker triggers share."""
 

@@ -25,6 +25,7 @@ storage.snapshot_stream
 DECODERS = """
 chaos.history.files
 cli.authoring.language_upgrade
+component.keys.key_expressions
 connectors.sql.polling.incremental
 definition.package
 definition.resources.environment_codec

@@ -29,6 +29,8 @@ VOTERS: Final = "voters.txt"
 """Compressed tar archive: the data of three voters that were killed, and `expected.json`."""
 KEYS: Final = "keys.txt"
 """Compressed tar archive: a node with record keys and sync links, and its systems."""
+SPELLED_KEYS: Final = "spelled-keys.txt"
+"""Compressed tar archive: a node with keys that expressions have computed, and its systems."""
 
 _FIRST_RELEASE: Final = {
     HUB_AND_SITE: "0.3.0",
@@ -38,7 +40,11 @@ _FIRST_RELEASE: Final = {
     KEYS: "0.7.0",
 }
 """The kinds of fixture that need features which release 0.1.0 lacks."""
-_ONLY_RELEASES: Final = {VOTERS: ["0.2.0"], SURFACE: list(releases.listed())[-1:]}
+_ONLY_RELEASES: Final = {
+    VOTERS: ["0.2.0"],
+    SPELLED_KEYS: ["0.8.0"],
+    SURFACE: list(releases.listed())[-1:],
+}
 
 
 def releases_with(name: str) -> list[str]:

@@ -23,6 +23,7 @@ from tests.upgrade import (
     keys,
     loads,
     releases,
+    spelled_keys,
     standby,
     surface,
     voters,
@@ -47,6 +48,7 @@ def record(version: str) -> None:
         fixtures.CRASH: partial(_record_scenario, crash, fixtures.CRASH),
         fixtures.VOTERS: partial(_record_scenario, voters, fixtures.VOTERS),
         fixtures.KEYS: partial(_record_scenario, keys, fixtures.KEYS),
+        fixtures.SPELLED_KEYS: partial(_record_scenario, spelled_keys, fixtures.SPELLED_KEYS),
         fixtures.RECORDING: _record_state,
     }
     for name, recorder in recorders.items():

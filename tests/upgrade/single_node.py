@@ -82,14 +82,22 @@ class Api:
     def send(
         self, method: str, path: str, body: object = None, *, key: str = "", token: str = ""
     ) -> httpx2.Response:
-        """Return the response, repeating the request while the node is unavailable."""
+        """Return the response, repeating the request while the node is unavailable.
+
+        A body of bytes is sent as JSON text.
+        """
         url = path if path.startswith("/") else f"/api/v1/{path}"
         headers = {"idempotency-key": key} if key else {}
         if token:
             headers["authorization"] = f"Bearer {token}"
+        content = None
+        if isinstance(body, bytes):
+            content, body, headers["content-type"] = body, None, "application/json"
 
         def attempt() -> httpx2.Response | None:
-            response = self._client.request(method, url, json=body, headers=headers)
+            response = self._client.request(
+                method, url, content=content, json=body, headers=headers
+            )
             return None if response.status_code == 503 else response
 
         return wait_for(attempt, f"{method} {url}")

@@ -6,6 +6,7 @@ from typing import Any
 
 from molecule.component.batches.contract import RowsOutcome
 from molecule.component.batches.own_parents import OwnParents
+from molecule.component.keys.key_expressions import KeyExpression
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import NOTHING, Expression, Expressions, as_list, result_column
@@ -31,19 +32,21 @@ def evaluate_column(
     return expression.typed_over(rows, rows.properties, names)
 
 
-def evaluate_keys(expression: Expression, rows: Rows, names: Names) -> list[str]:
-    """Return what `Expression.text` does for each row, or raise its first error."""
-    keys, errors = keys_and_errors(expression, rows, names)
-    if errors:
-        raise errors[min(errors)]
-    return keys
+def key_column(
+    expression: Expression, rows: Rows, names: Names
+) -> tuple[Column, Mapping[int, StepError]]:
+    """Like `evaluate_column`, for an expression that may be a stored key."""
+    if not isinstance(expression, KeyExpression) or expression.is_plain_for(rows, rows.properties):
+        return evaluate_column(expression, rows, names)
+    evaluated = expression.over(rows, rows.properties, names)
+    return Column(evaluated.values), evaluated.errors
 
 
 def keys_and_errors(
     expression: Expression, rows: Rows, names: Names
 ) -> tuple[list[str], dict[int, StepError]]:
     """Return what `Expression.text` does for each row, or "" where it fails, and the errors."""
-    return column_keys(expression, *evaluate_column(expression, rows, names))
+    return column_keys(expression, *key_column(expression, rows, names))
 
 
 def column_keys(

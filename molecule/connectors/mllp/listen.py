@@ -67,7 +67,7 @@ _INLINE_BYTES_MAX: Final = 16 * 1024
                 "Expression for a deduplication key, for a sender that reuses control IDs. "
                 "Default: the sender (MSH-3 and MSH-4) and the control ID (MSH-10).",
                 required=False,
-            ),
+            ).as_key(),
             "ack_mode": Field.choice(
                 "`auto` follows MSH-15 and MSH-16. `original` always answers AA, AE or AR.",
                 ("auto", "original"),

@@ -255,7 +255,7 @@ class CommonFieldReader:
             self.reader.report(node, where, "must have exactly one name with its key", hint)
             return None
         ((name, source),) = node.items.items()
-        return self.reader.expression(source, f"{where}.{name}", "record_key")
+        return self.reader.key(source, f"{where}.{name}", "record_key")
 
     def source_version(self) -> Expression | None:
         """Return the expression for the source's version of the record that the step writes."""

@@ -36,7 +36,7 @@ def read(fields: CommonFieldReader, effect: Effect, *, takes_list: bool) -> Once
     elif effect is not Effect.ONCE:
         hint = "set `effect: once`, or use `effect_key` if the target drops duplicates itself"
         reader.report(node, where, f"requires effect once, but this step is {effect}", hint)
-    key = reader.expression(source, f"{where}.{name}", "once_per")
+    key = reader.key(source, f"{where}.{name}", "once_per")
     keep_ms = reader.duration(duration, f"{fields.where}.once_for") if duration else None
     if_differs = None
     if (setting := fields.node.items.get("if_request_differs")) is not None:

@@ -16,6 +16,7 @@ from molecule.component.spec import Spec
 from molecule.component.triggering import PER_MESSAGE
 from molecule.config import Limits
 from molecule.definition.analysis import (
+    key_sources,
     later_writes,
     progress_plan,
     record_flow,
@@ -210,6 +211,7 @@ class _ProcessParser:
             steps, shape = row_shape.apply(trigger, steps, self.steps)
         row_reports.connect(trigger, steps)
         later_writes.connect(steps)
+        key_sources.connect(steps)
         record_origins.connect(trigger, steps)
         ordered_reads.connect(steps)
         definition = ProcessDefinition(

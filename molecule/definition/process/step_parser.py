@@ -659,7 +659,8 @@ class StepParser:
 
     def _expression(self, node: YamlNode, where: str, name: str) -> Any:
         field_node = node.items.get(name)
-        return self.reader.expression(field_node, f"{where}.{name}", name) if field_node else None
+        read = self.reader.key if name == "effect_key" else self.reader.expression
+        return read(field_node, f"{where}.{name}", name) if field_node else None
 
     def _timeout(self, fields: CommonFieldReader, spec: Spec, *, is_operation: bool) -> int | None:
         # If the step's own spec declares `timeout`, the field has a step-specific meaning.

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from molecule.component.config import Config
+from molecule.component.keys.key_expressions import as_key, as_keys
 from molecule.component.sort_key import KINDS, ORDERS, SortKey
 from molecule.component.spec import Field, FieldKind
 from molecule.config import Limits
@@ -149,6 +150,11 @@ class ValueReader:
         unreadable_pictures.refuse(node.text, (node.line, node.column), where, self.findings)
         return expression
 
+    def key(self, node: YamlNode, where: str, name: str) -> Expression | None:
+        """Like `expression`, for one whose result is stored or sent as a key."""
+        expression = self.expression(node, where, name)
+        return expression and as_key(expression)
+
     def text(self, node: YamlNode, where: str) -> str | None:
         """Read a plain string, which must not contain `${`."""
         if node.kind != "scalar" or not isinstance(node.value, str):
@@ -237,6 +243,8 @@ class ValueReader:
         result = self._readers()[declared.kind](declared, node, where, name)
         if (declared.is_xsd or declared.is_xslt) and result is not None:
             result = self._xml_file(declared, result, node, where)
+        if declared.is_key and result is not None:
+            result = as_keys(result) if declared.kind is FieldKind.MAPPING else as_key(result)
         if declared.names_schemas and result:
             schemas = tuple(self._schema(each, where) for each in node.elements or [node])
             result = None if None in schemas else schemas

@@ -11,12 +11,13 @@ from typing import Any, Final
 from molecule.component.batches.contract import LongList
 from molecule.component.batches.external_sort import ExternalSort
 from molecule.component.batches.list_step import reject_rows
-from molecule.component.batches.mapping import evaluate_column, keys_and_errors
+from molecule.component.batches.mapping import key_column, keys_and_errors
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.clients.queue_clients import ComparedList, Comparer
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Reply, Request, StepContext
 from molecule.component.data_flow import DataFlow, Extent, Records
+from molecule.component.keys.key_expressions import as_key
 from molecule.component.purposes import Purpose
 from molecule.component.registry import operation
 from molecule.component.spec import Example, Field, Spec
@@ -31,6 +32,7 @@ from molecule.model.effect import Effect, ErrorClass
 from molecule.model.encoding.uncertain_baselines import is_uncertain
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import EffectKey
+from molecule.model.records import key_spellings
 from molecule.model.records.record_keys import PROPERTY, ChangeMarking
 from molecule.model.types.field_types import FieldTypes, nest
 from molecule.steps.lists import diff_entries, diff_repeats
@@ -53,12 +55,14 @@ _REMOVED_IN_MEMORY_MAX: Final = 100_000
         search_terms=("compare", "delta"),
         summary=("Output what changed in this step's input since the last completed execution."),
         fields={
-            "by": Field.expression("Expression for the key of a document. Keys must be unique."),
+            "by": Field.expression(
+                "Expression for the key of a document. Keys must be unique."
+            ).as_key(),
             "compare": Field.expression(
                 "Expression for the part of a document to compare. Default: the "
                 "document's whole value.",
                 required=False,
-            ),
+            ).as_key(),
             "protect": Field.choice(
                 "Which `once` steps do not get a row again after a failed execution: `all`, "
                 "only those `declared` with `effect: once` or as appending, or `none`.",
@@ -120,7 +124,8 @@ class Diff(CoreCapabilities, standard=True):
 
     def __init__(self, config: Config) -> None:
         self._by = config.expression("by")
-        self._compare = config.optional_expression("compare")
+        compare = config.optional_expression("compare")
+        self._compare = compare and as_key(compare, may_be_empty=True)
         self._item = diff_entries.COMPARED if self._compare else diff_entries.VALUE
         self._limits = read_limits(config)
 
@@ -132,7 +137,11 @@ class Diff(CoreCapabilities, standard=True):
             key = self._by.text(item, context.names)
             if key in entries:
                 raise _duplicate_key(key)
-            compared = self._compare.value(item, context.names) if self._compare else None
+            compared = (
+                self._compare.value(item, context.names)
+                if self._compare
+                else _in_key_form(item.value, item.properties)
+            )
             entries[key] = [key, item.value, None if compared is NOTHING else compared]
             types.update(item.types)
         body = {"step": context.step, "entries": list(entries.values())}
@@ -196,7 +205,10 @@ class Diff(CoreCapabilities, standard=True):
     def _mark(
         self, changes: list[dict[str, Any]], entries: list[_Entry], marking: ChangeMarking
     ) -> None:
-        compared = {key: part if self._compare else value for key, value, part in entries}
+        compared = {
+            key: value if part is None and not self._compare else part
+            for key, value, part in entries
+        }
         for one in changes:
             key = one["key"]
             version = (
@@ -215,12 +227,16 @@ class Diff(CoreCapabilities, standard=True):
             previous = before.pop(key, None)
             if previous is None:
                 changes.append(change("added", key, value, None))
-            elif not (
-                are_equal(compared, previous[1]) if self._compare else are_equal(value, previous[0])
-            ):
+            elif self._has_changed(value, compared, previous):
                 changes.append(change("changed", key, value, previous[0]))
         removed = [change("removed", key, None, value) for key, (value, *_) in before.items()]
         return changes + removed
+
+    def _has_changed(self, value: Any, compared: Any, previous: list[Any]) -> bool:
+        if self._compare:
+            return not are_equal(compared, previous[1])
+        is_same = are_equal(value, previous[0])
+        return not (is_same or (compared is not None and are_equal(compared, previous[0])))
 
     async def _compare_in_key_order(
         self, client: Comparer, request: Request, baseline: bytes, call: CallContext
@@ -308,9 +324,20 @@ class Diff(CoreCapabilities, standard=True):
 
     def _compared(self, rows: Rows, names: Names) -> tuple[list[str], Mapping[int, StepError]]:
         if self._compare is None:
-            return [to_text(None)] * len(rows), {}
-        column, errors = evaluate_column(self._compare, rows, names)
+            own = [one for _, one in rows.own.values] if rows.own else [rows.properties]
+            if not any(key_spellings.PROPERTY in one for one in own):
+                return [to_text(None)] * len(rows), {}
+            return to_texts(
+                [_in_key_form(one.value, one.properties) for one in rows.documents()]
+            ), {}
+        column, errors = key_column(self._compare, rows, names)
         return to_texts([None if value is NOTHING else value for value in column.values]), errors
+
+
+def _in_key_form(value: Any, properties: Mapping[str, Any]) -> Any:
+    """Return a value with its mapped fields as in a key, or None if they have no other form."""
+    has_spellings = key_spellings.PROPERTY in properties
+    return key_spellings.applied(value, properties) if has_spellings else None
 
 
 def _in_memory(changes: Iterable[Any], count_max: int) -> tuple[Any, ...]:

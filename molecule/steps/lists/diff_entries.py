@@ -4,6 +4,9 @@ The baseline of a short list is one JSON array of `[key, value, compared]`, in l
 baseline of a long list is `{"parts": [[digest, size], …]}`. Each part is a JSON array of `Entry`,
 compressed with Zstandard, and the entries of all parts are in key order.
 
+Without a `compare` expression, the compared part is null, or else the value with its mapped fields
+spelled as in a key. A value is also unchanged if that form equals the previous value.
+
 If the target may not hold an entry's value, the entry is *in doubt*. It then has one more item: the
 kind of change to report if the next list has its key, whatever the value is. Any further items are
 described in `diff_repeats.py`.
@@ -110,9 +113,8 @@ def differences(
         if old is None or old[KEY] != entry[KEY]:
             yield Difference(entry, None)
             continue
-        left, right = entry[compared_item], old[compared_item]
         if len(entry) != len(old) or (
-            left != right and not are_equal(_from_text(left), _from_text(right))
+            entry[compared_item] != old[compared_item] and has_changed(entry, old, compared_item)
         ):
             yield Difference(entry, old)
         old = next(remaining, None)
@@ -160,9 +162,17 @@ def change(kind: str, key: Any, value: Any, before: Any) -> dict[str, Any]:
     return {"change": kind, "key": key, "value": value, "before": before}
 
 
-def are_equal_texts(left: str, right: str) -> bool:
-    """Compare two results of `to_text`, whose fields may be in different orders."""
-    return left == right or are_equal(_from_text(left), _from_text(right))
+def has_changed(new: Entry, old: Entry, compared_item: int) -> bool:
+    """Compare two entries of one key."""
+    before = _from_text(old[compared_item])
+    forms = {new[compared_item], compared_text(new, compared_item)}
+    return not any(are_equal(_from_text(one), before) for one in forms)
+
+
+def compared_text(entry: Entry, compared_item: int) -> str:
+    """Return the part of an entry that identifies its version."""
+    text: str = entry[compared_item if entry[COMPARED] == "null" else COMPARED]
+    return text
 
 
 def are_equal(new: Any, old: Any) -> bool:

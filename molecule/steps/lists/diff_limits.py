@@ -10,7 +10,7 @@ from molecule.component.approval_pause import Question
 from molecule.component.config import Config
 from molecule.component.sync.rules import DEFAULT_LIMITS, Limit
 from molecule.model.errors import InvalidConfig
-from molecule.steps.lists.diff_entries import DOUBT, Difference, are_equal_texts
+from molecule.steps.lists.diff_entries import DOUBT, Difference, has_changed
 
 _COUNTED: Final = {"max_deletes": "removed", "max_overwrites": "changed"}
 
@@ -45,7 +45,7 @@ class ChangeCounter:
             elif new is None:
                 self._counts["removed"] += 1
             else:
-                self._counts["changed"] += not are_equal_texts(new[self._item], old[self._item])
+                self._counts["changed"] += has_changed(new, old, self._item)
         return pairs
 
     def question(self, length: int) -> Question | None:

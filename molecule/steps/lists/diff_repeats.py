@@ -15,7 +15,7 @@ from molecule.model.encoding.key_sets import digest
 from molecule.model.encoding.sent_changes import Changes, KeyRange, bits_of
 from molecule.model.encoding.uncertain_baselines import RENAMED
 from molecule.model.records.record_keys import PROPERTY, ChangeMarking, RecordMark
-from molecule.steps.lists.diff_entries import DOUBT, Difference, Entry, changes_of
+from molecule.steps.lists.diff_entries import DOUBT, Difference, Entry, changes_of, compared_text
 
 REMOVED: Final = "removed"
 SINCE: Final = "@"
@@ -156,4 +156,6 @@ def _history(old: Entry) -> list[list[str]]:
 
 
 def _digest(entry: Entry | None, item: int) -> str:
-    return REMOVED if entry is None else version_of(payload.decode_value(entry[item].encode()))
+    if entry is None:
+        return REMOVED
+    return version_of(payload.decode_value(compared_text(entry, item).encode()))

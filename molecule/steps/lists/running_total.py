@@ -69,7 +69,7 @@ def _digest(value: Any) -> str:
             ),
             "by": Field.expression(
                 "Expression for a key. Each key has its own total.", required=False
-            ),
+            ).as_key(),
             "reset": Field.expression(
                 "Expression for a value. The total starts again whenever that value changes.",
                 required=False,

@@ -20,7 +20,7 @@ from molecule.model.errors import StepError
         search_terms=("duplicates", "deduplicate", "idempotent"),
         summary="Pass on a document only if no other document has claimed its key.",
         fields={
-            "key": Field.expression("Expression for the key that identifies duplicates."),
+            "key": Field.expression("Expression for the key that identifies duplicates.").as_key(),
             "scope": Field.text(
                 "Namespace of the keys, shared by all processes in the environment.",
                 default="default",

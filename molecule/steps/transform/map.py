@@ -12,6 +12,7 @@ from molecule.component.config import Config
 from molecule.component.contract import Emit, StepContext
 from molecule.component.data_flow import DataFlow, Extent, Records
 from molecule.component.field_changes import FieldChanges
+from molecule.component.keys.mapped_keys import MappedKeys
 from molecule.component.mappings import named_fields
 from molecule.component.mappings.empty_fields import has_absent_fields
 from molecule.component.mappings.named_fields import NamedFields
@@ -115,6 +116,7 @@ class Map(CoreCapabilities, standard=True):
         self._fields = None if is_single_expression else config.expressions("to")
         self._named = NamedFields(config.anything("to"), is_partial=config.anything("partial"))
         self.named_fields = self._named
+        self.mapped_keys = self._keys = MappedKeys(config.anything("to"))
         self._merge = config.boolean("merge")
         self._flatten = config.texts("flatten")
         self._keep_empty = config.boolean("keep_empty")
@@ -216,12 +218,13 @@ class Map(CoreCapabilities, standard=True):
             value, types = self._fields.typed(document, context.names)
         value, types = self._named.marked(value, types, document, context)
         if not self._merge:
-            return document.with_value(value, types)
+            return self._keys.added(document.with_value(value, types), document, context.names)
         if document.fields is None or not isinstance(value, dict):
             raise data_error(
                 "merge: both the document and the result of `to` must be objects", field="merge"
             )
-        return named_fields.merged(document, value, types)
+        merged = named_fields.merged(document, value, types)
+        return self._keys.added(merged, document, context.names)
 
     def run_scripts_ahead(
         self, documents: Sequence[Document], contexts: Sequence[StepContext]
@@ -250,6 +253,8 @@ class Map(CoreCapabilities, standard=True):
         mapped = self._named.marked_rows(outcome.rows, inputs, context)
         if mapped is not None and self._merge:
             mapped = _merged_rows(inputs, mapped)
+        if mapped is not None:
+            mapped = self._keys.added_to_rows(mapped, inputs, context.names)
         if mapped is None:
             return None
         outcome = RowsOutcome(mapped, outcome.errors)

@@ -93,6 +93,25 @@ def test_a_stored_version_is_held_if_its_keys_cannot_be_kept(key, mapped, is_hel
     assert not opened(checked).hold
 
 
+DIFF = "{id: d, type: diff, by: ref}"
+JOINED = """'id & "-" & suffix'"""
+
+
+@pytest.mark.parametrize(
+    ("steps", "key", "is_held"),
+    [
+        (f"{{id: m, type: map, to: {{ref: {JOINED}}}}}", "ref", False),
+        (f"{{id: s, type: set, set: {{ref: {JOINED}}}}}", "$properties.ref", True),
+        (f"{{id: s, type: set, set: {{ref: {JOINED}}}}}", "$string($)", False),
+        (f"{{id: m, type: map, to: {{ref: {JOINED}}}}}, {DIFF}", "value.ref", True),
+        (f"{{id: m, type: map, to: {{ref: {JOINED}}}}}, {DIFF}", "key", False),
+    ],
+)
+def test_a_version_is_held_if_a_text_reaches_its_key_only_as_spelled_today(steps, key, is_held):
+    content = stored(f"{steps}, {{id: new, type: dedup, key: {key}}}", 2)
+    assert bool(opened(process_packages.with_marks_of_age(content, 5, {12: 1})).hold) == is_held
+
+
 def test_a_version_with_a_removed_value_opens_and_is_held():
     content = stored(UPSERT.replace("}", ", on_error: continue}"))
     assert not opened(content).hold

@@ -86,7 +86,7 @@ _DEFAULT_LIMITS: Final = Limits()
                 "Expression for the idempotency key of a request. Default: the "
                 "`Idempotency-Key` header.",
                 required=False,
-            ),
+            ).as_key(),
             "dedup_by": Field.choice(
                 "With `key`, a request with a known `dedup` key is a resend even if its body "
                 "differs. The default, `key_and_body`, refuses that request.",
@@ -97,7 +97,7 @@ _DEFAULT_LIMITS: Final = Limits()
                 "Expression for the key of the record that an event is about. Steps read it as "
                 "`$trigger.record.key`.",
                 required=False,
-            ),
+            ).as_key(),
             "source_version": Field.expression(
                 "Expression for that record's [version](source-versions.md#webhooks). Steps read "
                 "it as `$trigger.record.version`.",
