@@ -1,5 +1,6 @@
 """Compute the key of the record that a request is for, and report what became of its effect."""
 
+from collections.abc import Callable
 from typing import Any, Final
 
 from molecule.component.contract import NormalizesRequests, Reply, Request
@@ -63,13 +64,19 @@ def declared_key(declared: OncePer, value: Any) -> RecordKey:
     return RecordKey(digest(text.encode(errors="surrogatepass")), declared.keep_ms)
 
 
-def _with_request(key: RecordKey, request: Any) -> RecordKey:
-    return key._replace(request=digest(payload.encode_value(request))[:8])
+def _with_request(key: RecordKey, body: Any, wrap: Callable[[Any], Any]) -> RecordKey:
+    """Add the digest of the request that `wrap` makes of a body, in which 2.0 counts as 2."""
+    encoded = payload.encode_value(wrap(body))
+    own = digest(encoded)[:8]
+    if not compared_requests.may_have_whole_floats(body, encoded):
+        return key._replace(request=own)
+    by_value = digest(payload.encode_value(wrap(compared_requests.with_integers(body))))[:8]
+    return key._replace(request=by_value, equal_request=b"" if own == by_value else own)
 
 
 def for_cluster_request(key: RecordKey, request: Request) -> RecordKey:
     """Return the key with the digest of a request that the cluster applies itself."""
-    return _with_request(key, compared_requests.of_cluster(request.body))
+    return _with_request(key, compared_requests.of_cluster(request.body), lambda body: body)
 
 
 def for_intent(node: StepNode, key: RecordKey, request: Request) -> RecordKey:
@@ -79,10 +86,11 @@ def for_intent(node: StepNode, key: RecordKey, request: Request) -> RecordKey:
     # Under an inherited key, an equal digest would suppress the message about a later change.
     is_inherited_message = node.once_per is None and node.capabilities.notifies_people
     if not is_inherited_message and isinstance(node.component, NormalizesRequests):
-        request = node.component.normalize_request(request)
-        return _with_request(key, [request.target, compared_requests.of_target(request.body)])
+        normalized = node.component.normalize_request(request)
+        body = compared_requests.of_target(normalized.body)
+        return _with_request(key, body, lambda body: [normalized.target, body])
     body = compared_requests.of_target(request.body)
-    return _with_request(key, {"target": request.target, "body": body})
+    return _with_request(key, body, lambda body: {"target": request.target, "body": body})
 
 
 def restore(run: Run, frame: Effects) -> None:

@@ -4,10 +4,11 @@ A sender may repeat a record with its fields in another order. Encoding the body
 so this module handles the values that a step has already serialized.
 """
 
+from contextlib import suppress
 from typing import Any, Final
 from urllib.parse import unquote_to_bytes
 
-from molecule.model.codec import payload, shared_values
+from molecule.model.codec import lossless_json, payload, shared_values
 
 _FORM: Final = "application/x-www-form-urlencoded"
 _JSON_LINES: Final = ("ndjson", "jsonl")
@@ -37,6 +38,26 @@ def of_cluster(body: dict[str, Any]) -> dict[str, Any]:
         return body
     texts = (name for name in _SHARED_VALUES if isinstance(body.get(name), str))
     return body | {name: shared_values.canonical(body[name]) for name in texts}
+
+
+def may_have_whole_floats(body: Any, encoded: bytes) -> bool:
+    """Return False if `with_integers` certainly changes nothing in an encoded request's body."""
+    return b".0" in encoded or b".0" in _content_of(body)
+
+
+def with_integers(body: Any) -> Any:
+    """Return a result of `of_target` in which each whole number is an integer."""
+    body = lossless_json.normalize(body)
+    if b".0" in (content := _content_of(body)):
+        with suppress(UnicodeDecodeError):
+            lines = content.decode().split("\n")
+            body["content"] = "\n".join(map(shared_values.canonical, lines)).encode()
+    return body
+
+
+def _content_of(body: Any) -> bytes:
+    content = body.get("content") if isinstance(body, dict) and "method" in body else None
+    return content if isinstance(content, bytes) else b""
 
 
 def _form_field(pair: bytes) -> bytes:

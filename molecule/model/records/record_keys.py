@@ -24,7 +24,7 @@ OFFERED_AGAIN: Final = "the next execution outputs the changes that became dead 
 
 
 class RecordKey(NamedTuple):
-    """The record of a request. Only an inherited key has more than the first three fields."""
+    """The record of a request. Only an inherited key has a `step` and the fields about changes."""
 
     digest: bytes
     keep_ms: int
@@ -46,6 +46,8 @@ class RecordKey(NamedTuple):
     selects_changes: bool = False
     """Whether the kind of a change may decide if it reaches the step."""
     needs_result: bool = False
+    equal_request: bytes = b""
+    """Another digest under which an equal request may have been stored."""
 
 
 class RecordMark(NamedTuple):

@@ -7439,6 +7439,7 @@ class RecordKey(_message.Message):
     SELECTS_CHANGES_FIELD_NUMBER: _builtins.int
     NEEDS_RESULT_FIELD_NUMBER: _builtins.int
     REQUEST_FIELD_NUMBER: _builtins.int
+    EQUAL_REQUEST_FIELD_NUMBER: _builtins.int
     digest: _builtins.bytes
     keep_ms: _builtins.int
     step: _builtins.str
@@ -7452,6 +7453,8 @@ class RecordKey(_message.Message):
     needs_result: _builtins.bool
     request: _builtins.bytes
     """A digest of the request."""
+    equal_request: _builtins.bytes
+    """Another digest under which an equal request may have been stored."""
     @_builtins.property
     def steps(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
     def __init__(
@@ -7470,10 +7473,11 @@ class RecordKey(_message.Message):
         selects_changes: _builtins.bool = ...,
         needs_result: _builtins.bool = ...,
         request: _builtins.bytes = ...,
+        equal_request: _builtins.bytes = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["digest", b"digest", "is_added", b"is_added", "is_taken_back", b"is_taken_back", "keep_ms", b"keep_ms", "needs_result", b"needs_result", "read_index", b"read_index", "request", b"request", "selects_changes", b"selects_changes", "settled_index", b"settled_index", "source", b"source", "step", b"step", "steps", b"steps", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["digest", b"digest", "equal_request", b"equal_request", "is_added", b"is_added", "is_taken_back", b"is_taken_back", "keep_ms", b"keep_ms", "needs_result", b"needs_result", "read_index", b"read_index", "request", b"request", "selects_changes", b"selects_changes", "settled_index", b"settled_index", "source", b"source", "step", b"step", "steps", b"steps", "version", b"version"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

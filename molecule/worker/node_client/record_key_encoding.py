@@ -16,6 +16,7 @@ def fill_key(message: c.RecordKey, key: RecordKey) -> None:
         message.CopyFrom(c.RecordKey(**key._asdict()))
     else:
         message.digest, message.keep_ms, message.request = key.digest, key.keep_ms, key.request
+        message.equal_request = key.equal_request
 
 
 def add_confirmations(command: c.ConfirmEffects, confirmations: Iterable[Confirmed]) -> None:

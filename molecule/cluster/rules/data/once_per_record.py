@@ -157,7 +157,7 @@ def _is_current(row: RecordKeyRow, key: wire.RecordKey) -> bool:
 
 
 def _compare(last: RecordEffect, key: wire.RecordKey) -> Refusal | None:
-    is_same = last.request == key.request
+    is_same = last.request in (key.request, key.equal_request or key.request)
     is_newer = key.version != last.version and key.read_index > last.read_index
     if is_newer and not is_same:
         if key.is_taken_back:
