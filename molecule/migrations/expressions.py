@@ -20,16 +20,19 @@ from molecule.expression.evaluator import text_forms
 from molecule.expression.evaluator.arithmetic import OPERATORS, Quotient, settled
 from molecule.expression.evaluator.budget import check_size, current
 from molecule.expression.evaluator.library import Dialect
-from molecule.expression.evaluator.values import FUNCTION, KINDS, is_empty, untagged
+from molecule.expression.evaluator.procedures import Native
+from molecule.expression.evaluator.values import FUNCTION, KINDS, Tagged, is_empty, untagged
 from molecule.expression.expression import Expression
 from molecule.expression.functions import numbers, strings
 from molecule.expression.nothing import NOTHING
 from molecule.expression.source_tree import Form, Term, is_operator, walk
 from molecule.model.codec import lossless_json
-from molecule.model.types.exact_number import SAFE_INTEGER_MAX
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
+from molecule.model.types.field_types import CALCULATED
 
 _TEXT_DIGITS: Final = Context(prec=15, rounding=ROUND_HALF_UP)
 _BUILT_IN: Final = {one.name: one for one in (*numbers.FUNCTIONS, *strings.FUNCTIONS)}
+_ROUND: Final = Native(_BUILT_IN["round"]).value
 
 
 def as_0_8(expression: Expression) -> Expression:
@@ -57,6 +60,19 @@ def _sorted(value: Any) -> Any:
     return result
 
 
+class _Float(Tagged, float):
+    """A float result with its exact value, which counts if a decimal joins the calculation."""
+
+    declared, is_decimal, base, plain = "", False, float, staticmethod(lossless_json.normalize)
+    exact: Any
+
+
+class _Quotient(_Float):
+    """An endless quotient of decimals, which became a float only at the end of a calculation."""
+
+    is_decimal = True
+
+
 def _is_float(value: Any) -> bool:
     """Return whether a value was calculated with as a float, which holds small integers too."""
     if getattr(value, "is_decimal", False) or isinstance(value, bool):
@@ -64,14 +80,24 @@ def _is_float(value: Any) -> bool:
     return isinstance(value, float) or (isinstance(value, int) and abs(value) <= SAFE_INTEGER_MAX)
 
 
-def _calculate(symbol: str, of_floats: Callable[[Any, Any], Any], left: Any, right: Any) -> Any:
-    has_fraction = isinstance(left, float) or isinstance(right, float) or symbol == "/"
-    if has_fraction and _is_float(left) and _is_float(right) and (right or symbol not in "/%"):
-        result = of_floats(float(left), float(right))
-        if abs(result) <= SAFE_INTEGER_MAX:
-            return lossless_json.normalize(result)
-    result = OPERATORS[symbol](left, right)
-    return float(result) if isinstance(result, Quotient) else result
+def _exact(value: Any) -> Any:
+    return value.exact if isinstance(value, _Float) else value
+
+
+def _calculate(
+    symbol: str, of_floats: Callable[[float, float], float], left: Any, right: Any
+) -> Any:
+    exact = OPERATORS[symbol](_exact(left), _exact(right))
+    if not isinstance(exact, Decimal) or abs(exact) > SAFE_INTEGER_MAX:
+        return exact
+    if _is_float(left) and _is_float(right) and (right or symbol not in "/%"):
+        result = _Float(of_floats(float(left), float(right)))
+    elif isinstance(exact, Quotient):
+        result = _Quotient(exact)
+    else:
+        return exact
+    result.exact = exact
+    return result
 
 
 _OPERATORS: Final = {
@@ -88,32 +114,50 @@ _OPERATORS: Final = {
 
 def _total(items: list[Any]) -> Any:
     current().work(len(items))
-    add = _OPERATORS["+"] if all(map(_is_float, items)) else OPERATORS["+"]
-    return reduce(add, (one for one in items if not is_empty(one)), 0)
+    addends = [one for one in items if not is_empty(one)]
+    if not all(map(_is_float, addends)):  # A list held a quotient only as a float.
+        exact = map(_exact, addends)
+        addends = [float(one) if isinstance(one, Quotient) else one for one in exact]
+        return reduce(OPERATORS["+"], addends, Decimal(0))
+    return reduce(_OPERATORS["+"], addends, 0)
 
 
 def _average(items: list[Any]) -> Any:
     return settled(_OPERATORS["/"](_total(items), len(items))) if items else NOTHING
 
 
-def _shortened(number: float) -> float:
-    return number if number.is_integer() else float(_TEXT_DIGITS.plus(Decimal(number)))
+def _round(value: Any, places: Any = NOTHING) -> Any:
+    is_float = _is_float(value)
+    arguments = (value if is_float else _exact(value), places)
+    result = _ROUND.call(NOTHING, arguments)
+    return untagged(result) if is_float else result
 
 
-def _plain(value: Any, of_float: Callable[[float], float]) -> Any:
+def _shortened(number: Any) -> Any:
+    """Return a float, or a calculated fraction of any length, with 15 digits."""
+    if isinstance(number, float):
+        is_long = not number.is_integer()
+    else:
+        is_calculated = (
+            isinstance(number, ExactNumber) and getattr(number, "declared", "") == CALCULATED
+        )
+        is_long = is_calculated and "." in number and abs(float(number)) <= SAFE_INTEGER_MAX
+    return float(_TEXT_DIGITS.plus(Decimal(float(number)))) if is_long else number
+
+
+def _plain(value: Any, of_scalar: Callable[[Any], Any]) -> Any:
     if isinstance(value, dict):
         current().work(len(value) + 1)
-        return {name: _plain(cell, of_float) for name, cell in value.items()}
+        return {name: _plain(cell, of_scalar) for name, cell in value.items()}
     if isinstance(value, list):
         current().work(len(value) + 1)
-        return [_plain(item, of_float) for item in value]
-    if isinstance(value := untagged(value), float):
-        return lossless_json.normalize(of_float(float(value)))
-    return "" if KINDS[type(value)] is FUNCTION else value
+        return [_plain(item, of_scalar) for item in value]
+    is_function = KINDS[type(value)] is FUNCTION
+    return "" if is_function else lossless_json.normalize(untagged(of_scalar(value)))
 
 
-def _json(value: Any, of_float: Callable[[float], float], option: int = 0) -> str:
-    text = lossless_json.dumps(_plain(value, of_float), option=option)
+def _json(value: Any, of_scalar: Callable[[Any], Any], option: int = 0) -> str:
+    text = lossless_json.dumps(_plain(value, of_scalar), option=option)
     check_size(len(text))
     return text.decode()
 
@@ -131,17 +175,15 @@ def _string(value: Any, is_indented: Any = None) -> Any:
 
 
 def _serialize(value: Any) -> Any:
-    return value if is_empty(value) else _json(value, float)
+    return value if is_empty(value) else _json(value, untagged)
 
 
-_FUNCTIONS: Final = tuple(
-    replace(_BUILT_IN[name], call=call)
-    for name, call in {
-        "string": _string,
-        "serialize": _serialize,
-        "sum": lambda items: settled(_total(items)),
-        "average": _average,
-    }.items()
+_FUNCTIONS: Final = (
+    replace(_BUILT_IN["string"], call=_string),
+    replace(_BUILT_IN["serialize"], call=_serialize),
+    replace(_BUILT_IN["sum"], call=lambda items: settled(_total(items))),
+    replace(_BUILT_IN["average"], call=_average),
+    replace(_BUILT_IN["round"], call=_round, signature="<x-x?>"),
 )
 _DIALECT: Final = Dialect({**_OPERATORS, "text": _text}, _FUNCTIONS, _sorted)
 _KEEPING_NULL: Final = _DIALECT._replace(

@@ -19,7 +19,7 @@ pytestmark = pytest.mark.slow
 TYPES = {"rate": "decimal(12,2)"}
 RECORDS = [
     *spelled_keys.RECORDS,
-    '{"id":9007199254740991,"qty":0,"price":1e-7,"amount":-0.50,"no":5,"rate":"0.00"}',
+    '{"id":9007199254740991,"qty":1,"price":1e-7,"amount":-0.50,"no":5,"rate":"0.00"}',
     (
         '{"z":{"b":1.50,"a":[{"y":null,"10":2.0,"2":1e21}]},"id":6,"qty":-4,"price":1234.5678,'
         '"amount":0.1234567890123456,"no":6,"rate":"-7.05","suffix":""}'

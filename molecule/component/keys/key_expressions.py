@@ -11,14 +11,14 @@ from dataclasses import dataclass, replace
 from typing import Any, Final, override
 
 from molecule.expression.columns import Columns, Evaluated
+from molecule.expression.evaluator.budget import Run
 from molecule.expression.expression import NOTHING, Expression, Expressions
 from molecule.expression.names import Names
 from molecule.expression.source_tree import Form, Term, parse, walk
 from molecule.migrations.expressions import as_0_8
-from molecule.model.document import Document
 from molecule.model.errors import StepError
 from molecule.model.records import key_spellings
-from molecule.model.types.field_types import NO_TYPES, FieldTypes
+from molecule.model.types.field_types import FieldTypes
 
 _SELECTING: Final = frozenset(
     {".", "[", "[]", "?", "?:", "=", "!=", "<", "<=", ">", ">=", "and", "or", "in"}
@@ -38,29 +38,30 @@ class KeyExpression(Expression):
     """Whether null is a valid result, as it is for a part of a key."""
 
     @override
-    def value(self, document: Document, names: Names) -> Any:
-        return self.of(document.value, document.properties, names, document.types)
-
-    @override
-    def of(
-        self, value: Any, properties: Mapping[str, Any], names: Names, types: FieldTypes = NO_TYPES
-    ) -> Any:
-        if key_spellings.PROPERTY not in properties:
-            result = self._fixed(value, properties, names, types) if self.fixed_form else NOTHING
-        else:
-            respelled = key_spellings.applied(value, properties)
+    def _result(
+        self,
+        value: Any,
+        types: FieldTypes,
+        properties: Mapping[str, Any],
+        names: Names,
+        *,
+        keeps_types: bool = False,
+        earlier: list[Run] | None = None,
+    ) -> tuple[Any, str]:
+        has_spellings = key_spellings.PROPERTY in properties
+        if has_spellings or self.fixed_form is not None:
+            own = key_spellings.applied(value, properties)
             parent = key_spellings.applied(names.parent, properties)
-            result = self._fixed(respelled, properties, replace(names, parent=parent), types)
-        return super().of(value, properties, names, types) if result is NOTHING else result
-
-    def _fixed(
-        self, value: Any, properties: Mapping[str, Any], names: Names, types: FieldTypes
-    ) -> Any:
-        """Return the key in its fixed form, or `NOTHING` if no key was ever stored in that form."""
-        with suppress(StepError):
-            result = (self.fixed_form or super()).of(value, properties, names, types)
-            return result if self._is_valid(result) else NOTHING
-        return NOTHING
+            own_names = replace(names, parent=parent) if has_spellings else names
+            # No key was ever stored for a record that fails or has no key in the fixed form.
+            with suppress(StepError):
+                evaluate = (self.fixed_form or super())._result  # noqa: SLF001
+                result = evaluate(own, types, properties, own_names, keeps_types=keeps_types)
+                if result[0] is not NOTHING and self._is_valid(result[0]):
+                    return result
+        return super()._result(
+            value, types, properties, names, keeps_types=keeps_types, earlier=earlier
+        )
 
     def _is_valid(self, result: Any) -> bool:
         return self.may_be_empty or None not in (result if type(result) is list else (result,))
@@ -96,18 +97,20 @@ def as_key(expression: Expression, *, may_be_empty: bool = False) -> KeyExpressi
     """Return the form of an expression whose results are keys."""
     if isinstance(expression, KeyExpression):
         return replace(expression, may_be_empty=may_be_empty)
-    own = (one.name for one in dataclasses.fields(Expression) if one.init)
     is_plain = all(map(_only_selects, walk(parse(expression.source))))
     return KeyExpression(
-        **{name: getattr(expression, name) for name in own},
+        expression.program,
+        expression.field,
+        engine=expression.engine,
         fixed_form=None if is_plain else as_0_8(expression),
         may_be_empty=may_be_empty,
     )
 
 
-def as_keys(expressions: Expressions) -> Expressions:
-    """Return named expressions whose `items` are keys."""
-    return replace(expressions, items={name: as_key(x) for name, x in expressions.items.items()})
+def as_keys(expressions: Expressions, *, may_be_empty: bool = False) -> Expressions:
+    """Like `as_key`, for named expressions."""
+    items = expressions.items.items()
+    return Expressions({name: as_key(one, may_be_empty=may_be_empty) for name, one in items})
 
 
 def fields_named(expression: Expression) -> set[str] | None:

@@ -10,11 +10,11 @@ from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.component.data_flow import READS_ONE
-from molecule.component.keys.key_expressions import as_key
+from molecule.component.keys.key_expressions import as_keys
 from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
-from molecule.expression.expression import NOTHING, data_error
+from molecule.expression.expression import data_error
 from molecule.model.codec import lossless_json
 from molecule.model.document import Document
 from molecule.model.encoding.key_sets import digest
@@ -125,8 +125,7 @@ class Approval(CoreCapabilities, standard=True):
         self._show = config.expressions("show")
         key = config.expressions("ask_once_per")
         self.asks_once_per = key if key.items else None
-        shown = self._show.items.items() if key.items else ()
-        self._shown_in_key = {name: as_key(one, may_be_empty=True) for name, one in shown}
+        self._shown_in_key = as_keys(self._show, may_be_empty=True) if key.items else self._show
         self.keeps_decision_ms = DEFAULT_KEEP_MS
         if config.has("ask_once_for"):
             self.keeps_decision_ms = max(config.duration_ms("ask_once_for"), 1)
@@ -184,10 +183,7 @@ class Approval(CoreCapabilities, standard=True):
             for name, one in self.asks_once_per.items.items()
         }
         # A decision covers only the values that its approver saw, and only these approvers.
-        shown = {
-            name: one.value(document, context.names) for name, one in self._shown_in_key.items()
-        }
-        text = lossless_json.dumps({k: v for k, v in shown.items() if v is not NOTHING}).decode()
+        text = lossless_json.dumps(self._shown_in_key.values(document, context.names)).decode()
         asked: tuple[object, ...] = (key, text, self._choices, self._approvers, self._excluded)
         if question.text:  # Without one, the digest must match the stored decisions.
             asked += (question.text,)
