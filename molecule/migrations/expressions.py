@@ -115,15 +115,17 @@ _OPERATORS: Final = {
 def _total(items: list[Any]) -> Any:
     current().work(len(items))
     addends = [one for one in items if not is_empty(one)]
-    if not all(map(_is_float, addends)):  # A list held a quotient only as a float.
-        exact = map(_exact, addends)
-        addends = [float(one) if isinstance(one, Quotient) else one for one in exact]
-        return reduce(OPERATORS["+"], addends, Decimal(0))
-    return reduce(_OPERATORS["+"], addends, 0)
+    add = _OPERATORS["+"] if all(map(_is_float, addends)) else OPERATORS["+"]
+    return _ended(reduce(add, addends, 0))
 
 
 def _average(items: list[Any]) -> Any:
-    return settled(_OPERATORS["/"](_total(items), len(items))) if items else NOTHING
+    return settled(_ended(_OPERATORS["/"](_total(items), len(items)))) if items else NOTHING
+
+
+def _ended(result: Any) -> Any:
+    """Return a function's float result, whose exact value no later operator could use."""
+    return float(result) if type(result) is _Float else result
 
 
 def _round(value: Any, places: Any = NOTHING) -> Any:
@@ -162,15 +164,21 @@ def _json(value: Any, of_scalar: Callable[[Any], Any], option: int = 0) -> str:
     return text.decode()
 
 
+def _written(value: Any) -> Any:
+    """Return a scalar for the JSON of `$string`, which has fewer exponents than `orjson`'s."""
+    value = lossless_json.normalize(untagged(_shortened(value)))
+    return ExactNumber(text_forms.number_text(value)) if isinstance(value, float) else value
+
+
 def _text(value: Any) -> str:
     if isinstance(value, dict | list) or untagged(value) is None:
-        return _json(value, _shortened)
+        return _json(value, _written)
     return text_forms.to_text(_plain(value, _shortened))
 
 
 def _string(value: Any, is_indented: Any = None) -> Any:
     if is_indented and isinstance(value, dict | list):
-        return _json(value, _shortened, orjson.OPT_INDENT_2)
+        return _json(value, _written, orjson.OPT_INDENT_2)
     return NOTHING if value is NOTHING else _text(value)
 
 

@@ -107,3 +107,15 @@ async def test_the_baseline_is_the_list_that_the_last_owner_read(tmp_path):
     load.die_at(is_first_comparison)
     assert [value["key"] for value in (await load.outcome()).values] == ["1300"]
     assert await source.changes(LONG[1:]) == []
+
+
+async def test_a_long_baseline_matches_the_mapped_fields_as_it_spells_them(tmp_path):
+    mapping = """{id: name, type: map, to: {id: 'id & "-" & suffix', total: n * 1.1}}, """
+    stored, mapped = Source(tmp_path), Source(tmp_path, before=mapping)
+    numbers = range(1_300)
+    await stored.changes([{"id": f"{at}-null", "total": (at + 3) * 1.1} for at in numbers])
+    mapped.store, mapped.baselines = stored.store, stored.baselines
+    rows = [{"id": at, "suffix": None, "n": at + 3} for at in numbers]
+    rows[7]["n"] = 0
+    assert await mapped.changes(rows) == [("changed", "7-null")]
+    assert await mapped.changes(rows) == []
