@@ -1,13 +1,14 @@
 """The `running_total` step: give each document the sum so far, or its number."""
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from decimal import Decimal
 from typing import Any
 
 from molecule.component.batches.contract import LongList
+from molecule.component.batches.decimal_keys import decimal_key, value_keys, with_plain_amounts
 from molecule.component.batches.list_step import BatchListStep
-from molecule.component.batches.mapping import evaluate_column, keys_and_errors
+from molecule.component.batches.mapping import column_keys, evaluate_column, key_column
 from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.conversions.exact_numbers import decimal_of, document_value, exact_sum
@@ -23,7 +24,7 @@ from molecule.model.codec import lossless_json, payload
 from molecule.model.document import Document
 from molecule.model.encoding import key_sets
 from molecule.model.errors import StepError
-from molecule.model.types.field_types import CALCULATED, NO_TYPES, Family, is_decimal
+from molecule.model.types.field_types import CALCULATED, NO_TYPES, Family, parse
 
 
 @dataclass(slots=True)
@@ -38,6 +39,14 @@ class _Totals:
     carried: dict[str, list[Any]]
     """The totals of earlier runs, with digests instead of keys, which may identify a person."""
     current: dict[str, _Total]
+    _spellings: dict[str, Any] = field(default_factory=dict)
+
+    def spelled_alike(self, column: Column) -> list[Any]:
+        """Give equal numbers and times their first spelling, of which `carried` has the digest."""
+        if (keys := value_keys(column)) is None:
+            return column.values
+        pairs = zip(keys, column.values, strict=True)
+        return [self._spellings.setdefault(key, value) if key else value for key, value in pairs]
 
     def get(self, key: str, reset_key: Any) -> _Total:
         if (total := self.current.get(key)) is not None:
@@ -138,16 +147,18 @@ class RunningTotal(BatchListStep, CoreCapabilities, standard=True):
     ) -> tuple[list[Any], list[str], dict[int, StepError]]:
         """Return the total after each row, its type, and the errors by row."""
         count = len(rows)
-        keys, bad_keys = keys_and_errors(self._by, rows, names) if self._by else ([""] * count, {})
+        keys, bad_keys = _keys(self._by, totals, rows, names) if self._by else ([""] * count, {})
         resets, bad_resets = _evaluate(self._reset, rows, names, default=None)
         amounts, bad_amounts = _evaluate(self._of, rows, names, default=1)
         errors = {**bad_amounts, **bad_resets, **bad_keys, **_non_objects(rows)}
+        amounts = with_plain_amounts(amounts)
         declared = amounts.value_types()
-        decimals = set(filter(is_decimal, set(declared)))
+        families = {one: parse(one).family for one in set(declared)}
+        reset_keys = [None if one is NOTHING else one for one in totals.spelled_alike(resets)]
         sums: list[Any] = [None] * count
         types = [""] * count
         for at, (key, reset_key, amount) in enumerate(
-            zip(keys, resets.values, amounts.values, strict=True)
+            zip(keys, reset_keys, amounts.values, strict=True)
         ):
             if at in errors:
                 continue
@@ -161,10 +172,23 @@ class RunningTotal(BatchListStep, CoreCapabilities, standard=True):
                 total.is_text |= type(amount) is str
             totals.current[key] = total
             sums[at] = document_value(total.sum, as_text=total.is_text)
-            if declared[at] in decimals:
-                is_copied_form = total.is_text and declared[at] != CALCULATED
-                types[at] = Family.DECIMAL.value if is_copied_form else CALCULATED
+            family = families[declared[at]]
+            if family is Family.FLOAT or (family is Family.DECIMAL and total.is_text):
+                types[at] = family.value
+            elif (
+                family is Family.DECIMAL or declared[at] == CALCULATED or type(sums[at]) is not int
+            ):
+                types[at] = CALCULATED
         return sums, types, errors
+
+
+def _keys(
+    by: Expression, totals: _Totals, rows: Rows, names: Names
+) -> tuple[list[str], dict[int, StepError]]:
+    column, failed = key_column(by, rows, names)
+    if (values := totals.spelled_alike(column)) is not column.values:
+        column = Column([decimal_key(one) if isinstance(one, float) else one for one in values])
+    return column_keys(by, column, failed)
 
 
 def _evaluate(

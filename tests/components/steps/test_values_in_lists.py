@@ -44,6 +44,7 @@ async def test_aggregates_of_json_fractions_are_exact_decimals():
 async def test_null_and_missing_keys_form_one_group():
     (result,) = await run("type: aggregate, by: {v: v}, count: n", [None, {}])
     assert result.value == {"v": None, "n": 2}
+    assert await field("type: running_total, reset: v, into: n", [None, {}], name="n") == [1, 2]
 
 
 async def test_timestamps_without_a_type_compare_by_value():
@@ -51,6 +52,7 @@ async def test_timestamps_without_a_type_compare_by_value():
     assert await field("type: distinct, key: v", TIMES) == TIMES[:2]
     assert await field("type: aggregate, max: {v: v}", TIMES) == TIMES[:1]
     assert await field("type: aggregate, by: {v: v}, count: n", TIMES, name="n") == [1, 2]
+    assert await field("type: running_total, by: v, into: n", TIMES, name="n") == [1, 1, 2]
     days = ["2026-03-01", "2026-03-01T00:00:00"]
     assert await field("type: distinct, key: v", days) == days[:1]
 
@@ -80,6 +82,7 @@ async def test_money_and_intervals_compare_by_value():
     prices = ["$1,200.00", "$9.50", "-$10.25"]
     assert await field("type: sort, by: [v]", prices, "money") == prices[::-1]
     assert await field("type: aggregate, sum: {v: v}", prices, "money") == ["1199.25"]
+    assert (await field("type: running_total, of: v, into: v", prices, "money"))[-1] == "1199.25"
     largest = "type: sql.transform, statement: SELECT max(v) AS v FROM documents"
     assert await field(largest, prices, "money") == ["1200.00"]
     lengths = ["P1M", "P9D", "PT216H", "PT-0.5S"]
