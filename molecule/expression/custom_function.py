@@ -9,6 +9,7 @@ Invariant: a function is pure and raises an error instead of returning an inexac
 import json
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from decimal import Decimal
 from typing import Any, Final, NoReturn
 
 from molecule.expression.backend import ExpressionError
@@ -75,8 +76,11 @@ def string_argument(name: str, position: int, value: Any, *, bytes_max: int) -> 
     """Return an argument that must be a string of at most `bytes_max` bytes."""
     if not isinstance(value, str):
         reject_argument(name, position, "a string", value)
-    if len(value) > bytes_max or len(value.encode(errors="replace")) > bytes_max:
-        raise too_large(name, bytes_max)
+    try:
+        if len(value) > bytes_max or len(value.encode()) > bytes_max:
+            raise too_large(name, bytes_max)
+    except UnicodeEncodeError:
+        reject_argument(name, position, "valid Unicode", value)
     return value
 
 
@@ -111,6 +115,9 @@ def _json_parts(value: Any) -> Iterator[str]:
         yield "}" if is_object else "]"
     elif KINDS[type(value)] in (TEXT, BOOLEAN, EMPTY):
         shown = value[: _PREVIEW_LENGTH + 1] if isinstance(value, str) else untagged(value)
-        yield json.dumps(None if shown is NOTHING else shown, ensure_ascii=False)
+        text = json.dumps(None if shown is NOTHING else shown, ensure_ascii=False)
+        yield text.encode(errors="backslashreplace").decode()
+    elif type(value) is int:
+        yield str(Decimal(value))  # Python refuses to write a very long `int`.
     else:
         yield "a function" if isinstance(value, Procedure) else str(untagged(value))

@@ -15,6 +15,7 @@ import orjson
 from molecule.data.rows.columns import Column
 from molecule.expression.backend import ExpressionError
 from molecule.expression.columns import Columns, Evaluated
+from molecule.expression.custom_function import preview
 from molecule.expression.engine import Engine
 from molecule.expression.evaluator.budget import Run
 from molecule.expression.evaluator.inputs import DOCUMENT
@@ -381,7 +382,10 @@ def format_value(value: Any) -> str:
     """Format a value for an error message, as truncated JSON or "nothing" for `NOTHING`."""
     if value is NOTHING:
         return "nothing"
-    text = lossless_json.dumps(value, default=str).decode()
+    try:
+        text = lossless_json.dumps(value, default=str).decode()
+    except TypeError:  # A string is not valid Unicode, or the value is very deep.
+        return preview(value)
     return text if len(text) <= _PREVIEW_LENGTH else f"{text[:_PREVIEW_LENGTH]}..."
 
 

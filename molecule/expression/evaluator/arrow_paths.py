@@ -14,7 +14,7 @@ from molecule.data.rows.columns import Column, Kind
 from molecule.expression.evaluator.inputs import DOCUMENT
 from molecule.expression.field_usage import Path, path_of
 from molecule.expression.nothing import NOTHING
-from molecule.expression.source_tree import SELECTIONS, Form, Term, is_operator
+from molecule.expression.source_tree import SELECTIONS, Form, Term, assigned_in, is_operator
 
 _DATE: Final = r"^....-..-"
 _INDEX_MAX: Final = 2**20
@@ -38,6 +38,8 @@ def precompute(term: Term, nested: Mapping[str, Column]) -> dict[Term, list[Any]
     if (values := _evaluate(term, nested)) is not None:
         return {term: values}
     if term.form is Form.LAMBDA or is_operator(term, ".", "{", "|", *SELECTIONS):
+        return {}
+    if any("$count" in assigned_in(part) for part in term.operands):
         return {}
     return {at: one for part in term.operands for at, one in precompute(part, nested).items()}
 

@@ -18,6 +18,7 @@ from molecule.expression.source_tree import (
     assigned_in,
     is_operator,
     is_placeholder,
+    walk,
     without_parentheses,
 )
 from molecule.model.types.exact_number import SAFE_INTEGER_MAX, exact_fraction, exact_integer
@@ -31,6 +32,7 @@ _TESTS: Final = ("=", "!=", "in", "and", "or", *comparisons.ORDERINGS)
 _OWN_TRUTH: Final = frozenset({str, int, float, bool, NoneType, Nothing})
 _JSON_NUMBERS: Final = frozenset({int, float})
 _PARTS_PER_CHECK: Final = 8
+_FACTORS_MAX: Final = 20
 _EXPONENT_LENGTH_MAX: Final = 4
 _ANY_FRACTION: Final = 0.5
 
@@ -122,6 +124,11 @@ def number(writer: Generator, term: Term) -> str:
     return writer.located(
         term, module.call(function if operands[1:] else arithmetic.negate, *operands)
     )
+
+
+def is_short(term: Term) -> bool:
+    """Return whether a function can take a term's result before the limit on digits applies."""
+    return sum(is_operator(one, "*", "/") for one in walk(term)) <= _FACTORS_MAX
 
 
 def truth(writer: Generator, term: Term) -> str:

@@ -1,6 +1,7 @@
 """Write the code for paths, with their predicates, sorts, groupings and bindings."""
 
 import math
+import sys
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
@@ -87,8 +88,8 @@ def _path_of(term: Term) -> _Path:
     return path
 
 
-def _reads_parent(term: Term) -> bool:
-    return any(one.form is Form.OPAQUE and one.text == "%" for one in walk(term))
+def _count_parents(term: Term) -> int:
+    return sum(one.form is Form.OPAQUE and one.text == "%" for one in walk(term))
 
 
 def write(writer: Generator, term: Term, *, copied: bool) -> str:
@@ -100,7 +101,11 @@ def write(writer: Generator, term: Term, *, copied: bool) -> str:
         function = paths.wildcard if term.text == "*" else paths.descendants
         return module.call(function, writer.context_value(copied=copied))
     path = _path_of(term)
-    if _reads_parent(term) or any(step.binds for step in path.steps):
+    first = path.steps[0].term
+    # A first step that is evaluated only once finds its own parents.
+    is_apart = first.form is Form.LIST or not writer.context.value
+    reads_parent = _count_parents(term) > (_count_parents(first) if is_apart else 0)
+    if reads_parent or any(step.binds for step in path.steps):
         return writer.located(term, _Tracked(writer, path, copied=copied).value())
     code = _ordinary(writer, path, copied=copied)
     if path.grouping is not None:
@@ -134,7 +139,7 @@ def _ordinary(writer: Generator, path: _Path, *, copied: bool) -> str:
         return module.call(paths.settled_selection, code) if first.stages else code
     results = f"[{code}]"
     for step in rest:
-        results = _next_results(writer, results, step, is_last=step is rest[-1], copied=copied)
+        results = _next_results(writer, results, step, copied=copied)
     return module.call(paths.finished_list if path.is_kept else paths.finished, results)
 
 
@@ -157,9 +162,7 @@ def _field_path(
     return f"({direct} if isinstance({start}, dict) else {general})"
 
 
-def _next_results(
-    writer: Generator, results: str, step: _Step, *, is_last: bool, copied: bool
-) -> str:
+def _next_results(writer: Generator, results: str, step: _Step, *, copied: bool) -> str:
     module = writer.module
     if step.is_sort:
         keys = [writer.of_item(partial(writer.value, key)) for key in step.term.operands[1:]]
@@ -172,7 +175,7 @@ def _next_results(
 
     def write_body() -> str:
         code = _staged(writer, step, copied=copied)
-        is_kept = is_last and step.term.form is Form.LIST and not step.stages
+        is_kept = step.term.form is Form.LIST and not step.stages
         return module.call(KeptList, code) if is_kept else code
 
     return module.call(paths.step, results, writer.of_item(write_body))
@@ -184,7 +187,9 @@ def _staged(writer: Generator, step: _Step, *, copied: bool) -> str:
 
 def _position(stage: Term) -> int | None:
     number = operator_code.folded(stage) if stage.form is not Form.BLOCK else stage
-    return math.floor(float(operator_code.literal(number))) if number.form is Form.NUMBER else None
+    if number.form is not Form.NUMBER:
+        return None
+    return math.floor(max(min(float(operator_code.literal(number)), sys.maxsize), -sys.maxsize))
 
 
 def _with_stages(writer: Generator, code: str, step: _Step) -> str:
@@ -243,7 +248,7 @@ class _Tracked:
         if step.is_sort:
             keys = map(self._of_term, step.term.operands[1:])
             items = module.call(paths.ordered, items, module.constant(step.term.detail), *keys)
-        elif term.form is Form.OPAQUE and term.text == "%":
+        elif term.form is Form.OPAQUE and term.text == "%" and not (step.focus or step.index):
             items = module.call(tracked_paths.parents, items)
         elif (
             step.term.form is Form.BLOCK
@@ -262,9 +267,6 @@ class _Tracked:
             options = {"has_parent": has_parent, "focus": step.focus, "index": step.index}
             given = (f"{name}={module.constant(value)}" for name, value in options.items())
             function = self._of_term(step.term)
-            is_list = step.term.form is Form.LIST and not (step.binds or step.stages)
-            if is_list and step is self._path.steps[-1]:
-                function = module.call(tracked_paths.unflattened, function)
             items = module.call(tracked_paths.children, items, function, *given)
             self._bound += filter(None, (step.focus, step.index))
         return self._staged(step, items)

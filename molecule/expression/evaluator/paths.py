@@ -21,6 +21,7 @@ from molecule.expression.evaluator.values import (
     items_of,
 )
 from molecule.expression.nothing import NOTHING
+from molecule.model.types.exact_number import ExactNumber
 
 type OfItem = Callable[[Any], Any]
 
@@ -178,7 +179,7 @@ def selected(items: list[Any], answers: list[Any]) -> Sequence:
 def _times_selected(answer: Any, position: int, count: int) -> int:
     numbers = items_of(answer)
     current().work(len(numbers))
-    if not all(KINDS[type(one)] is NUMBER for one in numbers):
+    if not all(KINDS[type(one)] is NUMBER or isinstance(one, ExactNumber) for one in numbers):
         return truth(answer)
     indexes = [math.floor(to_number(one) or 0) for one in numbers]
     return indexes.count(position) + indexes.count(position - count)

@@ -10,15 +10,15 @@ from molecule.expression.evaluator.budget import current
 from molecule.expression.evaluator.inputs import imported
 from molecule.expression.evaluator.results import exported, plain
 from molecule.expression.evaluator.signatures import Signature
-from molecule.expression.evaluator.values import Procedure, is_empty
+from molecule.expression.evaluator.values import Procedure, is_empty, with_type
 from molecule.expression.nothing import NOTHING
 from molecule.expression.script_function import ScriptCall
 from molecule.model.types.value_matching import matcher
 
 OPEN: Final = object()
 """The `?` of a partial application."""
-_PENDING: Final = object()
-"""The result of a script whose call has only been noted."""
+_PENDING: Final = with_type(None, "pending")
+"""The result of a script whose call has only been noted. Other operations see it as empty."""
 _PLANS_MAX: Final = 1024
 
 

@@ -5,6 +5,7 @@ from typing import Any, Final
 
 import orjson
 
+from molecule.expression.custom_function import function_error
 from molecule.expression.evaluator.budget import check_size, current
 from molecule.expression.evaluator.results import plain
 from molecule.expression.evaluator.values import (
@@ -41,7 +42,7 @@ def number_text(number: float) -> str:
     """Return a number's digits. Only a very large or small one has an exponent."""
     text = repr(number)
     if type(number) is not float or "e" not in text:
-        return text.removesuffix(".0")
+        return "0" if text == "-0.0" else text.removesuffix(".0")
     exact = Decimal(text)
     return format(exact, "f" if exact.adjusted() in _PLAIN_EXPONENTS else "e")
 
@@ -49,7 +50,10 @@ def number_text(number: float) -> str:
 def to_json(value: Any, *, is_indented: bool = False) -> str:
     """Return a value as JSON, in which a function is an empty string."""
     data = plain(_for_json(value))
-    text = lossless_json.dumps(data, option=orjson.OPT_INDENT_2 if is_indented else 0)
+    try:
+        text = lossless_json.dumps(data, option=orjson.OPT_INDENT_2 if is_indented else 0)
+    except TypeError as error:
+        raise function_error(f"a value cannot be written as JSON: {error}") from None
     check_size(len(text))
     return text.decode()
 

@@ -78,7 +78,7 @@ class Sequence(list[Any]):
 
 
 class KeptList(list[Any]):
-    """A list that the last step of a path has built, and that no path flattens."""
+    """A list that a step `[...]` of a path has built, and that no path flattens."""
 
     __slots__ = ()
 

@@ -75,6 +75,7 @@ def _join(items: list[str], separator: str | None = None) -> str:
 
 
 def _base64_encode(text: str) -> str:
+    check_size(len(text) * 4 // 3)
     try:
         return base64.b64encode(text.encode("latin-1")).decode()
     except UnicodeEncodeError as error:
