@@ -267,6 +267,10 @@ class _Tracked:
             options = {"has_parent": has_parent, "focus": step.focus, "index": step.index}
             given = (f"{name}={module.constant(value)}" for name, value in options.items())
             function = self._of_term(step.term)
+            is_list = step.term.form is Form.LIST and not (step.binds or step.stages)
+            is_first = step is self._path.steps[0] and len(self._path.steps) > 1
+            if is_list and not is_first:
+                function = module.call(tracked_paths.unflattened, function)
             items = module.call(tracked_paths.children, items, function, *given)
             self._bound += filter(None, (step.focus, step.index))
         return self._staged(step, items)

@@ -57,6 +57,11 @@ def children(
     return reached
 
 
+def unflattened(function: OfItem) -> OfItem:
+    """Return a step whose list is one result, as that of a step `[...]` is."""
+    return lambda item: [function(item)]
+
+
 def within(items: list[Item], path: Callable[[Item], list[Item]]) -> list[Item]:
     """Evaluate a step that is itself a path, whose items keep their parents."""
     reached: list[Item] = []
