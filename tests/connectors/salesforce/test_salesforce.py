@@ -165,7 +165,7 @@ async def test_single_rejected_record_is_a_data_error(crm):
 async def test_list_reports_failed_records_and_writes_the_rest(crm):
     items = [{"no": str(number), "name": "n"} for number in range(450)]
     items[3], items[420] = {"name": "no number"}, {"no": "420"}
-    config = f"{UPSERT[:-1]}, values: {{No__c: 'no', Name: name}}}}"
+    config = f"{UPSERT[:-1]}, partial: false, values: {{No__c: 'no', Name: name}}}}"
     reply = await testing.run_operation(crm.client, config, items)
     assert [(each.position, each.value, each.code) for each in reply.failed_records] == [
         (3, items[3], "invalid_record"),
