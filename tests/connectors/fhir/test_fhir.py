@@ -6,6 +6,7 @@ import pytest
 
 from molecule.connectors.fhir import search_parameters
 from molecule.connectors.fhir.connector import Response
+from molecule.model.codec import lossless_json
 from molecule.model.effect import Effect, ErrorClass
 from molecule.model.errors import StepError
 from molecule.sdk import testing
@@ -224,3 +225,8 @@ async def check_bundles(run):
     failed = [(each.position, each.code) for each in reply.failed_records]
     assert failed == [(0, "data"), (1, "http_404")]
     assert (await run("batch", "", reply.failed_records[1].value)).values[0][0]["status"] == 404
+
+
+def test_a_resource_is_sent_with_its_own_order_and_digits():
+    text = b'{"resourceType":"Observation","id":"a","valueQuantity":{"value":0.700,"unit":"g"}}'
+    assert prepared(step("update"), lossless_json.loads(text)).body["content"] == text

@@ -5,6 +5,7 @@
 import pytest
 
 from molecule.model.errors import StepError
+from molecule.model.types.exact_number import SpelledFloat
 from molecule.sdk.sync import Stale, SyncRecord, Written
 from tests.components import postgresql_server
 from tests.connectors import named_database
@@ -154,3 +155,18 @@ async def test_a_users_database_must_be_empty_and_is_left_empty(monkeypatch):
                 await named_database.connected().__aenter__()
             assert await server.run("SELECT id FROM orders") == [[(1,)]]
         assert await server.run("SELECT to_regclass('orders')") == [[(None,)]]
+
+
+@pytest.mark.parametrize("count", [1, 300])
+@pytest.mark.parametrize("write", ["insert", "upsert, match: id"])
+async def test_numbers_with_trailing_zeros_are_written_and_found(target, write, count):
+    load = target.load(f"type: sql.{write}, table: t", [])
+    lines = (f'{{"id":{n},"n":3.00,"s":0.700}}\n' for n in range(count))
+    (target.folder / "rows.jsonl").write_text("".join(lines))
+    assert (await load.outcome()).error == ""
+    assert await target.run("SELECT n, s FROM t") == [(3, "0.700")] * count
+    async with opened(target.settings) as client:
+        statement = "SELECT id FROM t WHERE id = 0 AND n > :least"
+        document, parameters = {"least": SpelledFloat("2.00")}, {"least": "least"}
+        found = await step(client, "query", document, statement=statement, parameters=parameters)
+        assert len(found) == 1

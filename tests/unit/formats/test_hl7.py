@@ -13,6 +13,7 @@ from molecule.formats.reading import read
 from molecule.formats.records import BadRecord, ReadOptions, UnreadableInput
 from molecule.formats.writing import write
 from molecule.model.errors import StepError
+from molecule.model.types.conversions import converter
 
 HEADER = "MSH|^~\\&|LAB|NORTH|EHR|NORTH|20260301120000||ORU^R01|7|P|2.5"
 RESULT = (
@@ -215,3 +216,12 @@ def test_edited_text_cannot_use_a_recorded_spelling_to_change_the_structure(befo
     value = message(f"{HEADER}\rNTE|{before}|z\r")
     value["NTE"][0]["f1"][0]["c1"] = after
     assert without_escapes(message(written(value))) == without_escapes(value)
+
+
+@pytest.mark.parametrize("digits", ["0.700", "4.0", "0.00001", "120"])
+def test_a_result_that_became_a_decimal_is_written_with_its_digits(digits):
+    content = RESULT.replace("5.4", digits)
+    value = message(content)
+    result = value["OBX"][1]["f5"][0]
+    result["c1"] = converter("decimal")(result["c1"])
+    assert written(value) == content.encode()
