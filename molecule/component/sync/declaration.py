@@ -9,7 +9,6 @@ from typing import Any
 from molecule.component.sync.children import ChildRule
 from molecule.component.sync.empty_values import UNDECLARED, NullReading, Spelling
 from molecule.component.sync.field_rules import NO_TRAITS, FieldTraits
-from molecule.component.sync.number_types import exactly
 from molecule.component.sync.readers import ValueSource
 from molecule.component.sync.rules import FieldRule, Reader, RecordRules
 from molecule.component.sync.sides import SyncSide
@@ -139,10 +138,7 @@ class SideDeclaration:
         def further(record: Values) -> Any:
             # `$random()` may make a password, which must differ for each record.
             own = replace(names, seed=new_seed())
-            sources = (one.source for one in expressions.items.values())
-            return exactly(
-                lambda row, types: expressions.of(row, {}, own, types), sources, other.types
-            )(record)
+            return expressions.of(record, {}, own, other.types)
 
         return when, further
 

@@ -2,11 +2,11 @@
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import partial
 from operator import methodcaller
 from typing import Any
 
 from molecule.component.sync.field_rules import Reader
-from molecule.component.sync.number_types import exactly
 from molecule.expression.expression import NOTHING, Expression, data_error, format_value
 from molecule.expression.field_paths import paths_read
 from molecule.expression.names import Names
@@ -68,9 +68,7 @@ class ValueSource:
     def _reader(self, names: Names, types: FieldTypes) -> Reader:
         name, expression = self.name, self.expression
         if expression is not None:
-            evaluate = exactly(
-                lambda row, own: expression.of(row, {}, names, own), [expression.source], types
-            )
+            evaluate = partial(expression.of, properties={}, names=names, types=types)
             return lambda row: None if (one := evaluate(row)) is NOTHING else one
         if "." not in name:
             return methodcaller("get", name)

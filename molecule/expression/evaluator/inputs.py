@@ -201,6 +201,9 @@ def _document_column(rows: Columns, wanted: Input) -> list[Any]:
     fields = wanted.fields
     if rows.columns is None or not fields:
         column = rows.as_column()
+        if any("[]" in unnest(one) for one in set(column.mixed or [column.declared])):
+            types = map(value_type, column.values, map(unnest, column.value_types()))
+            column = Column.of_typed(column.values, list(types))
     elif (found := rows.columns.get(fields[0])) is None:
         return [NOTHING] * len(rows)
     else:

@@ -87,7 +87,6 @@ def warnings_of(pairings: Sequence[Pairing]) -> list[str]:
         for side in sides
         for one in (*side.leftovers, *side.unlisted.warnings, *sorted(side.guard.falses.warnings))
     ]
-    others += (one for side in sides for one in side.guard.amounts.warnings)
     others += (side.create_warning for side in sides if side.create_warning)
     return unshown + others + findings
 
@@ -111,7 +110,7 @@ class _BoundSide:
         self._side = self._unbound.for_run(self._send, host.names)
         self._outage: StepError | None = None
         open_side = partial(self._unbound.for_run, self._send, host.names)
-        self.guard = FieldGuard(record, side, connection, open_side, host.names)
+        self.guard = FieldGuard(record, side, connection, open_side)
         self.leftovers: list[str] = []
         self.unshown = UnshownFields(declared.unread)
         self.unlisted = UnlistedRecords(self._record, side)

@@ -8,9 +8,7 @@ from typing import Final
 from molecule.component.sync.declaration import RecordDeclaration
 from molecule.component.sync.field_evidence import FieldEvidence, paths_of, quoting_hint
 from molecule.component.sync.sides import SyncRecord, SyncSide, SyncWrite
-from molecule.component.sync.text_amounts import TextAmounts
 from molecule.component.sync.values import is_empty
-from molecule.expression.names import Names
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.sync.links import Values, WriteKind
@@ -29,7 +27,6 @@ class FieldGuard:
         side: int,
         connection: str,
         open_side: Callable[[], SyncSide],
-        names: Names,
     ) -> None:
         self._record, self._connection = record.rules.name, connection
         self._declared, self._open_side = record.sides[side], open_side
@@ -45,7 +42,6 @@ class FieldGuard:
         self._sample: list[Values] = []
         self._has_listed = False
         self.falses = FalseGuard(record, side, open_side)
-        self.amounts = TextAmounts(record, side, names)
         self._setting = ("from", "read")[side]
 
     @property
@@ -94,7 +90,6 @@ class FieldGuard:
         declared = self._declared
         self._note(results)
         self.falses.note_records(results)
-        self.amounts.note(list(_values(results)))
         if declared.has_names:
             await self._check_vanished(results)
         # The side may have been empty until now.

@@ -5,16 +5,14 @@ from datetime import UTC, datetime, timedelta, timezone
 
 import pytest
 
-from molecule.data.rows.row_batches import Rows
-from molecule.expression.expression import NOTHING, compile_one
-from molecule.expression.names import Names
+from molecule.expression.expression import NOTHING
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
 from molecule.model.settings.limits import Limits
 from molecule.model.types.field_types import nest
 from tests.components.steps.test_decimals import output, positions, rows
 from tests.fakes.loads import Load
-from tests.unit.expression.test_exact_decimals import ENGINE, typed
+from tests.unit.expression.test_exact_decimals import typed
 
 EARLIER, LATER = "2026-10-25T02:50:00+02:00", "2026-10-25T02:10:00+01:00"
 MARCH = "2026-03-01T00:00:00+00:00"
@@ -70,12 +68,6 @@ def test_an_expression_compares_instants(source, value):
 def test_a_chosen_timestamp_keeps_its_form_and_type():
     assert typed("early > late ? early : late", EVENT) == (LATER, "timestamptz")
     assert typed("$sort(log.x)[0]", EVENT) == (EARLIER, "timestamptz")
-
-
-def test_a_comparison_is_compiled():
-    documents = Rows.of_documents([EVENT])
-    ((variant, _),) = compile_one("early < late", ENGINE).for_rows(documents, {}, Names())
-    assert variant.compiled.run_over(documents, {}, Names(), None) == ([True], [])
 
 
 def test_sort_and_aggregate_order_instants():

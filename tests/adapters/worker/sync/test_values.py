@@ -275,38 +275,24 @@ async def test_a_quotient_keeps_the_digits_of_a_float(sync):
     sync.app.things = {1: thing(1, mass=10)}
     await sync.deploy(**FROM_API, fields={"third": "mass / 3", "name": "$string(mass / 3)"})
     await sync.run()
-    assert list(sync.sql("SELECT third, name FROM b")) == [(10 / 3, "3.33333333333333")]
+    assert list(sync.sql("SELECT third, name FROM b")) == [(10 / 3, "3." + "3" * 33)]
 
 
 @pytest.mark.parametrize(
-    ("condition", "net", "written", "warns"),
+    ("condition", "net", "written"),
     [
-        ('net > "100"', "20.00", "yes", True),
-        ('net > "100"', "120.00", "yes", False),
-        ("net != 0", "0.00", "yes", True),
-        ('(net ?? "0") = "0"', "0.00", "no", True),
-        ('parts[net > "100"]', "20.00", "yes", True),
-        ('($n := net; $n > "100")', "20.00", "yes", True),
-        ('$sort(parts.net)[0] = "100"', "20.00", "yes", True),
-        ('$substring(parts^(net)[0].net, 0, 1) = "1"', "20.00", "yes", True),
-        ('net = "20.00"', "20.00", "yes", False),
-        ('net = "7"', "007", "no", False),
-        ("$number(net) > 100", "20.00", "no", False),
-        ('$string(net) > "100"', "20.00", "yes", False),
+        ("net > 100", "20.00", "no"),
+        ("net > 100", "120.00", "yes"),
+        ("net != 0", "0.00", "no"),
+        ("parts[net > 100]", "20.00", "no"),
+        ('net = "7"', "007", "no"),
     ],
 )
-async def test_a_run_warns_if_an_amount_compares_as_a_text(sync, condition, net, written, warns):
+async def test_an_amount_in_a_string_compares_with_a_number(sync, condition, net, written):
     sync.app.things = {1: thing(1, net=net, parts=[{"net": net}, {"net": "100"}])}
     await sync.deploy(**FROM_API, fields={"name": f"({condition}) ? 'yes' : 'no'"})
-    timeline = str(await sync.node.read("timeline", (await sync.run())["id"]))
-    assert (sync.names(), "compares a string of the source" in timeline) == ([written], warns)
-
-
-async def test_ordering_a_string_and_a_number_refuses_the_record(sync):
-    sync.app.things = {1: thing(1, net="20.00")}
-    await sync.deploy(**FROM_API, fields={"name": "net > 100 ? 'yes' : 'no'"})
     await sync.run()
-    assert (sync.names(), len(await messages(sync))) == ([], 1)
+    assert sync.names() == [written]
 
 
 async def test_a_failed_run_names_the_copied_change_that_may_be_a_restore(sync, monkeypatch):
