@@ -82,7 +82,7 @@ records:
       query:
         $filter: >-
           ${$join($each(match, function($value, $name) {
-          $name & " eq " & ($type($value) = "string" ? "'" & $replace($value, "'", "''") & "'" : $string($value))
+          $name & " eq " & ($type($value) = "string" ? "'" & $replace($value, "'", "''") & "'" : $string($value) ?? "null")
           }), " and ")}
     update: {path: "/users/${id}"}
     fields:
@@ -110,7 +110,7 @@ records:
       query:
         $filter: >-
           ${$join($each(match, function($value, $name) {
-          $name & " eq " & ($type($value) = "string" ? "'" & $replace($value, "'", "''") & "'" : $string($value))
+          $name & " eq " & ($type($value) = "string" ? "'" & $replace($value, "'", "''") & "'" : $string($value) ?? "null")
           }), " and ")}
     update: {path: "/groups/${id}"}
     fields:

@@ -59,7 +59,7 @@ defaults:
   error_if: data.write.userErrors
   error_reason: data.write.userErrors
   item: /graphql.json
-  get: {result: data.record, missing_if: body.data.record = null and $not($exists(body.errors))}
+  get: {result: data.record, missing_if: $type(body.data.record) = 'null' and $not($exists(body.errors))}
   create: {path: /graphql.json, result: data.write.record}
   update: {method: POST, result: data.write.record}
   effects: {update: idempotent}
@@ -244,7 +244,7 @@ records:
           size: ordersCount(limit: 25001, query: $search) { count } app: currentAppInstallation { accessScopes { handle } } }
         variables: {search: "updated_at:>='${since}'"}
     get:
-      missing_if: body.data.record = null and $not($exists(body.errors)) and 'read_all_orders' in body.data.app.accessScopes.handle
+      missing_if: $type(body.data.record) = 'null' and $not($exists(body.errors)) and 'read_all_orders' in body.data.app.accessScopes.handle
       body:
         query: >-
           query($id: ID!) { record: order(id: $id) {

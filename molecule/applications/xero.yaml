@@ -60,7 +60,7 @@ defaults:
   # `items` and each `result` take the records from their envelope, and convert their dates.
   items: |-
     (
-      $time := function($text) { $text ? $fromMillis($number($match($text, /-?\d+/)[0].match)) };
+      $time := function($text) { $text ? $fromMillis($match($text, /-?\d+/)[0].match) };
       $day := function($text) { $substring($time($text), 0, 10) };
       $list([Contacts, Invoices, CreditNotes, Payments, Items, Accounts].$merge([$, {
         "Date": $day(Date), "DueDate": $day(DueDate), "FullyPaidOnDate": $day(FullyPaidOnDate), "UpdatedDateUTC": $time(UpdatedDateUTC)}]))
@@ -81,7 +81,7 @@ defaults:
     missing_if: status = 404
     result: |-
       (
-        $time := function($text) { $text ? $fromMillis($number($match($text, /-?\d+/)[0].match)) };
+        $time := function($text) { $text ? $fromMillis($match($text, /-?\d+/)[0].match) };
         $day := function($text) { $substring($time($text), 0, 10) };
         $list([Contacts, Invoices, CreditNotes, Payments, Items, Accounts].$merge([$, {
           "Date": $day(Date), "DueDate": $day(DueDate), "FullyPaidOnDate": $day(FullyPaidOnDate), "UpdatedDateUTC": $time(UpdatedDateUTC)}]))
@@ -93,7 +93,7 @@ defaults:
     error_reason: $join(*.ValidationErrors.Message, "; ")
     result: |-
       (
-        $time := function($text) { $text ? $fromMillis($number($match($text, /-?\d+/)[0].match)) };
+        $time := function($text) { $text ? $fromMillis($match($text, /-?\d+/)[0].match) };
         $day := function($text) { $substring($time($text), 0, 10) };
         $list([Contacts, Invoices, CreditNotes, Payments, Items, Accounts].$merge([$, {
           "Date": $day(Date), "DueDate": $day(DueDate), "FullyPaidOnDate": $day(FullyPaidOnDate), "UpdatedDateUTC": $time(UpdatedDateUTC)}]))
@@ -104,7 +104,7 @@ defaults:
     error_reason: $join(*.ValidationErrors.Message, "; ")
     result: |-
       (
-        $time := function($text) { $text ? $fromMillis($number($match($text, /-?\d+/)[0].match)) };
+        $time := function($text) { $text ? $fromMillis($match($text, /-?\d+/)[0].match) };
         $day := function($text) { $substring($time($text), 0, 10) };
         $list([Contacts, Invoices, CreditNotes, Payments, Items, Accounts].$merge([$, {
           "Date": $day(Date), "DueDate": $day(DueDate), "FullyPaidOnDate": $day(FullyPaidOnDate), "UpdatedDateUTC": $time(UpdatedDateUTC)}]))

@@ -7,7 +7,7 @@ from molecule.boomi.translation import Translation
 _SOURCES: Final = {
     "column": """\
 /* A column of a row. Databases differ in the case of column names. */
-function($row, $name) { $exists($lookup($row, $name)) ? $lookup($row, $name) : (
+function($row, $name) { $name in $keys($row) ? $lookup($row, $name) : (
   $key := $filter($keys($row), function($other) { $lowercase($other) = $lowercase($name) });
   $count($key) = 1 ? $lookup($row, $key[0]) : $error("the row needs one column named " & $name)
 )}

@@ -26,3 +26,8 @@ def field_name(name: str) -> str:
 def literal(text: str) -> str:
     """Return a template that renders as `text`."""
     return text.replace("${", "$${")
+
+
+def is_never_time(expression: str) -> bool:
+    """Return whether an expression is a string literal that `=` compares by its characters."""
+    return re.fullmatch(r'"(?![0-9]{4}-[0-9]{2}-)(?:[^"\\]|\\.)*"', expression) is not None

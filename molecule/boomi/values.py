@@ -21,7 +21,7 @@ from molecule.boomi import (
     profiles,
     properties,
 )
-from molecule.boomi.jsonata_text import literal, quote
+from molecule.boomi.jsonata_text import is_never_time, literal, quote
 from molecule.boomi.runtime_values import RuntimeValues
 from molecule.boomi.sql import sql_lookups
 from molecule.boomi.translation import (
@@ -40,9 +40,7 @@ FUNCTIONS: Final = {
     "as_text": (
         "/* A value as Boomi sees it: a string, which is empty if the value is missing. */\n"
         "function($value) {\n"
-        '  $type($value) = "string" ? $value\n'
-        '    : $type($value) = "number" ? $decimal($value) /* $string keeps only 15 digits. */\n'
-        '    : $exists($value) and $value != null ? $string($value) : ""\n'
+        '  "" & ($type($value) = "number" ? $decimal($value) /* without an exponent */ : $value)\n'
         "}\n"
     ),
     "as_json": (
@@ -57,32 +55,36 @@ FUNCTIONS: Final = {
     ),
     "or_null": (
         "/* A value in a message, where Boomi writes null for one that it does not find. */\n"
-        'function($value) { $exists($value) and $value != null ? $as_text($value) : "null" }\n'
+        'function($value) { $exists($value) ? $as_text($value) : "null" }\n'
     ),
     "text_field": (
         "/* A map's text field, which is left out if it is empty. */\n"
         "function($value) {\n"
-        '  $type($value) = "string" ? ($value ? $value) : $value != null ? $as_text($value)\n'
+        '  $as_text($value) != "" ? ($type($value) = "string" ? $value : $as_text($value))\n'
         "}\n"
     ),
     "number_field": (
         "/* A map's number field, which is left out if it is empty. */\n"
         "function($value) {(\n"
         '  $text := $trim($replace($replace(" " & $as_text($value), " .", " 0."), "-.", "-0."));\n'
-        "  $text ? ($length($text) > 15 ? $parse($decimal($text)) : $number($decimal($text)))\n"
+        "  $text ? $parse($string($decimal($text)))\n"
         ")}\n"
     ),
     "boolean_field": (
         "/* A map's boolean field, which is left out if it is empty. */\n"
         'function($value) { $as_text($value) != "" ? $lowercase($as_text($value)) = "true" }\n'
     ),
+    "same_text": (
+        "/* Whether two strings have the same characters. `=` alone compares times by value. */\n"
+        'function($a, $b) { $a = $b and " " & $a = " " & $b }\n'
+    ),
     "compare": (
         "/* -1, 0 or 1. Two numbers are compared as numbers, and other values as strings. */\n"
         "function($a, $b) {(\n"
         "  $numeric := $contains($a, /^-?[0-9]+(\\.[0-9]+)?$/)\n"
         "    and $contains($b, /^-?[0-9]+(\\.[0-9]+)?$/);\n"
-        "  $x := $numeric ? $number($sub($a, $b)) : $a;\n"
-        "  $y := $numeric ? 0 : $b;\n"
+        '  $x := $numeric ? $number($a) : " " & $a; /* The space keeps a date a string. */\n'
+        '  $y := $numeric ? $number($b) : " " & $b;\n'
         "  $x < $y ? -1 : $x > $y ? 1 : 0\n"
         ")}\n"
     ),
@@ -353,7 +355,10 @@ def template(parts: Sequence[str | tuple[str]]) -> str:
 def comparison(kind: str, left: str, right: str) -> str:
     """Return the condition of a Decision or Route shape."""
     if kind in {"equals", "notequals"}:
-        return f"{left} {'=' if kind == 'equals' else '!='} {right}"
+        if any(map(is_never_time, (left, right))):
+            return f"{left} {'=' if kind == 'equals' else '!='} {right}"
+        same = f"$same_text({left}, {right})"
+        return same if kind == "equals" else f"$not({same})"
     if kind in _ORDERINGS:
         return f"$compare({left}, {right}) {_ORDERINGS[kind]} 0"
     if kind in {"wildcard", "regex"} and is_constant(right):

@@ -19,4 +19,4 @@ steps:
       - {id: country, type: lookup, table: countries, by: country, set: {country: name}}
       - id: shape
         type: map
-        to: {article: article, country: country, euro: "$round_half_up($mul(price, rate.euro), 2)"}
+        to: {article: article, country: country, euro: "$round_half_up(price * rate.euro, 2)"}

@@ -19,5 +19,5 @@ steps:
         rows: one
         timeout: 5s
         output: {into: found}
-      - {id: total, type: map, merge: true, to: {total: '$mul(found.price, qty)'}}
+      - {id: total, type: map, merge: true, to: {total: '$round_half_up(found.price * qty, 2)'}}
   - {id: order, type: aggregate, by: {number: order}, sum: {total: total}, list: {places: place}}

@@ -17,7 +17,7 @@ from molecule.boomi.export_reader import Component
 from molecule.boomi.translation import Items, PathState, Step, UntranslatableError
 from molecule.boomi.values import Values
 
-HAS_NO_INPUT: Final = "$ = null or $ = {}"
+HAS_NO_INPUT: Final = "$ = null or ($ = {} and $count($keys($)) = 0)"
 
 
 def start(options: Element, values: Values, process: Component) -> tuple[Step, Items, PathState]:

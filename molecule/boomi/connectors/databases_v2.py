@@ -194,7 +194,8 @@ class _Operation:
             else:
                 tests.append(f"({column} = ? OR ? = 0)")
                 path = f"{self._request}.{field_name(name)}".removeprefix("$.")
-                arguments.append((f"has_{name}", f"$exists({path}) ? 1 : 0"))
+                # `$type` has a result for null too, which selects no row.
+                arguments.append((f"has_{name}", f"$type({path}) ? 1 : 0"))
         where = "\nWHERE " + "\n  AND ".join(tests) if tests else ""
         return f"SELECT * FROM {self._table()}{where}", arguments
 

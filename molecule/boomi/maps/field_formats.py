@@ -16,6 +16,7 @@ from molecule.expression.dates import date_pictures
 
 _EPOCH: Final = {"yyyy": "1970", "MM": "01", "dd": "01"}
 _SHORT_YEAR: Final = re.compile(r"((?:MM(?!M)|MMM(?!M)|dd|[-/. ])*)yy(?!y)")
+_ISO: Final = "yyyy-MM-dd'T'HH:mm:ss.SSS'Z'"
 _DATE_HINT: Final = "use `$instant` and `$format_time`"
 
 
@@ -84,7 +85,11 @@ def convert_date(translation: Translation, value: str, source: str, target: str)
     except date_pictures.NoMatch:
         pass
     name = "convert_date_with_millis" if has_odd_fraction else "convert_date"
-    return library.call(translation, name, value, picture, date_masks.picture(target))
+    if set(re.findall("S+", re.sub(r"'[^']*'", " ", target))) <= {"SSS"}:
+        return library.call(translation, name, value, picture, date_masks.picture(target))
+    # Java's `S` counts milliseconds, where a picture has only the fraction of a second.
+    iso = library.call(translation, name, value, picture, date_masks.picture(_ISO))
+    return f"($iso := {iso}; $iso ? {date_masks.formatted('$toMillis($iso)', target)})"
 
 
 def parse_number(translation: Translation, value: str, mask: str) -> str:

@@ -19,7 +19,7 @@ function($element, $qualifiers) {
 """,
     "items_of": """\
 /* The items of a repeating element. */
-function($value) { $value = null ? [] : $list($value) }
+function($value) { $list($value) }
 """,
     "or_blank": """\
 /* A list, or one blank item, so that the fields from outside an empty list are still mapped. */
@@ -80,7 +80,7 @@ function($value, $from, $to) {
 function($value, $from, $to) {
   $as_text($value) != "" ? (
     $seconds := $toMillis($instant($substringBefore($value, "."), "UTC", $from));
-    $fromMillis($seconds + $number($decimal($substringAfter($value, "."))), $to)
+    $fromMillis($seconds + $substringAfter($value, "."), $to)
   )
 }
 """,

@@ -50,9 +50,10 @@ class Totals:
                 return self._aggregate(arguments[0], reset, first)
             case "Count":
                 # Another mapped field of the record makes it count without the counted field.
+                # A null counts too, and `$type` has a result for it.
                 loops = self._source.loops(first)
                 others = (self._source.loops(item) for item in self._elements if item != first)
-                amount = "1" if loops in others else f"$exists({first}) ? 1 : 0"
+                amount = "1" if loops in others else f"$type({first}) ? 1 : 0"
                 return self._aggregate(amount, reset, first)
             case "Sum":
                 return self._counter(_Counter(arguments[0]), arguments)

@@ -21,9 +21,9 @@ _EXPRESSIONS: Final = {
     "MathMultiply": "$mul({0}, {1})",
     "MathDivide": r'$replace($div({0}, {1}, 10), /\.?0+$/, "")',
     "MathAbs": '$replace($decimal({0}), "-", "")',
-    "MathCeil": "$ceil($number({0}))",
-    "MathFloor": "$floor($number({0}))",
-    "MathPrecision": "$round_half_up({0}, $number({1}))",
+    "MathCeil": "$ceil({0})",
+    "MathFloor": "$floor({0})",
+    "MathPrecision": "$round_half_up({0}, {1})",
     "CurrentDate": '$now("[Y0001][M01][D01] [H01][m01][s01].[f001]")',
 }
 

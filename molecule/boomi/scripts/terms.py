@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Final, Literal
 
 from molecule.boomi import java_regex
-from molecule.boomi.jsonata_text import quote
+from molecule.boomi.jsonata_text import is_never_time, quote
 from molecule.boomi.scripts.tokens import unsupported
 
 _LENGTH_MAX: Final = 4_000
@@ -132,8 +132,7 @@ def truth(term: Term) -> Term:
         return exists(term)
     if term.type == "boolean" and not term.is_optional:
         return term
-    text = f"$boolean({term.text}){' = true' * term.is_optional}"
-    return Term(text, "boolean", False, term.is_optional, frozenset({term.text}))
+    return Term(f"$boolean({term.text})", "boolean", present_if_true=frozenset({term.text}))
 
 
 def negation(term: Term) -> Term:
@@ -176,10 +175,9 @@ def equality(left: Term, right: Term) -> Term:
         return negation(exists(right if left == NULL else left))
     if left.type != right.type or left.type == "object":
         raise unsupported(f"a comparison of {left.type} and {right.type}")
-    text = f"{left} = {right}"
-    if left.is_optional and right.is_optional:
-        text += f" or $not({exists(left)} or {exists(right)})"
-    return Term(text, "boolean", is_compound=True)
+    if left.type == "string" and not any(is_never_time(one.text) for one in (left, right)):
+        return Term(f"$same_text({left.text}, {right.text})", "boolean")
+    return Term(f"{left} = {right}", "boolean", is_compound=True)
 
 
 def string_method(name: str, subject: Term, arguments: list[Term]) -> Term:

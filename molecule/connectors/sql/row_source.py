@@ -166,7 +166,7 @@ class RowSource:
             if row.get(name) is None:
                 message = (
                     f"{name}: this match column has no value, and null matches no row in SQL; "
-                    "map a placeholder, as in `FIELD ?: 0`, or filter out such documents"
+                    "map a placeholder, as in `FIELD ?? 0`, or filter out such documents"
                 )
                 raise data_error(message, field=name)
         if self.version and row.get(self.version) is None:

@@ -27,7 +27,7 @@ from molecule.model.errors import InvalidConfig
             "table": Field.text("Table to write to, as `name` or `schema.name`."),
             "match": Field.texts(
                 "Columns that identify a row. No unique constraint is required. Each needs a "
-                "value other than null, so give an optional one a placeholder with `?: 0`."
+                "value other than null, so give an optional one a placeholder with `?? 0`."
             ),
             "values": Field.mapping(
                 "Map of columns to expressions, or one expression that returns a row or "

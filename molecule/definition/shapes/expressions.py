@@ -163,9 +163,7 @@ class _Inference:
                 return self._variables[left.text]
             case "+" | "-" | "*" | "/" | "%":
                 families = {self._single(one, context, operator).family for one in term.operands}
-                if operator == "/":
-                    return scalar(Family.FLOAT)
-                return INTEGER if families == {Family.INTEGER} else NUMBER
+                return INTEGER if families == {Family.INTEGER} and operator != "/" else NUMBER
             case "<" | "<=" | ">" | ">=":
                 for one in term.operands:
                     self._single(one, context, operator)

@@ -167,8 +167,8 @@ _NO_FUNCTION: Final = "Start the function's name in {step} with $, as in $sum(li
 
 EXPRESSION_FIXES: Final[Mapping[str, str]] = {
     **dict.fromkeys(("T2001", "T2002", "D1002"), _NEEDS_NUMBER),
-    **dict.fromkeys(("T2009", "T2010"), _UNLIKE_TYPES),
-    **dict.fromkeys(("T1005", "T1006"), _NO_FUNCTION),
+    "T2009": _UNLIKE_TYPES,
+    "T1006": _NO_FUNCTION,
     "T0410": (
         "A function in {step} got the wrong kind of value. Convert it with $string or $number, "
         "or select one item of a list with [0]."
@@ -177,11 +177,6 @@ EXPRESSION_FIXES: Final[Mapping[str, str]] = {
         "A function in {step} got a list with the wrong kind of items. Convert each item, as in "
         'lines.id.$string($), and leave out empty strings with LIST[$ != ""].'
     ),
-    "D3030": (
-        'A string in {step} is no plain number. Read a format such as "1.234,50" with '
-        '$parse_decimal, and give an empty string a default with (FIELD ?: "0").'
-    ),
-    "D3110": "A date in {step} is not in ISO 8601. Read it with $parse_date and its picture.",
     "T1003": "A key of an object in {step} is no string. Put a fixed key in double quotes.",
     "D1001": "A calculation in {step} has no finite result. Test the divisor for 0 first.",
 }

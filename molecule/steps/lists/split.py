@@ -44,7 +44,7 @@ _LINE_END: Final = re.compile(r"\r\n|\r|\n")
 _ROW_FORMATS: Final = frozenset({"csv", "json_lines", "fixed_width", "excel", "avro", "protobuf"})
 _NULL_WARNING: Final = (
     "warning: `path` returned null, which becomes one null document; for no documents, end `path` "
-    "with `?: []`, or set `rows: all` on the step that fetches the list [varying_result]"
+    "with `?? []`, or set `rows: all` on the step that fetches the list [varying_result]"
 )
 _Part = tuple[Any, FieldTypes]
 """A value, and the field types that its file declares."""

@@ -210,7 +210,7 @@ async def test_a_time_out_while_waiting_for_the_lock_is_definite(path: Path) -> 
         ({"minutes": [1]}, "minutes: a list cannot be stored"),
         ({"note": {"a": 1}}, "note: an object cannot be stored"),
         ({"colour": "red"}, "colour: the table has no such column"),
-        ({"flight": None}, r"flight: this match column has no value, and null .*FIELD \?: 0"),
+        ({"flight": None}, r"flight: this match column has no value, and null .*FIELD \?\? 0"),
         ({'x"; DROP TABLE late; --': 1}, "the table has no such column"),
         ({"": 1}, "is not a valid column name"),
     ],

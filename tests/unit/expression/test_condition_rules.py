@@ -25,11 +25,12 @@ def holds(source: str, value: dict[str, Any]) -> bool:
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: f"{case['operator']} {case['value']}")
 def test_a_rule_handles_text_and_empty_fields(case: dict[str, Any]) -> None:
-    for expected, values in ((True, case["true_for"]), (False, case["false_for"])):
-        for value in values:
-            assert holds(case["source"], {"x": value}) is expected, value
-    for document in ({}, {"x": None}, {"x": ""}):
-        assert holds(case["source"], document) is case["if_empty"], document
+    for source in {case["source"], case.get("alias", case["source"])}:
+        for expected, values in ((True, case["true_for"]), (False, case["false_for"])):
+            for value in values:
+                assert holds(source, {"x": value}) is expected, value
+        for document in ({}, {"x": None}, {"x": ""}):
+            assert holds(source, document) is case["if_empty"], document
 
 
 def test_a_number_rule_fails_the_document_if_the_text_is_not_a_number() -> None:

@@ -125,8 +125,6 @@ def test_a_429_leads_to_the_command_that_limits_the_rate():
         ("sum(1)", "with $"),
         ("$uppercase(1)", "$string"),
         ("$sum([text])", "each item"),
-        ("$number(text)", "$parse_decimal"),
-        ("$toMillis(text)", "$parse_date"),
         ("{1: 2}", "double quotes"),
     ],
 )

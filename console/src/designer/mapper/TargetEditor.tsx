@@ -12,7 +12,7 @@ import type { Shape, ValueType } from "../samples/shape";
 import { clearField, expressionAt, removeField, typeToEnforce } from "./edits";
 import { contextAt } from "./iteration";
 import styles from "./mapper.module.css";
-import { exactSum, isMapped, SINGLE } from "./mapping";
+import { isMapped, SINGLE, sumOf } from "./mapping";
 import type { Target } from "./mapping";
 import { MenuButton } from "./MenuButton";
 import { operand, withNull, withoutNull } from "./recipes/patterns";
@@ -37,7 +37,7 @@ const FUNCTIONS: Record<string, (value: string, name: string) => string> = {
   "Fail if missing": (value, name) => `$require(${value}, ${JSON.stringify(`${name} is missing`)})`,
   "First of list": (value) => `(${value})[0]`,
   "Count list": (value) => `$count(${value})`,
-  "Sum list": exactSum,
+  "Sum list": sumOf,
   "Join list": (value) => `$join(${value}, ", ")`,
 };
 

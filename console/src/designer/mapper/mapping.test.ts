@@ -8,14 +8,14 @@ import {
   shapeOfSchema,
 } from "../samples/shape";
 import { checkRequired, expressionAt, findLinks, removeField } from "./edits";
-import { exactSum, readMapping, updateMapping, withShape, writeMapping } from "./mapping";
+import { readMapping, sumOf, updateMapping, withShape, writeMapping } from "./mapping";
 import type { Target } from "./mapping";
 import { writeStep } from "./mapStep";
 import { connectAll, drawLink, suggestLinks } from "./suggest";
 
 test("a sum reads each item as a decimal", () => {
-  expect(exactSum("lines.net")).toBe("$sum([lines.net.$decimal($)])");
-  expect(exactSum("a ?? b")).toBe("$sum([(a ?? b).$decimal($)])");
+  expect(sumOf("lines.net")).toBe("$sum([lines.net])");
+  expect(sumOf("a ?? b")).toBe("$sum([a ?? b])");
 });
 
 const SOURCES = shapeOfSamples([

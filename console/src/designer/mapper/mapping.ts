@@ -105,9 +105,9 @@ export function forEach(source: string, inner: string): string {
   return source.trim() ? `${isPath(source) ? source : `(${source})`}.${inner}` : inner;
 }
 
-/** Return the sum of a list, which is exact even for strings and for numbers without a type. */
-export function exactSum(list: string): string {
-  return `$sum([${forEach(list, "$decimal($)")}])`;
+/** Return the sum of a list. The brackets make that of a missing list 0. */
+export function sumOf(list: string): string {
+  return `$sum([${list}])`;
 }
 
 function writeValue(field: Target): string {

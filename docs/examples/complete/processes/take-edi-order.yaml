@@ -19,10 +19,10 @@ steps:
       number: segments[tag="BEG"].e3.c1
       partner: interchange.e6.c1
       "lines[]": 'segments[tag="PO1"].{"article": e7.c1, "pieces": $number(e2.c1), "price": e4.c1}'
-  - {id: sum, type: map, merge: true, to: {total: "$reduce(lines.$mul(pieces, price), function($a, $b) {$add($a, $b)})"}}
+  - {id: sum, type: map, merge: true, to: {total: "$round_half_up($sum(lines.(pieces * price)), 2)"}}
   - id: release
     type: approval
-    when: $number(total) > 10000
+    when: total > 10000
     show: {order: number, partner: partner, total: total}
     timeout: 2d
     on_timeout: reject

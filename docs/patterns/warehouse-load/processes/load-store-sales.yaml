@@ -13,12 +13,12 @@ steps:
       channel: '"store"'
       customer: customer
       pieces: quantity
-      total: $round_half_up($mul(quantity, price), 2)
+      total: $round_half_up(quantity * price, 2)
       day: day
     on_error: fail_document
   - id: route
     type: decision
-    if: $number(pieces) >= 4
+    if: pieces >= 4
     then:
       - id: keep-wholesale
         type: sql.upsert

@@ -19,7 +19,7 @@ options:
 steps:
   - id: late
     type: decision
-    if: dep_delay != "NA" and $number(dep_delay) > 15
+    if: dep_delay != "NA" and dep_delay > 15
     then:
       - id: airline
         type: lookup

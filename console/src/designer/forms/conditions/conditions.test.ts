@@ -17,6 +17,10 @@ test.each(cases)("$operator $value is written and recognised", ({ operator, valu
   expect(readCondition(source)).toEqual(condition);
 });
 
+test.each(cases.filter(({ alias }) => alias))("$alias is recognised too", ({ source, alias }) => {
+  expect(readCondition(alias!)).toEqual(readCondition(source));
+});
+
 test("every operator has a case", () => {
   expect(new Set(cases.map(({ operator }) => operator))).toEqual(new Set(OPERATOR_NAMES));
 });

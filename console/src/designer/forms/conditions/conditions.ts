@@ -27,6 +27,8 @@ interface Operator {
   group: string;
   takes?: "text" | "texts" | "number" | "date";
   write: Write;
+  /** Another spelling of the same rule, which is recognised but never written. */
+  alias?: Write;
 }
 
 const NUMBER = /^-?(0|[1-9]\d{0,14})(\.\d{1,15})?$/;
@@ -53,16 +55,19 @@ const is: Write = (field, value) => {
   return `${/^-?\d/.test(value) ? `$string(${field})` : field} = ${quote(value)}`;
 };
 const isOneOf: Write = (field, value) => `$string(${field}) in ${list(splitValues(value))}`;
-const contains: Write = (field, value) =>
-  `${field} != null and $contains($string(${field}), ${quote(value)})`;
+const contains: Write = (field, value) => `$contains($string(${field}), ${quote(value)})`;
 
 function hasPart(range: (length: number) => string): Write {
   return (field, value) =>
-    `${field} != null and $substring($string(${field}), ${range([...value].length)}) = ${quote(value)}`;
+    `$substring($string(${field}), ${range([...value].length)}) = ${quote(value)}`;
 }
 
-function compares(sign: string): Write {
-  return (field, value) => `${isFilled(field)} and $number(${field}) ${sign} ${value.trim()}`;
+function unlessNull(write: Write): Write {
+  return (field, value) => `${field} != null and ${write(field, value)}`;
+}
+
+function negated(operator: Operator): Operator {
+  return { ...operator, write: not(operator.write), alias: operator.alias && not(operator.alias) };
 }
 
 function comparesDate(sign: string): Write {
@@ -71,7 +76,14 @@ function comparesDate(sign: string): Write {
 }
 
 const text = (write: Write): Operator => ({ group: "Text", takes: "text", write });
-const number = (write: Write): Operator => ({ group: "Number", takes: "number", write });
+const textPart = (write: Write): Operator => ({ ...text(write), alias: unlessNull(write) });
+const number = (sign: string): Operator => ({
+  group: "Number",
+  takes: "number",
+  // An empty string is no number, and `and` turns the empty result for null into false.
+  write: (field, value) => `${field} != "" and ${field} ${sign} ${value.trim()}`,
+  alias: (field, value) => `${isFilled(field)} and $number(${field}) ${sign} ${value.trim()}`,
+});
 const date = (write: Write): Operator => ({ group: "Date (UTC)", takes: "date", write });
 
 export const OPERATORS = {
@@ -79,16 +91,16 @@ export const OPERATORS = {
   "is not": text(not(is)),
   "is one of": { ...text(isOneOf), takes: "texts" },
   "is none of": { ...text(not(isOneOf)), takes: "texts" },
-  contains: text(contains),
-  "does not contain": text(not(contains)),
-  "starts with": text(hasPart((length) => `0, ${length}`)),
-  "ends with": text(hasPart((length) => `-${length}`)),
-  equals: number(compares("=")),
-  "does not equal": number(not(compares("="))),
-  "is more than": number(compares(">")),
-  "is at least": number(compares(">=")),
-  "is less than": number(compares("<")),
-  "is at most": number(compares("<=")),
+  contains: textPart(contains),
+  "does not contain": negated(textPart(contains)),
+  "starts with": textPart(hasPart((length) => `0, ${length}`)),
+  "ends with": textPart(hasPart((length) => `-${length}`)),
+  equals: number("="),
+  "does not equal": negated(number("=")),
+  "is more than": number(">"),
+  "is at least": number(">="),
+  "is less than": number("<"),
+  "is at most": number("<="),
   "is before": date(comparesDate("<")),
   "is on": date(comparesDate("=")),
   "is after": date(comparesDate(">")),
@@ -99,7 +111,8 @@ export const OPERATORS = {
   },
   "is empty": {
     group: "Presence",
-    write: (field) => `$not($exists(${field})) or ${field} in ["", null]`,
+    write: (field) => `${field} in ["", null]`,
+    alias: (field) => `$not($exists(${field})) or ${field} in ["", null]`,
   },
   "is not empty": { group: "Presence", write: isFilled },
   "has items": { group: "List", write: hasItems },
@@ -133,8 +146,8 @@ function writeRule({ field, operator, value }: Rule): string {
 /** Return the JSONata of the complete rules. */
 export function writeCondition({ joiner, rules }: Condition): string {
   const parts = rules.filter((rule) => !whatIsMissing(rule)).map(writeRule);
-  const needsBrackets = (part: string) => parts.length > 1 && topJoiners(tokenize(part)).length;
-  return parts.map((part) => (needsBrackets(part) ? `(${part})` : part)).join(` ${joiner} `);
+  const needsBrackets = (each: string) => parts.length > 1 && topJoiners(tokenize(each)).length;
+  return parts.map((each) => (needsBrackets(each) ? `(${each})` : each)).join(` ${joiner} `);
 }
 
 function spelling(tokens: readonly Token[]): string {
@@ -168,7 +181,11 @@ function readRule(tokens: readonly Token[]): Rule | undefined {
   return OPERATOR_NAMES.map((operator) => {
     const { takes } = operatorOf(operator);
     return { field, operator, value: takes ? values[takes] : "" };
-  }).find((rule) => !whatIsMissing(rule) && spelling(tokenize(writeRule(rule))) === source);
+  }).find((rule) => {
+    const { write, alias = write } = operatorOf(rule.operator);
+    const fits = (each: Write) => spelling(tokenize(each(field, rule.value))) === source;
+    return !whatIsMissing(rule) && (fits(write) || fits(alias));
+  });
 }
 
 function withoutBrackets(tokens: readonly Token[]): readonly Token[] {

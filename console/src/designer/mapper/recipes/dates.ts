@@ -1,5 +1,6 @@
 /** Detect date formats, and write and read the expressions that convert between them. */
 
+import { tokenize, topLevel } from "../../expressions/tokens";
 import { bestFits, isSame, match, quote, unquote } from "./patterns";
 
 export interface DateConversion {
@@ -9,12 +10,15 @@ export interface DateConversion {
   to: string;
   /** An IANA name, or `AS_WRITTEN`. */
   zone: string;
+  /** Whether `$number` is around a count of seconds. Only a parsed expression has this. */
+  callsNumber?: true;
 }
 
 /** Keeps the date and time of an ISO 8601 value with seconds, whatever its UTC offset. */
 export const AS_WRITTEN = "as written";
 export const ISO_DATE = "[Y0001]-[M01]-[D01]";
 const COMPACT_DATE = "[Y0001][M01][D01]";
+const OPERATOR = /^([-+&?<>=!~:]|(and|or|in)$)/;
 const TIMES = [" [H01]:[m01]", " [H01]:[m01]:[s01]"];
 const withTimes = (date: string) => [date, ...TIMES.map((time) => date + time)];
 
@@ -125,10 +129,18 @@ export function dependsOnZone({ from, to }: DateConversion): boolean {
   return isNamed(from) || isAbsolute(to);
 }
 
+/** Put a value in parentheses if it has an operator that binds less tightly than `*`. */
+function factor(value: string): string {
+  const tokens = tokenize(value);
+  const isCompound = topLevel(tokens).some((at) => OPERATOR.test(tokens[at]!.text));
+  return isCompound ? `(${value})` : value;
+}
+
 function writeInstant(value: string, conversion: DateConversion, zone: string): string {
   const { from } = conversion;
-  if (from === "seconds") return `$fromMillis($number(${value}) * 1000)`;
-  if (from === "milliseconds") return `$fromMillis($number(${value}))`;
+  const count = conversion.callsNumber ? `$number(${value})` : value;
+  if (from === "seconds") return `$fromMillis(${factor(count)} * 1000)`;
+  if (from === "milliseconds") return `$fromMillis(${count})`;
   if (conversion.zone === AS_WRITTEN && mayKeepLocalTime(conversion)) {
     return `$instant($substring(${value}, 0, 19), ${zone})`;
   }
@@ -149,8 +161,11 @@ export function writeDate(value: string, conversion: DateConversion): string {
 
 /** The patterns of `writeInstant`. Their holes are the value, the zone and the picture. */
 const INSTANTS: [pattern: string, known: Partial<DateConversion>][] = [
-  ["$fromMillis($number(§) * 1000)", { from: "seconds" }],
-  ["$fromMillis($number(§))", { from: "milliseconds" }],
+  ["$fromMillis($number(§) * 1000)", { from: "seconds", callsNumber: true }],
+  ["$fromMillis($number(§))", { from: "milliseconds", callsNumber: true }],
+  ["$fromMillis((§) * 1000)", { from: "seconds" }],
+  ["$fromMillis(§ * 1000)", { from: "seconds" }],
+  ["$fromMillis(§)", { from: "milliseconds" }],
   ["$instant($substring(§, 0, 19), §)", { from: "iso", zone: AS_WRITTEN }],
   ["$instant(§, §)", { from: "iso" }],
   ["$instant($string(§), §, §)", {}],

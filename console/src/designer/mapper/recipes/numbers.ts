@@ -12,6 +12,8 @@ export interface NumberConversion {
   decimals?: number;
   /** Whether the expression only replaces separators. Only a parsed expression has this. */
   isUnchecked?: true;
+  /** Whether `$number` is inside `$formatNumber`. Only a parsed expression has this. */
+  callsNumber?: true;
 }
 
 export const PLAIN = "1234.56";
@@ -72,7 +74,9 @@ function writeReplaced(value: string, notation: string): string {
   return decimal === "." ? digits : `$replace(${digits}, ",", ".")`;
 }
 
-function writeOutput(plain: string, to: string, decimals: number | undefined): string {
+type Output = Pick<NumberConversion, "to" | "decimals" | "callsNumber">;
+
+function writeOutput(plain: string, { to, decimals, callsNumber }: Output): string {
   const places = decimals ?? DECIMALS_DEFAULT;
   const rounded = `$round_half_up(${plain}, ${places})`;
   if (to === "number") return `$number(${decimals === undefined ? plain : rounded})`;
@@ -80,13 +84,14 @@ function writeOutput(plain: string, to: string, decimals: number | undefined): s
   if (!thousands) return decimal === "." ? rounded : `$replace(${rounded}, ".", ",")`;
   const picture = quote(`#${thousands}##0${places ? decimal + "0".repeat(places) : ""}`);
   const marks = `{"grouping-separator": ${quote(thousands)}, "decimal-separator": "${decimal}"}`;
-  return `$formatNumber($number(${rounded}), ${picture}${thousands === "," ? "" : `, ${marks}`})`;
+  const number = callsNumber ? `$number(${rounded})` : rounded;
+  return `$formatNumber(${number}, ${picture}${thousands === "," ? "" : `, ${marks}`})`;
 }
 
 export function writeNumber(value: string, conversion: NumberConversion): string {
-  const { from, to, decimals, isUnchecked } = conversion;
+  const { from, isUnchecked } = conversion;
   const writePlain = isUnchecked ? writeReplaced : writeParsed;
-  return from ? writeOutput(writePlain(value, from), to, decimals) : value;
+  return from ? writeOutput(writePlain(value, from), conversion) : value;
 }
 
 /** The most specific patterns come first, because a hole also matches a nested call. */
@@ -99,12 +104,16 @@ const SOURCES = Object.keys(NOTATIONS)
 
 export function readNumber(expression: string): [string, NumberConversion] | undefined {
   if (!/^\s*\$(number|round_half_up|replace|formatNumber)\b/.test(expression)) return undefined;
+  const spelling = /\$formatNumber\(\s*\$number\b/.test(expression) && {
+    callsNumber: true as const,
+  };
   for (const to of ["number", ...Object.keys(NOTATIONS)]) {
     for (const decimals of [...DECIMALS, undefined]) {
-      const [plain] = match(writeOutput(HOLE, to, decimals), expression) ?? [];
+      const output = { to, decimals, ...spelling };
+      const [plain] = match(writeOutput(HOLE, output), expression) ?? [];
       for (const { source, pattern } of plain ? SOURCES : []) {
         const [value] = match(pattern, plain!) ?? [];
-        const conversion = { kind: "number", ...source, to, decimals } as const;
+        const conversion = { kind: "number", ...source, ...output } as const;
         if (value && isSame(writeNumber(value, conversion), expression)) return [value, conversion];
       }
     }

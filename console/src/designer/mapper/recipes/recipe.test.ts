@@ -120,3 +120,16 @@ test.each([
 ])("the numbers %j have the notations %j", (examples, notations) => {
   expect(detectNotations(examples)).toEqual(notations);
 });
+
+test.each([
+  ["$fromMillis(n * 1000)", "n"],
+  ["$fromMillis((n ?? m) * 1000)", "n ?? m"],
+  ["$fromMillis($number(n) * 1000)", "n"],
+  ["$fromMillis($number(n))", "n"],
+  ['$formatNumber($round_half_up(n, 2), "#,##0.00")', "n"],
+  ['$formatNumber($number($round_half_up(n, 2)), "#,##0.00")', "n"],
+])("%s is read as a conversion, and written unchanged", (expression, value) => {
+  const recipe = readRecipe(expression);
+  expect([recipe.value, !!recipe.conversion]).toEqual([value, true]);
+  expect(writeRecipe(recipe)).toBe(expression);
+});

@@ -184,8 +184,8 @@ test("a request's nested fields and fixed values become one record for each key"
     key: "bird.`Ring No.`",
     values: {
       subject: "species",
-      description: '$exists(Description) and $not(Description in [null, ""]) ? Description',
-      estimated_hours: '$exists(`wing span`) and $not(`wing span` in [null, ""]) ? `wing span`',
+      description: '$not(Description in [null, ""]) ? Description',
+      estimated_hours: '$not(`wing span` in [null, ""]) ? `wing span`',
       tracker_id: "2",
       project_id: '"main"',
     },

@@ -321,7 +321,7 @@ function mappingTo(own: OwnData, existing: ExistingTable): Fields {
 
 export function hasValue(own: OwnData, name: string): string {
   const value = writePath(pathOf(own, name));
-  return `$exists(${value}) and $not(${value} in [null, ""])`;
+  return `$not(${value} in [null, ""])`;
 }
 
 /** Return the request that sends a record, and its effect for an invented one. */
