@@ -59,6 +59,8 @@ class _Evaluator:
             tagged(variables.pop(part, {}), nest(types.get(part, {})))
             for part in ("properties", "variables")
         )
+        if "trigger" in variables:
+            variables["trigger"] = tagged(variables["trigger"], nest(types.get("trigger", {})))
         variables["shared"] = SharedState(own)
         sample = Document(
             DocumentId("0"),

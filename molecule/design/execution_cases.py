@@ -28,6 +28,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidInput, StepError
 from molecule.model.naming.ids import ProcessName
 from molecule.model.runtime.execution_states import ExecutionState
+from molecule.model.types.field_types import NO_TYPES
 from molecule.rehearsal import case_files, expectation, suite
 from molecule.rehearsal.mock_targets import MissingAnswer, readable
 from molecule.rehearsal.simulated_execution import EndlessExecution, RunResult
@@ -89,11 +90,13 @@ def _case(
     has_response = step is not None and step.kind == "operation" and not step.spec.inside
     answer = _failed_answer(execution) if has_response else None
     types = sample_types.shared_by((each.value, each.types) for each in documents)
+    trigger_types = sample_types.shared_by([(trigger, NO_TYPES)])
     case = {
         "name": f"execution {execution['id']}" + (f" fails in {name}" if name else ""),
         "input": [document.value for document in documents],
         **({"input_types": types} if types else {}),
         **({} if trigger is None else {"trigger": trigger}),
+        **({"trigger_types": trigger_types} if trigger_types else {}),
         **({"values": values} if values else {}),
         "at": started.isoformat(timespec="milliseconds").replace("+00:00", "Z"),
         "answers": {} if answer is None else {name: answer},

@@ -25,6 +25,7 @@ from molecule.model.naming import queue_names
 from molecule.model.naming.ids import ProcessName
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.types.field_types import FieldTypes, nest
+from molecule.model.types.typed_values import tagged
 from molecule.rehearsal import mock_approvers
 from molecule.rehearsal.field_comparison import Comparison
 
@@ -40,9 +41,12 @@ EXPECTABLE_STATES: Final = (
 CRASH_POINTS: Final = ("before", "during", "after")
 CASE_FIELDS: Final = (
     *("name", "input", "trigger", "at", "values", "tables", "queues", "last"),
-    *("signals", "answers", "input_types", "answer_types", "crash", "expect"),
+    *("signals", "answers", "input_types", "answer_types", "trigger_types", "crash", "expect"),
 )
-RUN_FIELDS: Final = ("trigger", "at", "tables", "signals", "answers", "input_types", "answer_types")
+RUN_FIELDS: Final = (
+    *("trigger", "at", "tables", "signals", "answers"),
+    *("input_types", "answer_types", "trigger_types"),
+)
 """The fields that a dry run accepts in addition to its documents."""
 EXPECT_FIELDS: Final = (
     *("state", "error", "documents", "effects", "dead_letters", "answer"),
@@ -239,7 +243,7 @@ class _CaseParser:
             self.file,
             node.line,
             self._documents(node),
-            self._plain(node, "trigger"),
+            self._trigger(node),
             self._at_ms(node),
             expect,
             self._map(node, "values"),
@@ -252,6 +256,10 @@ class _CaseParser:
             self._types(node.items.get("input_types"), f"{self.where}.input_types"),
             self._answer_types(node, steps),
         )
+
+    def _trigger(self, node: YamlNode) -> Any:
+        types = self._types(node.items.get("trigger_types"), f"{self.where}.trigger_types")
+        return tagged(self._plain(node, "trigger"), nest(types))
 
     def _documents(self, node: YamlNode) -> tuple[Any, ...]:
         """Return the input documents, one per item if the input is a list.

@@ -78,7 +78,7 @@ class VariablesBody(Body):
 
 
 SampleTypes = Annotated[
-    dict[Literal["value", "properties", "variables"], dict[str, str]],
+    dict[Literal["value", "properties", "variables", "trigger"], dict[str, str]],
     Field(description="The types of fields, such as `numeric`, by the part that has the fields."),
 ]
 

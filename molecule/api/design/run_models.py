@@ -25,6 +25,9 @@ class RunInput(Body):
         None, description="The types of the fields in `answers` by step, as in test cases."
     )
     trigger: Any = Field(None, description="The value of `$trigger`.")
+    trigger_types: dict[str, str] | None = Field(
+        None, description="The types of the fields of `trigger`, as in test cases."
+    )
     values: dict[str, Any] | None = Field(None, description="Overrides of `$environment.values`.")
     signals: list[dict[str, Any]] | None = Field(None, description="Signals for `await` steps.")
     tables: dict[str, dict[str, Any]] | None = Field(None, description="Rows of key tables.")

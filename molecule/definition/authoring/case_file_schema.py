@@ -109,6 +109,7 @@ CASE: Final = {
         **_TYPES,
         "description": "The types of the fields of `input`, such as `numeric` or `timestamptz`.",
     },
+    "trigger_types": {**_TYPES, "description": "The types of the fields of `trigger`."},
     "answer_types": {
         "type": "object",
         "additionalProperties": _TYPES,

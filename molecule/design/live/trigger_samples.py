@@ -12,6 +12,7 @@ from molecule.design.live.connections import DraftConnections
 from molecule.design.live.recording import BYTES_MAX
 from molecule.design.task_input import TaskInput
 from molecule.model.errors import InvalidInput
+from molecule.model.types.field_types import NO_TYPES
 from molecule.rehearsal.mock_targets import readable
 from molecule.triggers.sampling import SampledTrigger
 
@@ -48,10 +49,12 @@ async def read(task: TaskInput, connections: DraftConnections) -> dict[str, Any]
         row = found.documents[0]
         view["structure"] = connections.redact(structure.of_columns(row.value, row.types))
     types = sample_types.shared_by((each.value, each.types) for each in found.documents)
+    facts = found.documents[0].properties[TRIGGER_PROPERTY]
     return view | {
         "documents": sample.values,
         "input_types": connections.redact(types),
-        "trigger": readable(found.documents[0].properties[TRIGGER_PROPERTY]),
+        "trigger": readable(facts),
+        "trigger_types": sample_types.shared_by([(facts, NO_TYPES)]),
         "source": found.source,
         "notes": connections.redact(list(found.problems)),
     }

@@ -2,7 +2,7 @@
 
 import pytest
 
-from molecule.boomi import date_masks, java_regex, properties
+from molecule.boomi import date_masks, java_regex, properties, values
 from molecule.boomi.jsonata_text import quote
 from molecule.boomi.translation import UntranslatableError
 from molecule.config import Limits
@@ -54,6 +54,24 @@ def test_other_patterns_are_refused(pattern):
 )
 def test_date_masks(mask, expected):
     assert evaluate(date_masks.formatted('$toMillis("2025-12-28T00:04:05.007Z")', mask)) == expected
+
+
+@pytest.mark.parametrize(
+    ("kind", "left", "right", "expected"),
+    [
+        ("equals", 1, "01", False),
+        ("equals", 0, "0", True),
+        ("equals", None, "", True),
+        ("equals", "2026-03-01", "2026-03-01T00:00:00", False),
+        ("notequals", "2026-03-01", "2026-03-01", False),
+        ("lessthan", "2026-03-01", "2026-03-01T00:00:00", True),
+        ("lessthan", "9", 10, True),
+    ],
+)
+def test_a_decision_compares_as_boomi_does(kind, left, right, expected):
+    functions = "".join(f"${name} := {source};" for name, source in values.FUNCTIONS.items())
+    condition = values.comparison(kind, "$as_text(a)", "$as_text(b)")
+    assert evaluate(f"({functions} {condition})", {"a": left, "b": right}) is expected
 
 
 def test_plain_patterns_need_no_regular_expression():

@@ -255,6 +255,16 @@ def test_number_format_fill_and_wildcard_lookup(run):
     run(convert("order", "out", [], functions), [{"id": "1234.5"}], [expected])
 
 
+def test_a_target_mask_counts_milliseconds(run):
+    functions = [
+        ("DateFormat", ["10:00:07.050", "HH:mm:ss.SSS", "ss.S"], 2, ""),
+        ("DateFormat", ["10:00:07.005", "HH:mm:ss.SSS", "ss.SS"], 3, ""),
+        ("DateFormat", ["10:00:07.500", "HH:mm:ss.SSS", "ss.SSSS"], 4, ""),
+    ]
+    expected = {"a": "07.50", "b": "07.05", "c": "07.0500"}
+    run(convert("order", "out", [], functions), [{"id": "1"}], [expected])
+
+
 def test_instances_claim_their_items(run):
     tags = f"<tagLists>{instance(1, 50, 6, 'B')}{instance(2, 50, '', -1)}</tagLists></JSONProfile>"
     source = x.ORDER.replace('"order"', '"in"').replace("</JSONProfile>", tags)

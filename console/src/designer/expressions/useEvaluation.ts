@@ -6,7 +6,7 @@ import type { Schema } from "@/api/client";
 import { useCan } from "@/app/session";
 import { tablePath } from "../lookups/grid";
 import { useSamples } from "../samples/SampleProvider";
-import type { SampleDocument } from "../samples/SampleProvider";
+import type { Sample, SampleDocument } from "../samples/SampleProvider";
 
 export type Subject = Schema<"ExpressionBody"> | Schema<"MapBody">;
 
@@ -19,7 +19,8 @@ export interface Outcome {
 interface Job {
   subject: Subject;
   document: SampleDocument;
-  scope: Pick<Schema<"EvaluateBody">, "environment" | "files"> & { trigger?: unknown };
+  scope: Pick<Schema<"EvaluateBody">, "environment" | "files"> &
+    Pick<Sample, "trigger" | "triggerTypes">;
   signal: AbortSignal;
   resolve: (outcome: Outcome) => void;
   reject: (error: unknown) => void;
@@ -52,7 +53,9 @@ async function send(jobs: Job[], mapJob: Job | undefined): Promise<void> {
         environment: scope.environment,
         files: Object.assign({}, ...all.map((job) => job.scope.files)),
         document: document.value,
-        types: document.types,
+        types: scope.triggerTypes
+          ? { ...document.types, trigger: scope.triggerTypes }
+          : document.types,
         variables: {
           properties: document.properties,
           variables: document.variables,
@@ -88,7 +91,7 @@ export function useEvaluation(
   subject: Subject | undefined,
   document: SampleDocument | undefined,
 ): Outcome | undefined {
-  const { environment, files = {}, tables, trigger } = useSamples();
+  const { environment, files = {}, tables, trigger, triggerTypes } = useSamples();
   const text = JSON.stringify(subject) ?? "";
   const namesSchema = !!subject && "to" in subject && typeof subject.schema === "string";
   const definitions = Object.entries(files).filter(
@@ -97,7 +100,12 @@ export function useEvaluation(
   const mentioned = [...(text.includes("$table") ? tables : [])]
     .filter(([name]) => text.includes(name))
     .map(([name, rows]) => [tablePath(name), rows] as const);
-  const scope = { environment, trigger, files: Object.fromEntries([...definitions, ...mentioned]) };
+  const scope = {
+    environment,
+    trigger,
+    triggerTypes,
+    files: Object.fromEntries([...definitions, ...mentioned]),
+  };
   const isAllowed = useCan()({ permission: "process.design", environment, anywhere: true });
   const { data, error } = useQuery({
     queryKey: ["evaluation", scope, document && idOf(document), text],

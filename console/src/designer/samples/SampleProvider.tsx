@@ -23,6 +23,7 @@ export interface Sample {
   warnings?: readonly string[];
   /** The value of `$trigger`, if the documents came from a captured webhook call. */
   trigger?: Record<string, unknown>;
+  triggerTypes?: Record<string, string>;
 }
 
 type Files = Readonly<Record<string, string>>;

@@ -56,11 +56,13 @@ export function typedDocuments(values: readonly unknown[], types: unknown): Samp
 export function sampleDataOfCase(fields: Fields) {
   const input: unknown[] = Array.isArray(fields.input) ? fields.input : [];
   const documents = typedDocuments(input, fields.input_types);
+  const types = fields.trigger_types;
   return {
     sample: {
       origin: `Test case “${String(fields.name)}”`,
       documents,
       ...(isFields(fields.trigger) && { trigger: fields.trigger }),
+      ...(isFields(types) && { triggerTypes: types as Record<string, string> }),
     },
     answers: isFields(fields.answers) ? fields.answers : {},
     answer_types: isFields(fields.answer_types) ? fields.answer_types : {},

@@ -150,6 +150,9 @@ class TriggerSample(LiveResult):
     input_types: Payload[dict[str, str] | None] = Field(
         default=None, description="The types of the fields of `documents`."
     )
+    trigger_types: Payload[dict[str, str] | None] = Field(
+        default=None, description="The types of the fields of `trigger`."
+    )
 
 
 class SyncDraftPlan(SiteResponse):

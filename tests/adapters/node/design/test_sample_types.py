@@ -103,10 +103,33 @@ async def test_a_trigger_sample_keeps_its_decimals(api, tmp_path, database):
         sample = await api("POST draft-runs/trigger", body, model=TriggerSample)
 
     typed = {name: sample[name] for name in ("documents", "input_types")}
-    expected = [{"total": 30.15}, {"total": 1.05}]  # Floats give 30.150000000000002.
+    expected = [{"total": 30.15}, {"total": 1.05}]
     assert (await api("POST draft-runs", body | typed))["result"] == expected
     case = {"input": typed.pop("documents"), **typed, "expect": {"documents": expected}}
     assert (await run_case(api, body, case))["cases"][0]["problems"] == []
+
+
+@pytest.mark.parametrize("database", DATABASES)
+async def test_the_key_in_a_trigger_sample_keeps_its_type(api, tmp_path, database):
+    watch = "{type: sql.watch, connection: here, table: rates, key: rate}"
+    source = "$type($trigger.key)"
+    async with database(tmp_path) as files:
+        body = draft(files, f"{{id: a, type: map, to: {{kind: '{source}'}}}}", trigger=watch)
+        del body["documents"]
+        sample = await api("POST draft-runs/trigger", body, model=TriggerSample)
+
+    typed = {name: sample[name] for name in ("trigger", "trigger_types")}
+    expected = [{"kind": "number"}]
+    assert (await api("POST draft-runs", body | typed | {"documents": [{}]}))["result"] == expected
+    case = {"input": [{}], **typed, "expect": {"documents": expected}}
+    assert (await run_case(api, body, case))["cases"][0]["problems"] == []
+    preview = {
+        "document": {},
+        "variables": {"trigger": sample["trigger"]},
+        "types": {"trigger": sample["trigger_types"]},
+        "expressions": [{"kind": "expression", "source": source}],
+    }
+    assert (await api("POST expressions/evaluate", preview))["results"][0]["value"] == "number"
 
 
 async def test_stated_timestamps_compare_as_instants(api):

@@ -43,6 +43,7 @@ QUOTED_UNCHANGED = {
         "document",
         "input_types",
         "trigger",
+        "trigger_types",
         "request",
         "target",
         "list",

@@ -142,6 +142,7 @@ export function SaveCaseDialog({ workspace, run, onSaved, onClose }: SaveCasePro
       input: documents,
       input_types: body.input_types,
       ...{ trigger, signals, tables, at },
+      trigger_types: Object.keys(body.trigger_types ?? {}).length ? body.trigger_types : undefined,
       values: values.length ? Object.fromEntries(values) : undefined,
       answers: answers.length ? (Object.fromEntries(answers) as Fields) : undefined,
       answer_types: body.answer_types,

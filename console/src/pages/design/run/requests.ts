@@ -98,12 +98,13 @@ export const SAMPLED_TRIGGERS: Record<string, string> = {
 };
 
 export function sampleOf(result: Schema<"TriggerSample">): Sample {
-  const { source, documents, input_types, notes, trigger } = result;
+  const { source, documents, input_types, notes, trigger, trigger_types } = result;
   return {
     origin: source,
     documents: typedDocuments(documents, input_types),
     warnings: notes,
     trigger: trigger as Record<string, unknown>,
+    triggerTypes: trigger_types ?? undefined,
   };
 }
 

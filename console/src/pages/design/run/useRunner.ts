@@ -64,6 +64,7 @@ export function useRunner(
     const isManual = (model.trigger?.type ?? "manual") === "manual";
     const fallback = isManual && model.steps.some(takesResponse) ? [{}] : undefined;
     return {
+      trigger_types: sample?.triggerTypes,
       ...context,
       trigger: context?.trigger ?? sample?.trigger,
       ...{ environment, files },
