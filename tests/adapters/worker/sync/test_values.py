@@ -195,11 +195,11 @@ async def test_a_tiny_number_does_not_become_zero(sync):
     assert list(sync.sql("SELECT twice FROM b")) == [(2e-200,)]
 
 
-async def test_a_comparison_without_a_calculation_keeps_the_types_of_its_values(sync):
+async def test_a_number_equals_the_text_that_spells_it(sync):
     sync.app.things = {1: thing(1, level=5)}
-    await sync.deploy(**FROM_API, fields={"name": "level = '5' ? 'text' : 'number'"})
+    await sync.deploy(**FROM_API, fields={"name": "level = '5' ? 'equal' : 'other'"})
     await sync.run()
-    assert sync.names() == ["number"]
+    assert sync.names() == ["equal"]
 
 
 @pytest.mark.parametrize("kind", ["DECIMAL(9,2)", "REAL"])
