@@ -7,6 +7,7 @@ several records one key. `key_conditions` finds the stored versions that have su
 
 import math
 import operator
+import re
 from collections.abc import Callable
 from copy import copy
 from dataclasses import replace
@@ -16,6 +17,7 @@ from typing import Any, Final
 
 import orjson
 
+from molecule.expression.custom_function import Function
 from molecule.expression.evaluator import text_forms
 from molecule.expression.evaluator.arithmetic import OPERATORS, Quotient, settled
 from molecule.expression.evaluator.budget import check_size, current
@@ -23,7 +25,7 @@ from molecule.expression.evaluator.library import Dialect
 from molecule.expression.evaluator.procedures import Native
 from molecule.expression.evaluator.values import FUNCTION, KINDS, Tagged, is_empty, untagged
 from molecule.expression.expression import Expression
-from molecule.expression.functions import numbers, strings
+from molecule.expression.functions import numbers, strings, times
 from molecule.expression.nothing import NOTHING
 from molecule.expression.source_tree import Form, Term, is_operator, walk
 from molecule.model.codec import lossless_json
@@ -31,7 +33,8 @@ from molecule.model.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
 from molecule.model.types.field_types import CALCULATED
 
 _TEXT_DIGITS: Final = Context(prec=15, rounding=ROUND_HALF_UP)
-_BUILT_IN: Final = {one.name: one for one in (*numbers.FUNCTIONS, *strings.FUNCTIONS)}
+_BELOW_MILLISECOND: Final = re.compile(r"(?<=\.[0-9]{3})[0-9]+")
+_BUILT_IN: Final = {one.name: one for one in (*numbers.FUNCTIONS, *strings.FUNCTIONS, *times.FUNCTIONS)}
 _ROUND: Final = Native(_BUILT_IN["round"]).value
 
 
@@ -186,12 +189,25 @@ def _serialize(value: Any) -> Any:
     return value if is_empty(value) else _json(value, untagged)
 
 
+def _in_milliseconds(name: str, arguments: int = 1) -> Function:
+    """Return a function whose times end at the millisecond if it gets this many arguments."""
+    function = _BUILT_IN[name]
+
+    def call(*given: Any) -> Any:
+        text = function.call(*given) if function.call else None
+        return _BELOW_MILLISECOND.sub("", text) if text and len(given) >= arguments else text
+
+    return replace(function, call=call)
+
+
 _FUNCTIONS: Final = (
     replace(_BUILT_IN["string"], call=_string),
     replace(_BUILT_IN["serialize"], call=_serialize),
     replace(_BUILT_IN["sum"], call=lambda items: settled(_total(items))),
     replace(_BUILT_IN["average"], call=_average),
     replace(_BUILT_IN["round"], call=_round, signature="<x-x?>"),
+    *map(_in_milliseconds, ("instant", "parse_date")),
+    *(_in_milliseconds(name, arguments=3) for name in ("add_days", "add_months")),
 )
 _DIALECT: Final = Dialect({**_OPERATORS, "text": _text}, _FUNCTIONS, _sorted)
 _KEEPING_NULL: Final = _DIALECT._replace(

@@ -50,7 +50,7 @@ class PictureTime(NamedTuple):
         """The date, or the time with its offset if it has one, in ISO 8601."""
         if not self.has_time:
             return self.local.date().isoformat()
-        text = self.local.isoformat(timespec="milliseconds").removesuffix(".000")
+        text = iso_text(self.local).removesuffix(".000")
         if not self.offset:
             return text if self.offset is None else f"{text}Z"
         hours, minutes = divmod(abs(self.offset), 60)
@@ -260,7 +260,12 @@ def _offset_form(part: Component, digit: str, *, before_digit: bool) -> str:
     if not is_packed:
         forms.append(f"{digit}{{1,2}}")
     signed = f"[+-](?:{'|'.join(forms)})"
-    return f"Z|GMT(?:{signed})?" if part.letter == "z" else f"Z|{signed}"
+    return f"Z|UTC|GMT(?:{signed})?" if part.letter == "z" else f"Z|UTC|GMT|{signed}"
+
+
+def iso_text(moment: datetime) -> str:
+    """Return a time in ISO 8601 with milliseconds, or with microseconds if it has any."""
+    return moment.isoformat(timespec="microseconds" if moment.microsecond % 1000 else "milliseconds")
 
 
 def _offset(text: str) -> int:

@@ -130,7 +130,7 @@ def is_empty(value: Any) -> bool:
 
 def instant_text(moment: datetime) -> str:
     """Format a time in UTC as `$now()` does."""
-    return moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    return date_pictures.iso_text(moment).replace("+00:00", "Z")
 
 
 def _iso_millis(text: str) -> int:

@@ -1,10 +1,11 @@
 """Truth, equality and order.
 
-Null and missing are the same. Text that meets a number is read as a number, and two strings compare
-as text unless both are ISO 8601 dates or times, or one has the type `interval`.
+Null and missing are the same. Text that meets a number or a boolean is read as one, and two strings
+compare as text unless both are ISO 8601 dates or times, or one has the type `interval`.
 """
 
 import operator
+import re
 from collections.abc import Callable, Hashable, Sequence
 from typing import Any, Final
 
@@ -30,7 +31,9 @@ from molecule.model.types.quantities import quantity
 
 _DATE_LENGTH: Final = len("2026-01-31")
 _INTERVAL_STARTS: Final = frozenset(f"P{second}" for second in "T-0123456789")
-_ORDERED: Final = (TEXT, *NUMERIC, EMPTY)
+_ORDERED: Final = frozenset({TEXT, *NUMERIC, EMPTY})
+_LOCAL_DATE: Final = re.compile(r"[0-3]?[0-9]([./-])[0-3]?[0-9]\1(?:19|20)[0-9]{2}(?: |$)")
+_BOOLEANS: Final = {"true": True, "false": False}
 
 
 def truth(value: Any) -> bool:
@@ -74,7 +77,8 @@ def equal(left: Any, right: Any) -> bool:
         number = to_number(left)
         return (number is not None and number == to_number(right)) or _is_same_text(left, right)
     if first is not second:
-        return False
+        text, flag = (left, right) if first is TEXT else (right, left)
+        return {first, second} == {TEXT, BOOLEAN} and _BOOLEANS.get(text.lower()) is bool(flag)
     if first is LIST:
         current().work(len(left) + 1)
         return len(left) == len(right) and all(map(equal, left, right))
@@ -94,20 +98,28 @@ def is_member(value: Any, items: Any) -> bool:
     if len(items) > 1:
         current().work(len(items))
     if type(value) is str and to_number(value) is None and not may_be_time(value):
-        return value in items
+        return value in items or (value.lower() in _BOOLEANS and any(equal(value, x) for x in items))
     return any(equal(value, item) for item in items)
+
+
+def _refuse_local_dates(texts: Sequence[str]) -> None:
+    if date := next(filter(_LOCAL_DATE.match, texts), None):
+        message = f"{preview(date)} would be ordered as text; read it with $parse_date first"
+        raise ExpressionError(message, code="T2009")
 
 
 def _ordering(symbol: str, holds: Callable[[Any, Any], bool]) -> Callable[[Any, Any], Any]:
     def compare(left: Any, right: Any) -> Any:
         first, second = KINDS[type(left)], KINDS[type(right)]
         if first is TEXT and second is TEXT:
-            sign = _time_sign(left, right)
-            return holds(left, right) if sign is None else holds(sign, 0)
+            if (sign := _time_sign(left, right)) is not None:
+                return holds(sign, 0)
+            _refuse_local_dates((left, right))
+            return holds(left, right) if (left and right) or not may_be_time(left + right) else None
         one, other = to_number(left), to_number(right)
         if one is not None and other is not None:
             return holds(one, other)
-        if EMPTY in (first, second) and first in _ORDERED and second in _ORDERED:
+        if (EMPTY in (first, second) or "" in (left, right)) and {first, second} <= _ORDERED:
             return empty_of(left, right)
         message = (
             f"{symbol} compares two numbers or two strings, but got {preview(left)} and "
@@ -133,6 +145,7 @@ def sort_keys(values: list[Any]) -> list[Any]:
     if classes <= {int, float}:
         return values
     if {KINDS[one] for one in classes} == {TEXT}:
+        _refuse_local_dates(values)
         ranks = list(map(instant_order.rank, values)) if all(map(may_be_time, values)) else [None]
         return (_lengths(values) or values) if None in ranks else ranks
     numbers = list(map(to_number, values))

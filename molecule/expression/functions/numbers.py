@@ -104,7 +104,7 @@ def _average(items: list[Any]) -> Any:
 
 def _extreme(choose: Callable[..., int], items: list[Any]) -> Any:
     """Return the greatest or least number, or else date."""
-    items = [item for item in items if not is_empty(item)]
+    items = [item for item in items if not is_empty(item) and item != ""]
     are_times = all(isinstance(one, str) and comparisons.may_be_time(one) for one in items)
     keys: list[Any] = comparisons.sort_keys(items) if are_times else list(map(to_number, items))
     for item, key in zip(items, keys, strict=True):

@@ -8,6 +8,7 @@ from molecule.expression.dates import calendar_functions, time_functions
 from molecule.expression.evaluator.arithmetic import Number
 from molecule.expression.evaluator.budget import current
 from molecule.expression.evaluator.results import plain
+from molecule.expression.evaluator.text_forms import to_text
 from molecule.expression.evaluator.values import empty_of, is_empty, tagger
 from molecule.expression.functions.declaration import added, standard
 from molecule.expression.nothing import NOTHING
@@ -32,9 +33,9 @@ def _typed(function: Callable[..., str | None]) -> Callable[..., Any]:
     return lambda *arguments: _with_type(function(*arguments))
 
 
-def _parse_date(text: str, pictures: Any, options: Any = None) -> Any:
+def _parse_date(text: Any, pictures: Any, options: Any = None) -> Any:
     listed = None if is_empty(pictures) else plain(pictures)
-    return _with_type(calendar_functions.parse_date(text, listed, options and plain(options)))
+    return _with_type(calendar_functions.parse_date(to_text(text), listed, options and plain(options)))
 
 
 def _days_between(start: str, end: Any, zone: str | None = None) -> Any:
@@ -63,7 +64,7 @@ FUNCTIONS: Final = (
     standard("toMillis", "<s-s?>", _to_millis),
     _of_dates("instant", "<ss?s?>", _typed(time_functions.instant)),
     _of_dates("local_date", "<ss>", _typed(time_functions.local_date)),
-    _of_dates("parse_date", "<sxo?>", _parse_date, check=calendar_functions.check_parse_date),
+    _of_dates("parse_date", "<(sn)xo?>", _parse_date, check=calendar_functions.check_parse_date),
     _of_dates("add_days", "<sns?>", _typed(calendar_functions.add_days)),
     _of_dates("add_months", "<sns?>", _typed(calendar_functions.add_months)),
     added("days_between", "<sxs?>", _days_between),
