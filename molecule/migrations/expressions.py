@@ -34,7 +34,9 @@ from molecule.model.types.field_types import CALCULATED
 
 _TEXT_DIGITS: Final = Context(prec=15, rounding=ROUND_HALF_UP)
 _BELOW_MILLISECOND: Final = re.compile(r"(?<=\.[0-9]{3})[0-9]+")
-_BUILT_IN: Final = {one.name: one for one in (*numbers.FUNCTIONS, *strings.FUNCTIONS, *times.FUNCTIONS)}
+_BUILT_IN: Final = {
+    one.name: one for one in (*numbers.FUNCTIONS, *strings.FUNCTIONS, *times.FUNCTIONS)
+}
 _ROUND: Final = Native(_BUILT_IN["round"]).value
 
 

@@ -180,7 +180,7 @@ def _project(wanted: Sequence[Any], actual: list[dict[str, Any]]) -> list[Any]:
 
 
 def _compare(what: str, wanted: Any, actual: Any) -> list[str]:
-    if _text(wanted) == _text(actual):
+    if _text(_quote_long_fractions(wanted)) == _text(_quote_long_fractions(actual)):
         return []
     title = f"{what} differ (- expected, + actual)"
     return [_format_diff(title, _lines(wanted), _lines(actual), lines_max=_LINES_MAX)]
@@ -208,12 +208,11 @@ def _lines(values: Any) -> list[str]:
 
 def _text(value: Any, *, indent: bool = False) -> str:
     option = orjson.OPT_SORT_KEYS | (orjson.OPT_INDENT_2 if indent else 0)
-    plain = _quote_long_fractions(lossless_json.normalize(value))
-    return lossless_json.dumps(plain, option=option).decode()
+    return lossless_json.dumps(lossless_json.normalize(value), option=option).decode()
 
 
 def _quote_long_fractions(value: Any) -> Any:
-    """Convert fractions that a float would round to strings, which a test file can state."""
+    """Convert fractions that a float would round to strings, as a test file may state them."""
     if isinstance(value, dict):
         return {name: _quote_long_fractions(item) for name, item in value.items()}
     if isinstance(value, list):

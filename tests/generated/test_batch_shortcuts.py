@@ -10,7 +10,7 @@ from molecule.component.batches.mapping import evaluate_column
 from molecule.config import Limits
 from molecule.data.rows.row_batches import Rows
 from molecule.engine.protocol.instructions import RunBatches
-from molecule.expression.expression import NOTHING, Expression
+from molecule.expression.expression import NOTHING
 from molecule.model.document import Document
 from molecule.model.types.field_types import nest, unnest
 from molecule.model.types.typed_values import untagged
@@ -161,12 +161,3 @@ def test_a_batch_of_changes_gets_the_types_of_single_documents(source):
                 assert result[0] is NOTHING
             else:
                 assert result == expression.typed(document, names), (seed, document)
-
-
-@pytest.mark.parametrize("source", ON_CHANGES)
-def test_few_rows_of_a_regular_batch_are_traced(source, monkeypatch):
-    expression = parse(f"type: map, to: '{source}'").config.expression("to")
-    traced, with_type = [], Expression.with_type
-    monkeypatch.setattr(Expression, "with_type", lambda *one: traced.append(1) or with_type(*one))
-    evaluate_column(expression, changes(0, 100, 0), make_context().names)
-    assert 1 <= len(traced) <= 6

@@ -72,8 +72,7 @@ class YamlNode:
         if self.kind == "list":
             return [item.document_value(keeps_zeros=keeps_zeros) for item in self.elements]
         if keeps_zeros and type(self.value) is float and _JSON_FRACTION.fullmatch(self.text):
-            number = exact_fraction(self.text)
-            return number if isinstance(number, float) else self.value
+            return exact_fraction(self.text)
         return exact_integer(self.text) if self.is_large_integer else self.value
 
     def plain(self) -> Any:

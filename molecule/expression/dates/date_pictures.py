@@ -265,7 +265,9 @@ def _offset_form(part: Component, digit: str, *, before_digit: bool) -> str:
 
 def iso_text(moment: datetime) -> str:
     """Return a time in ISO 8601 with milliseconds, or with microseconds if it has any."""
-    return moment.isoformat(timespec="microseconds" if moment.microsecond % 1000 else "milliseconds")
+    return moment.isoformat(
+        timespec="microseconds" if moment.microsecond % 1000 else "milliseconds"
+    )
 
 
 def _offset(text: str) -> int:

@@ -98,7 +98,9 @@ def is_member(value: Any, items: Any) -> bool:
     if len(items) > 1:
         current().work(len(items))
     if type(value) is str and to_number(value) is None and not may_be_time(value):
-        return value in items or (value.lower() in _BOOLEANS and any(equal(value, x) for x in items))
+        return value in items or (
+            value.lower() in _BOOLEANS and any(equal(value, x) for x in items)
+        )
     return any(equal(value, item) for item in items)
 
 

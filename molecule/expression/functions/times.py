@@ -35,7 +35,9 @@ def _typed(function: Callable[..., str | None]) -> Callable[..., Any]:
 
 def _parse_date(text: Any, pictures: Any, options: Any = None) -> Any:
     listed = None if is_empty(pictures) else plain(pictures)
-    return _with_type(calendar_functions.parse_date(to_text(text), listed, options and plain(options)))
+    return _with_type(
+        calendar_functions.parse_date(to_text(text), listed, options and plain(options))
+    )
 
 
 def _days_between(start: str, end: Any, zone: str | None = None) -> Any:
