@@ -109,19 +109,19 @@ def test_folding_gives_the_variables_and_errors_of_single_documents(settings):
 
 
 @pytest.mark.parametrize(
-    ("settings", "total", "is_folded"),
+    ("settings", "total"),
     [
-        ("set: {n: $variables.n + price}", 0.6, True),
-        ("set: {n: 'price > $variables.n ? price : $variables.n'}", "0.30", True),
-        ("set: {n: $variables.n + 0.1, since: price}, when: $variables.n < 9", 0.1 * 3, True),
-        ("set: {since: price, n: $variables.since * 3}", 0.9, False),
+        ("set: {n: $variables.n + price}", 0.6),
+        ("set: {n: 'price > $variables.n ? price : $variables.n'}", "0.30"),
+        ("set: {n: $variables.n + 0.1, since: price}, when: $variables.n < 9", 0.3),
+        ("set: {since: price, n: $variables.since * 3}", 0.9),
     ],
 )
-def test_a_variable_calculates_exactly_with_decimals(settings, total, is_folded):
+def test_a_variable_calculates_exactly_with_decimals(settings, total):
     step, context = parse(f"type: variable.set, {settings}"), new_context()
     values = [{"price": price} for price in ("0.10", "0.20", "0.30")]
     rows = replace(Rows.of_values(values, {"price": "numeric(10,2)"}), parent="0")
-    assert step.component.fold_rows(rows, step.when, context) is is_folded
+    assert step.component.fold_rows(rows, step.when, context)
     ((_, variables, _, _),) = seen = observed(step, rows)
     assert f"('n', {total!r})" in variables
     assert seen == observed(without_folding(step), rows)

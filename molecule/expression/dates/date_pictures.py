@@ -299,4 +299,4 @@ def _spelled_year(part: Component, text: str) -> int:
 
 
 def _microseconds(digits: str) -> int:
-    return int(digits[:3].ljust(3, "0")) * 1000
+    return int(digits[:6].ljust(6, "0"))

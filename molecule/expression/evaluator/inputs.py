@@ -187,6 +187,16 @@ def column(
     return [_part_of(names.of_row(wanted.root, own), wanted) for _, own in rows.own.values]
 
 
+def column_types(rows: Columns, fields: tuple[str, ...]) -> list[str]:
+    """Return the declared type at a path of the document for each row, even if it has no value."""
+    column = (rows.columns or {}).get(fields[0])
+    if column is None and rows.columns is not None:
+        return [""] * len(rows)
+    column, rest = (rows.as_column(), fields) if column is None else (column, fields[1:])
+    types = {one: located(None, one, rest)[1] for one in set(column.mixed or [column.declared])}
+    return list(map(types.__getitem__, column.value_types()))
+
+
 def nested_arrow_columns(rows: Columns) -> dict[str, Column]:
     """Return the columns of objects or lists without types that are still Arrow arrays."""
     columns = (rows.columns or {}).items()

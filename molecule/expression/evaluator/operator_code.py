@@ -224,7 +224,7 @@ def _concatenation(writer: Generator, term: Term) -> str:
 
 def _is_only_text(value: Any) -> bool:
     """Return whether a value is a string that equals nothing but itself."""
-    is_text = type(value) is str
+    is_text = type(value) is str and value.lower() not in _CONSTANTS
     return is_text and arithmetic.to_number(value) is None and not comparisons.may_be_time(value)
 
 

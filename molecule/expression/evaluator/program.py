@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
+from itertools import repeat
 from types import TracebackType
 from typing import Any, Final, NamedTuple
 
@@ -195,6 +196,13 @@ class Program:
         if self.dialect is not None:
             columns = [list(map(self.dialect.prepare, column)) for column in columns]
         results = self._over(code, columns, count, names, keeps_types)
+        copied = self.copied if keeps_types and not self.is_constant else None
+        if copied and copied.fields and any(one is NOTHING for one in results.values):
+            own = inputs.column_types(rows, copied.fields)
+            found = repeat(results.types) if isinstance(results.types, str) else results.types
+            cells = zip(results.values, own, found, strict=False)
+            each = [declared if value is NOTHING else known for value, declared, known in cells]
+            return results._replace(types=each)
         if count == len(rows):
             return results
         (value,), types, errors = results
