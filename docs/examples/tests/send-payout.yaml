@@ -5,6 +5,6 @@ cases:
     answers: {send: {status: 200}}
     expect:
       documents:
-        - content: '{"iban":"VsMmJCsK5v+wCo6Zd5pKnF2lvq2RlUTZsUOIlLuC84iGEsM0sHl5NOV9R27N14FTwAE=","number":"P7"}'
-          signature: 448e1a2f5506c05a8938792bdc447d8a0d2a959b05fc451377caa00462c22683
-      effects: [{step: send, target: PUT /payouts/448e1a2f5506c05a8938792bdc447d8a0d2a959b05fc451377caa00462c22683}]
+        - content: '{"number":"P7","iban":"VsMmJCsK5v+wCo6Zd5pKnF2lvq2RlUTZsUOIlLuC84iGEsM0sHl5NOV9R27N14FTwAE="}'
+          signature: 1505126cce0f02cdba8f108cf55d7b7341da70f83479d1376d5e5cd5a41dc7ea
+      effects: [{step: send, target: PUT /payouts/1505126cce0f02cdba8f108cf55d7b7341da70f83479d1376d5e5cd5a41dc7ea}]

@@ -216,6 +216,8 @@ def _mapper_before(definition: ProcessDefinition, step: StepNode) -> StepNode | 
 def _optional_names(definition: ProcessDefinition) -> Collection[str]:
     """Return the names that the process tests, gives a default, or declares to be optional."""
     names = {name for path in definition.options.optional_fields for name in path.split(".")}
+    if definition.row_shape is not None:
+        names.add("op")  # The conditions that replication adds test `$trigger.op` for a deletion.
     for step in definition.declared_steps():
         parts = (part for setting in settings.of_step(step) for part in setting.parts)
         for part in parts:

@@ -21,12 +21,12 @@
         source: shop
         country: DE
         size: large
-        total: 1.01
+        total: "1.01"
         day: "2026-03-01"
         local: 2026-07-01 00:30
         phone: "493012"
         tags: a;b
-        sum_of_lines: "0.3"
+        sum_of_lines: 0.3
         items: [{code: tea}]
 - name: filters, sorts and deduplicates
   snippet: paid
@@ -77,11 +77,11 @@
   input: [{customer_id: 7, sku: tea, code: DE}]
   answers: {customer: [[{name: Ada}]], stock: {status: 200, body: {available: 0}}}
   expect: {documents: [{customer: Ada, available: 0, country: Germany}]}
-- name: gives null for unknown keys
+- name: gives no values for unknown keys
   snippet: customer
   input: [{customer_id: 8, sku: cup, code: XX}]
   answers: {customer: [[]], stock: {status: 404}}
-  expect: {documents: [{customer: null, available: null, country: null}]}
+  expect: {documents: [{country: null}]}
 - name: joins a file with a table
   snippet: orders
   input: [{}]
