@@ -1,7 +1,7 @@
 """Build lists, objects and edited copies."""
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any
+from typing import Any, Final
 
 from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import preview
@@ -11,14 +11,20 @@ from molecule.expression.evaluator.budget import STRIDE, check_items, current
 from molecule.expression.evaluator.values import (
     KINDS,
     Tagged,
+    TaggedList,
+    TaggedObject,
     is_empty,
     items_of,
     list_of,
     tagger,
     untagged,
+    with_type,
 )
 from molecule.expression.nothing import NOTHING
-from molecule.model.types.field_types import CALCULATED, admits
+from molecule.model.types.field_types import CALCULATED, admits, unnest
+
+ANY_FRACTION: Final = float("0.5")
+"""Stands for the result of a calculation, whose precision no column's type limits."""
 
 
 def build_list(*parts: Any) -> list[Any]:
@@ -109,13 +115,19 @@ def groups(
 
 def cloned(value: Any) -> Any:
     """Return a deep copy."""
-    if isinstance(value, dict):
-        current().work(len(value) + 1)
-        return {name: cloned(cell) for name, cell in value.items()}
-    if isinstance(value, list):
-        current().work(len(value) + 1)
-        return list(map(cloned, value))
-    return value
+    if not isinstance(value, dict | list):
+        return value
+    current().work(len(value) + 1)
+    copy: Any = (
+        {name: cloned(cell) for name, cell in value.items()}
+        if isinstance(value, dict)
+        else list(map(cloned, value))
+    )
+    # A record's type follows from its fields, which a transform may change.
+    if isinstance(value, TaggedObject | TaggedList) and not unnest(value.declared):
+        copy = type(value)(copy)
+        copy.declared, copy.original = value.declared, None
+    return copy
 
 
 def transformed(
@@ -148,6 +160,7 @@ class Admission(dict[type, Callable[[Any], Any] | None]):
 
     def __init__(self, others: Iterable[Any]) -> None:
         self._others = list(others)
+        self._has_calculation = any(one is ANY_FRACTION for one in self._others)
 
     def __missing__(self, class_: type) -> Callable[[Any], Any] | None:
         self[class_] = None
@@ -155,6 +168,8 @@ class Admission(dict[type, Callable[[Any], Any] | None]):
             self[class_] = untagged
             if class_.is_decimal and KINDS[class_] is not KINDS[class_.base]:
                 self[class_] = tagger(class_.base, CALCULATED, hides_type=True)
+        elif issubclass(class_, Tagged) and class_.is_decimal and self._has_calculation:
+            self[class_] = lambda value: with_type(untagged(value), CALCULATED)
         return self[class_]
 
     def _fits(self, class_: type[Tagged]) -> bool:

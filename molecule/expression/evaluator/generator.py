@@ -317,7 +317,7 @@ class Generator:
         module, function = self.module, native.function
         self.used.setdefault(function.name, self.library.functions[function.name])
         copied = copied and function.copies
-        if function.is_arithmetic:
+        if function.is_arithmetic and operator_code.is_short(term):
             values = self.operands(term, partial(operator_code.number, self))
         else:
             values = [self.value(one, copied=copied) for one in term.operands]

@@ -34,7 +34,6 @@ _JSON_NUMBERS: Final = frozenset({int, float})
 _PARTS_PER_CHECK: Final = 8
 _FACTORS_MAX: Final = 20
 _EXPONENT_LENGTH_MAX: Final = 4
-_ANY_FRACTION: Final = 0.5
 
 
 def literal(term: Term) -> Any:
@@ -198,7 +197,7 @@ def _samples(writer: Generator, branch: Term) -> list[Any]:
         return [literal(branch)]
     native = writer.native_of(branch)
     if is_operator(branch, *arithmetic.OPERATORS) or (native and native.function.is_arithmetic):
-        return [_ANY_FRACTION]
+        return [constructors.ANY_FRACTION]
     is_computed = native and not (native.function.copies or native.function.gives_type)
     return [branch] if is_computed or is_operator(branch, "&", *_TESTS) else []
 
