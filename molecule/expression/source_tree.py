@@ -162,7 +162,10 @@ class _Parser:
         left = self._operand(self._take())._replace(end=self._end)
         while _PRECEDENCE.get(self._rest[-1].text, 0) > precedence:
             self._depth += 1
-            left = self._operation(self._take(), left)._replace(end=self._end)
+            operator = self._take()
+            if operator.text in ("?", "??", "?:"):
+                self._depth = outer + 1  # The rest is beside the left operand, not below it.
+            left = self._operation(operator, left)._replace(end=self._end)
         self._depth = outer
         return left
 

@@ -65,6 +65,8 @@ def _digits(term: Term, columns: Mapping[str, Column]) -> Array:
     match term := without_parentheses(term):
         case Term(Form.STRING | Form.NUMBER, value) if value.isascii():
             return text(value)
+        case Term(Form.OPERATOR, "-", _, (Term(Form.NUMBER, value),)):
+            return text(f"-{value}")
         case Term(Form.OPERATOR, "?:", _, (then, otherwise)):
             return _digits(term._replace(text="?", operands=(then, then, otherwise)), columns)
         case Term(Form.OPERATOR, "?", _, (condition, then, otherwise)):

@@ -7,6 +7,7 @@ compare as text unless both are ISO 8601 dates or times, or one has the type `in
 import operator
 import re
 from collections.abc import Callable, Hashable, Sequence
+from functools import cmp_to_key
 from typing import Any, Final
 
 from molecule.expression.backend import ExpressionError
@@ -34,6 +35,8 @@ _INTERVAL_STARTS: Final = frozenset(f"P{second}" for second in "T-0123456789")
 _ORDERED: Final = frozenset({TEXT, *NUMERIC, EMPTY})
 _LOCAL_DATE: Final = re.compile(r"[0-3]?[0-9]([./-])[0-3]?[0-9]\1(?:19|20)[0-9]{2}(?: |$)")
 _BOOLEANS: Final = {"true": True, "false": False}
+_LONG_TEXT: Final = 4096
+"""Comparing longer strings takes enough time to count it."""
 
 
 def truth(value: Any) -> bool:
@@ -72,6 +75,8 @@ def equal(left: Any, right: Any) -> bool:
     """Apply `=`."""
     first, second = KINDS[type(left)], KINDS[type(right)]
     if first is TEXT and second is TEXT:
+        if len(left) > _LONG_TEXT:
+            current().work()
         return bool(left == right) or _time_sign(left, right) == 0
     if first in NUMERIC or second in NUMERIC:
         number = to_number(left)
@@ -97,7 +102,8 @@ def is_member(value: Any, items: Any) -> bool:
     items = items_of(items)
     if len(items) > 1:
         current().work(len(items))
-    if type(value) is str and to_number(value) is None and not may_be_time(value):
+    is_short_text = type(value) is str and len(value) <= _LONG_TEXT
+    if is_short_text and to_number(value) is None and not may_be_time(value):
         return value in items or (
             value.lower() in _BOOLEANS and any(equal(value, x) for x in items)
         )
@@ -140,6 +146,11 @@ ORDERINGS: Final = {
 }
 
 
+def _text_sign(left: str, right: str) -> int:
+    current().work()
+    return (left > right) - (left < right)
+
+
 def sort_keys(values: list[Any]) -> list[Any]:
     """Return keys that Python orders as `<` orders these values, none of which is empty."""
     current().work(len(values))
@@ -148,6 +159,8 @@ def sort_keys(values: list[Any]) -> list[Any]:
         return values
     if {KINDS[one] for one in classes} == {TEXT}:
         _refuse_local_dates(values)
+        if max(map(len, values)) > _LONG_TEXT:
+            return list(map(cmp_to_key(_text_sign), values))
         ranks = list(map(instant_order.rank, values)) if all(map(may_be_time, values)) else [None]
         return (_lengths(values) or values) if None in ranks else ranks
     numbers = list(map(to_number, values))

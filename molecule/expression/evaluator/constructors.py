@@ -53,7 +53,8 @@ def build_range(first: Any, last: Any) -> list[int]:
             raise ExpressionError(message, code="T2003")
     if len(bounds) < 2:
         return []
-    check_items(bounds[1] - bounds[0] + 1)
+    check_items(count := bounds[1] - bounds[0] + 1)
+    current().work(max(count, 0))
     return list(range(bounds[0], bounds[1] + 1))
 
 

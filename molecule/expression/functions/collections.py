@@ -7,7 +7,7 @@ from typing import Any, Final, NoReturn
 from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import function_error, reject_argument
 from molecule.expression.evaluator import constructors, paths
-from molecule.expression.evaluator.budget import current
+from molecule.expression.evaluator.budget import check_items, current
 from molecule.expression.evaluator.comparisons import identity, sorted_positions, truth
 from molecule.expression.evaluator.procedures import apply
 from molecule.expression.evaluator.values import (
@@ -32,6 +32,8 @@ from molecule.expression.nothing import NOTHING
 from molecule.model.types.absent_fields import PRESENT, states_of, with_states
 from molecule.model.types.field_types import nest, unnest
 
+_ZIPPED_LISTS: Final = 16
+"""So many lists of the greatest length can be zipped."""
 _TYPE_NAMES: Final = {
     TEXT: "string",
     NUMBER: "number",
@@ -64,14 +66,18 @@ def _distinct(value: Any) -> Any:
     if not isinstance(value, list):
         return value
     first: dict[Hashable, Any] = {}
+    work = current().work
     for key, item in zip(paths.mapped(identity, value), value, strict=True):
+        work(1)
         first.setdefault(key, item)
     items = list(first.values())
     return collapsed(items) if type(value) is Sequence else items
 
 
 def _zip(*lists: Any) -> list[list[Any]]:
-    return list(map(list, zip(*map(list_of, lists), strict=False)))
+    columns = list(map(list_of, lists))
+    check_items(len(columns) * min(map(len, columns)) // _ZIPPED_LISTS)
+    return list(map(list, zip(*columns, strict=False)))
 
 
 def _answers(items: list[Any], function: Procedure) -> Iterator[Any]:
@@ -131,6 +137,7 @@ def _spread(value: Any) -> Any:
 def _merge(objects: list[dict[str, Any]]) -> dict[str, Any]:
     merged: dict[str, Any] = {}
     for fields in objects:
+        current().work(len(fields))
         merged.update(fields)
     known = [states_of(unnest(one.declared)) for one in objects if type(one) is TaggedObject]
     if not any(known):

@@ -67,6 +67,8 @@ def _round(number: Number, places: Number | None = None) -> Any:
 
 
 def _approximate(name: str, function: Callable[..., float], *operands: Number) -> Any:
+    if not all(math.isfinite(Decimal(one)) for one in operands):
+        raise too_many_digits(f"${name}: ")
     try:
         return settled(Decimal(repr(function(*map(float, operands)))))
     except ValueError, OverflowError:

@@ -246,8 +246,10 @@ def _computed(function: Procedure, found: _Match) -> str:
 def _expanded(template: str, found: _Match) -> str:
     if "$" not in template:
         return template
-    check_size(template.count("$") * len(found.text))
     groups, width = [found.text, *found.groups], len(str(len(found.groups)))
+    if not all(isinstance(one, str) or one is None for one in groups):
+        raise ExpressionError("a matcher's groups must be strings", code="T1010")
+    check_size(template.count("$") * max(len(one or "") for one in groups))
 
     def value(reference: re.Match[str]) -> str:
         digits = reference[1]
