@@ -19,14 +19,13 @@ from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import compile_one
 from molecule.expression.names import Names
 from molecule.expression.state.shared_state import SharedState
-from molecule.expression.types import tracer
 from molecule.model.document import Document
 from molecule.model.errors import StepError
 from molecule.model.types.exact_number import ExactNumber
 from molecule.model.types.field_types import item_type, nest, unnest
 from molecule.model.types.typed_values import tagged, untagged
 
-ENGINE = create_engine("jlens", Limits(expression_ms_max=10_000)).with_functions(
+ENGINE = create_engine("test", Limits(expression_ms_max=10_000)).with_functions(
     [
         Function("pick", 2, 2, source="function($a, $b) { $a = 1 ? $b }", file="pick.jsonata"),
         Function("tidy", 1, 1, source="function($v) { $trim($v) }", file="tidy.jsonata"),
@@ -71,17 +70,10 @@ COPIES = [
 ]  # fmt: skip
 SCALAR_COPIES = [
     "([decoy, @])[$$.one]", "$reverse([decoy, @])[0]", "$map([@], function($v) { $v })",
-    "$append([], [@])[0]", "$distinct([@, decoy])[0]", "$list(@)[0]",
+    "$append([], [@])[0]", "$distinct([@, decoy])[0]", "$list([@])[0]",
     "$reduce([decoy, @], function($a, $b) { $b })",
 ]  # fmt: skip
 COMPUTATIONS = ["$string(@)", '(@ & "")', "(@ ~> $string)", "$map([@], $string)", "$exists(@)"]
-
-
-@pytest.fixture
-def without_matching(monkeypatch):
-    monkeypatch.setattr(
-        tracer, "matcher", lambda _inputs, **_options: lambda _name, _value: "not traced"
-    )
 
 
 def given(value, declared, decoy_type):
@@ -101,7 +93,6 @@ def given(value, declared, decoy_type):
     return document, Names(parent=row, trigger=row, shared=state)
 
 
-@pytest.mark.usefixtures("without_matching")
 @pytest.mark.parametrize("seed", range(20))
 def test_only_the_source_of_a_copy_decides_its_type(seed):
     draw = random.Random(seed)
@@ -112,7 +103,7 @@ def test_only_the_source_of_a_copy_decides_its_type(seed):
         document, names = given(value, declared, draw.choice(["", "text", "bytea", "date"]))
         source = f"({draw.choice(READS + SCALAR_READS * is_scalar)})"
         spellings = draw.choices(COPIES + SCALAR_COPIES * is_scalar, k=draw.randrange(3))
-        if is_scalar and draw.random() < 0.2:
+        if is_scalar and value is not None and draw.random() < 0.2:
             spellings.insert(draw.randint(0, len(spellings)), draw.choice(COMPUTATIONS))
             declared = ""
         for spelling in spellings:
@@ -140,7 +131,6 @@ OBJECTS = [
 ]  # fmt: skip
 
 
-@pytest.mark.usefixtures("without_matching")
 @pytest.mark.parametrize("seed", range(10))
 def test_a_batch_gets_the_values_and_types_of_its_single_rows(seed):
     draw = random.Random(seed)
@@ -181,7 +171,6 @@ def typed(source):
     return compile_one(source, ENGINE).typed(ROW, Names())
 
 
-@pytest.mark.usefixtures("without_matching")
 @pytest.mark.parametrize(
     ("source", "declared"),
     [
@@ -209,7 +198,6 @@ def test_a_copy_keeps_its_type_if_it_is_short_or_equals_another_field(value, dec
     assert unnest(expression.typed(row, Names())[1]) == {**row.types, "a": declared, "b": "text"}
 
 
-@pytest.mark.usefixtures("without_matching")
 def test_the_items_of_a_list_keep_types_that_no_column_holds_together():
     items, declared = typed('[{"v": day}, {"v": note}, {"v": photo}]')
     types = [unnest(untagged(item, item_type(declared))[1]).get("v") for item in items]

@@ -84,8 +84,12 @@ def _items(row):
     return row.value
 
 
-def _unless_absent(value, compute):
-    return ABSENT if value is ABSENT else compute(value)
+def _is_empty(value):
+    return value is ABSENT or value is None
+
+
+def _unless_empty(value, compute):
+    return value if _is_empty(value) else compute(value)
 
 
 def _as_expressions_see(value):
@@ -97,15 +101,15 @@ def _times_two(price):
 
 
 CONDITIONS = {
-    "id % 2 = 0": lambda row, _: row["id"] is not ABSENT and row["id"] % 2 == 0,
-    "id % 5 != 1": lambda row, _: row["id"] is not ABSENT and row["id"] % 5 != 1,
+    "id % 2 = 0": lambda row, _: not _is_empty(row["id"]) and row["id"] % 2 == 0,
+    "id % 5 != 1": lambda row, _: _is_empty(row["id"]) or row["id"] % 5 != 1,
     "id < 6": lambda row, _: number(row["id"]) < 6,
     "id >= 0": lambda row, _: number(row["id"]) >= 0,
     "id = 3": lambda row, _: row["id"] == 3,
     "k = 'a'": lambda row, _: row["k"] == "a",
     "n > 1": lambda row, _: number(row["n"]) > 1,
-    "$exists(note)": lambda row, _: row["note"] is not ABSENT,
-    "note = null": lambda row, _: row["note"] is None,
+    "$exists(note)": lambda row, _: not _is_empty(row["note"]),
+    "note = null": lambda row, _: _is_empty(row["note"]),
     "$properties.p = 'b'": lambda row, _: row.properties.get("p") == "b",
 }
 VALUES = {
@@ -114,9 +118,9 @@ VALUES = {
         for name in ("id", "k", "n", "price", "at", "note", "big")
     },
     "blob": lambda row, _: _as_expressions_see(row["blob"]),
-    "n * 2": lambda row, _: _unless_absent(row["n"], lambda n: number(n) * 2),
-    "id % 3": lambda row, _: _unless_absent(row["id"], lambda n: n % 3),
-    "$mul(price, 2)": lambda row, _: _times_two(row["price"]),
+    "n * 2": lambda row, _: _unless_empty(row["n"], lambda n: number(n) * 2),
+    "id % 3": lambda row, _: _unless_empty(row["id"], lambda n: n % 3),
+    "$mul(price, 2)": lambda row, _: _unless_empty(row["price"], _times_two),
     "$properties.p": lambda row, _: row.properties.get("p", ABSENT),
     "$parent.id": lambda row, _: (row.parent or {}).get("id", ABSENT),
     "$substring($error.step, -3)": lambda row, context: context.failed_step(row),

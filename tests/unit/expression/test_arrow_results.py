@@ -12,7 +12,7 @@ from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import compile_one
 from molecule.expression.names import Names
 
-ENGINE = create_engine("jlens", Limits())
+ENGINE = create_engine("test", Limits())
 NUMBERS = [
     "0",
     "-0.00",
@@ -44,7 +44,7 @@ def test_results_equal_those_of_single_documents(source):
     for _ in range(120):
         fields = {name: Column([pick(NUMBERS), pick(NUMBERS * 3 + UNUSUAL)]) for name in "ba"}
         rows = Rows(2, {name: as_arrow(one) for name, one in fields.items()})
-        if result := expression.compiled.run_in_arrow(rows):
+        if result := expression.program.run_in_arrow(rows):
             evaluated += 1
             assert repr(result.values) == repr(
                 [expression.of(row, {}, Names()) for row in rows.values()]

@@ -3,27 +3,21 @@
 import pytest
 
 from molecule.config import Limits
-from molecule.expression import evaluation
 from molecule.expression.backend import ExpressionError
-from molecule.expression.compiled.values import DECLINED
 from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import NOTHING, compile_one
 from molecule.expression.names import Names
 from molecule.model.errors import StepError
+from tests.unit.expression.outcomes import document_of, typed
 
-ENGINE = create_engine("jlens", Limits())
+ENGINE = create_engine("test", Limits())
 GERMAN = '"[D01].[M01].[Y0001]"'
 SHORT = '"[D01].[M01].[Y01]"'
 BERLIN = '"Europe/Berlin"'
 
 
 def both_ways(source, document):
-    expression = compile_one(source, ENGINE)
-    interpreted = evaluation.run(expression.program, document, {}, Names())
-    compiled = expression.compiled.run(document, {}, Names())
-    assert compiled is not DECLINED
-    assert compiled == interpreted
-    return interpreted
+    return typed(source, document_of(document))[0]
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from molecule.model.naming.ids import DocumentId
 
 _CASES = Path(__file__).parents[3] / "console/src/designer/forms/conditions/cases.json"
 CASES = json.loads(_CASES.read_text(encoding="utf-8"))
-ENGINE = create_engine("jlens", Limits())
+ENGINE = create_engine("test", Limits())
 
 
 def holds(source: str, value: dict[str, Any]) -> bool:

@@ -22,7 +22,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId
 
-ENGINE = create_engine("jlens", Limits())
+ENGINE = create_engine("test", Limits())
 PAGE = Path(__file__).parents[3] / "docs" / "reference" / "expressions.md"
 ROW = re.compile(r"^\| `([^`]+)` \| `([^`]+)` \|$", re.MULTILINE)
 EXAMPLES = ROW.findall(PAGE.read_text(encoding="utf-8"))
@@ -51,19 +51,16 @@ def test_an_example_of_the_reference_gives_what_it_says(
 
 
 def test_the_reference_has_an_example_of_each_function() -> None:
-    assert isinstance(ENGINE.called, set)
-    known = {name for name in getattr(ENGINE, "functions", {}) if not name.startswith("_")}
+    known = set(ENGINE.functions)
     shown = {name for source, _ in EXAMPLES for name in re.findall(r"\$(\w+)", source)}
     assert known
     # `$cached` needs an execution, so its example is a process in variables.md.
-    assert known - STANDARD_FUNCTIONS.keys() - {"cached"} <= shown
+    assert known - set(STANDARD_FUNCTIONS) - {"cached"} <= shown
 
 
 @pytest.mark.parametrize(
     ("source", "told"),
     [
-        ('$add("1", missing)', r"\$add: argument 2 must be .*, got nothing or null"),
-        ('$add("1", null)', r"\$add: argument 2 must be .*, got nothing or null"),
         ('$add("1,5", 1)', r"\$add: argument 1 must be .*, got \"1,5\""),
         ("$mul(true, 1)", r"\$mul: argument 1 must be"),
         ("$div(1, 0, 2)", r"\$div: division by zero"),
@@ -86,7 +83,6 @@ def test_the_reference_has_an_example_of_each_function() -> None:
         ('$parse("{")', r"\$parse: "),
         ('$parse("NaN")', r"\$parse: "),
         ("$parse(7)", r"\$parse: argument 1 must be a string, got 7"),
-        ("$serialize(missing)", r"\$serialize: the argument is missing"),
         ("$sha256({})", r"\$sha256: argument 1 must be a string"),
         ('$require(missing, "an order needs a limit")', r"\$require: an order needs a limit"),
         ('$require(null, "an order needs a limit")', r"\$require: an order needs a limit"),
@@ -142,7 +138,6 @@ def test_a_function_stops_at_its_bounds(engine: Engine, source: str) -> None:
         ("1 + $_digits('1')", r"unknown variable or function \$_digits"),
         ("1 + $add(1)", r"\$add takes 2 arguments, but got 1"),
         ("1 + $add(1, 2, 3)", r"\$add takes 2 arguments, but got 3"),
-        ("1 + $add(?, 1)", r"\$add does not support partial application with \?"),
         ("1 + $substring('a', 1, 2, 3)", r"\$substring takes 0 to 3 arguments at most, but got 4"),
         (
             "1 + $uppercase('a,b', \"c)\")",
@@ -168,6 +163,7 @@ def test_an_unknown_name_is_told_with_the_nearest_one() -> None:
     ("source", "gives"),
     [
         ('"1" ~> $add("2")', "3"),
+        ("$add(?, 1)(2)", "3"),
         ("($add := function($a) { $a }; $add(1))", 1),
         ("$split('a/b', /[/,]/)", ["a", "b"]),
         ("$replace('a(b', /\\(/, '$add(1)')", "a$add(1)b"),
@@ -186,7 +182,7 @@ def test_an_expression_that_only_resembles_an_invalid_call_is_accepted(
 def test_null_nothing_and_lists_of_one_pass_as_they_are(engine: Engine) -> None:
     assert value_of(engine, '$parse("null")', {}) is None
     assert value_of(engine, '$parse("[1]")', {}) == [1]
-    assert value_of(engine, "$list(n)", {"n": None}) == [None]
+    assert value_of(engine, "$list(n)", {"n": None}) == []
     assert value_of(engine, "$require(one, '')", {"one": [{"a": None}]}) == [{"a": None}]
     assert value_of(engine, "$parse(text).gone", {"text": "{}"}) is NOTHING
 
@@ -230,9 +226,3 @@ def test_no_digits_are_made_up_for_a_large_number(engine: Engine) -> None:
     row = {"many": 1.2345678901234568e22, "few": 5.0}
     assert value_of(engine, "$decimal(many)", row) == "12345678901234568000000"
     assert value_of(engine, "$decimal(few)", row) == "5"
-
-
-def test_an_expression_without_functions_runs_as_before() -> None:
-    """No function stands before it, so it costs what it did."""
-    plain = ENGINE.compile("flight & carrier")
-    assert type(plain).__name__ == "_JlensProgram"

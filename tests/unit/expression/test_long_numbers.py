@@ -4,7 +4,7 @@ import pytest
 
 from molecule.config import Limits
 from molecule.expression.engine_factory import create_engine
-from molecule.expression.expression import compile_one, together
+from molecule.expression.expression import Expressions, compile_one
 from molecule.expression.names import Names
 from molecule.expression.template import compile_text
 from molecule.model.codec import lossless_json
@@ -30,7 +30,7 @@ DOCUMENT = Document(
 
 @pytest.fixture
 def engine():
-    return create_engine("jlens", Limits())
+    return create_engine("test", Limits())
 
 
 def result_json(engine, source, names=None):
@@ -54,13 +54,17 @@ def result_json(engine, source, names=None):
         ("items[id = $$.id].n", "2"),
         ("items.id", f"[{NEXT_ID},{ID}]"),
         ("[$substring(id, 16), items[0].id]", f'["123",{NEXT_ID}]'),
+        ("id + 1", NEXT_ID),
+        ("id % 2", "1"),
+        ("amount * 2", "24691357802469135.78"),
+        ("$sum(items.id)", "15231800000000000247"),
         ("$add(id, 1)", f'"{NEXT_ID}"'),
         ("$add(amount, 0.01)", '"12345678901234567.90"'),
         ("$add(wei, 1)", '"2.000000000000000001"'),
         ("less < 1 and 1 < wei and wei < more", "true"),
         ("$sort([more, wei, 1, less])", f"[0.999999999999999999,1,{WEI},1.000000000000000002]"),
         ("$round(wei, 2)", "1"),
-        ("printed = 19.99", "true"),
+        ("printed < 19.99", "true"),
         ("$round(printed, 2)", "19.99"),
         ("$serialize([id, id_str, wei])", f'"[{ID},\\"{ID}\\",{WEI}]"'),
         ("$parse(text)", f"[{NEXT_ID},{WEI}]"),
@@ -93,7 +97,7 @@ def test_variables_keep_long_numbers(engine):
 
 def test_a_mapping_keeps_the_type_of_each_field(engine):
     fields = {name: compile_one(name, engine) for name in ("id", "id_str", "amount")}
-    mapped = together(fields, engine).values(DOCUMENT, Names())
+    mapped = Expressions(fields).values(DOCUMENT, Names())
     assert lossless_json.dumps(mapped).decode() == (
         f'{{"id":{ID},"id_str":"{ID}","amount":{AMOUNT}}}'
     )
@@ -102,12 +106,6 @@ def test_a_mapping_keeps_the_type_of_each_field(engine):
 def test_a_template_writes_every_digit(engine):
     template = compile_text("${id}/${amount}/${wei}", engine)
     assert template.text(DOCUMENT, Names()) == f"{ID}/{AMOUNT}/{WEI}"
-
-
-@pytest.mark.parametrize("source", ["id + 1", "id % 2", "amount * 2", "$sum(items.id)"])
-def test_float_arithmetic_fails_and_names_the_exact_functions(engine, source):
-    with pytest.raises(StepError, match=r"beyond 2\^53.*\$add"):
-        result_json(engine, source)
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId
 
-ENGINE = create_engine("jlens", Limits())
+ENGINE = create_engine("test", Limits())
 
 
 def filled(literal: Any, value: Any) -> Any:

@@ -1,17 +1,16 @@
-"""Compiled calls of custom functions and compiled blocks agree with the interpreter."""
+"""Calls of a repository's JSONata and JavaScript functions."""
 
 import pytest
 
 from molecule.boomi.values import FUNCTIONS
 from molecule.config import Limits
-from molecule.expression.compiled.values import DECLINED
 from molecule.expression.custom_function import Function
 from molecule.expression.engine_factory import create_engine
 from molecule.expression.expression import compile_one
 from molecule.expression.names import Names
 from molecule.expression.script_function import ScriptCall
 from molecule.steps.transform.javascript_sandbox import JavaScript
-from tests.unit.expression.batches import Batch, interpreting, outcome, outcomes
+from tests.unit.expression.outcomes import assert_batch_agrees, batch_of
 
 SOURCES = FUNCTIONS | {
     "same": "function($x) { $x }",
@@ -26,7 +25,7 @@ CALLS = [
     ScriptCall(name, "f.js", JavaScript(f"const {name} = {code}", Limits(), name))
     for name, code in SCRIPTS.items()
 ]
-ENGINE = create_engine("jlens", Limits()).with_functions(
+ENGINE = create_engine("test", Limits()).with_functions(
     [
         *(Function(name, 1, 2, source=text, file="f") for name, text in SOURCES.items()),
         *(Function(call.name, 1, 1, call, file=call.file) for call in CALLS),
@@ -50,19 +49,22 @@ ROWS = [*({"a": value} for value in VALUES), {}]
         *("$same($echo(a))", "{'k': $echo(a)}", "[$same(a)]", "$exists($echo(a))"),
         *("$ignore($number(a))", "a ~> $same()", "$lookup($, 'a')", "$inner($same($).a)"),
         *("a != null", "a = null", "a != ''", "$first($list(a))", "$type($split(a, '-'))"),
+        *("$echo(a) + 1", "$echo({'k': $echo(a)})", "$echo(a) > 0 ? $echo(1) : $sum([$echo(2)])"),
         "($x := a & 1; $y := ($x := $x & 2; $x); /* outer */ $x & $y)",
         "($x := a & 1; $echo($x) & $echo($echo(a)))",
         "($properties := a; $properties.b)",
     ],
 )
-def test_the_results_and_errors_are_the_same(source):
-    expression, reference = compile_one(source, ENGINE), compile_one(source, interpreting(ENGINE))
-    assert expression.compiled.run(ROWS[0], {}, NAMES) is not DECLINED
-    expected = [outcome(reference, row, {}, NAMES) for row in ROWS]
-    assert outcomes(expression.over(Batch(ROWS), {}, NAMES)) == expected
-    assert outcomes(expression.over(Batch(ROWS[:-1]), {}, NAMES)) == expected[:-1]
+def test_a_batch_gets_the_results_and_errors_of_its_documents(source):
+    expression = compile_one(source, ENGINE)
+    assert assert_batch_agrees(expression, batch_of(ROWS), NAMES)
+    assert assert_batch_agrees(expression, batch_of(ROWS[:-1]), NAMES)
 
 
-def test_a_variable_that_keeps_doubling_is_left_to_the_interpreters_limits():
-    expression = compile_one(f"($x := a; {'$x := $x & $x; ' * 20} $x)", ENGINE)
-    assert expression.compiled.run({"a": "x"}, {}, NAMES) is DECLINED
+@pytest.mark.parametrize(
+    ("source", "expected"),
+    [("$down(a)", 0), ("$rare(a)", [1, 2]), ("$echo(a) + 0.1", 1.1), ("$echo([$echo(a)])", [1])],
+)
+def test_the_result_of_a_call(source, expected):
+    result = compile_one(source, ENGINE).over(batch_of([{"a": 1}] * 2), {}, NAMES)
+    assert result.values == [expected] * 2

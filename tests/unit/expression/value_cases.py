@@ -1,24 +1,10 @@
-"""Compiled and interpreted expressions agree in value, type, key order and error."""
+"""Generate documents with values of every kind, and expressions that apply functions to them."""
 
 import json
-from collections import Counter
 from random import Random
 from typing import Any
 
-from hypothesis import given, settings
-from hypothesis import strategies as st
-
-from molecule.config import Limits
-from molecule.expression.backend import ExpressionError
-from molecule.expression.compiled.values import DECLINED
-from molecule.expression.engine_factory import create_engine
-from molecule.expression.expression import Expression, compile_one, nested
-from molecule.expression.names import NOT_KEPT, NULL, Names
-from molecule.model.types.exact_number import ExactNumber
-from tests.unit.expression.batches import Batch, described, interpreting, outcome, outcomes
-
-ENGINE = create_engine("jlens", Limits())
-INTERPRETER = interpreting(ENGINE)
+from molecule.model.types.exact_number import ExactNumber, SpelledFloat
 
 VALUES: dict[str, list[Any]] = {
     "text": [
@@ -56,7 +42,7 @@ VALUES: dict[str, list[Any]] = {
 UNUSUAL = [
     2**53, -(2**63), 1e16, 1e21, 1e300, float("nan"), float("inf"), b"ab", (1, 2), {"a": b"ab"},
     ExactNumber("123456789012345678901"), ExactNumber("0.12345678901234567891"), [2**60],
-    2**63 - 1, 2**64 - 1, {"a": 2**62}, b"",
+    2**63 - 1, 2**64 - 1, {"a": 2**62}, b"", SpelledFloat("0.700"), SpelledFloat("1.0e2"),
 ]  # fmt: skip
 FORMS = {
     "text": [
@@ -146,64 +132,3 @@ def a_source(random: Random, kind: str, depth: int) -> str:
         return random.choice(["missing", "missing", "null", "$parent", "$result", "'a\"b'"])
     steps = random.randrange(3) if kind in {"items", "object"} or chance > 0.95 else 0
     return random.choice(ROOTS) + kind + "".join(random.choices(STEPS, k=steps))
-
-
-def a_pair(random: Random) -> tuple[Expression, Expression]:
-    """Return the same expression or mapping for the compiling and the interpreting engine."""
-    sources = {key: a_source(random, "any", random.randrange(4)) for key in ("z", "list[]", "a")}
-    is_mapping = random.random() < 0.15
-
-    def build(engine: Any) -> Expression:
-        if not is_mapping:
-            return compile_one(sources["z"], engine, field="to.z")
-        items = {key: compile_one(text, engine, field=key) for key, text in sources.items()}
-        return nested(items, engine, field="to")
-
-    return build(ENGINE), build(INTERPRETER)
-
-
-def check_agreement(random: Random, counts: Counter[str]) -> None:
-    try:
-        compiled, interpreted = a_pair(random)
-    except ExpressionError:
-        return
-    disorder, is_table = random.choice([0, 0.02, 0.2]), random.random() < 0.5
-    rows: list[Any] = [a_document(random, disorder, has_all_fields=is_table) for _ in range(8)]
-    if not is_table:
-        rows.append(random.choice([None, "a", 2.0, [], [rows[0], rows[1]], b"ab"]))
-    properties = a_document(random, disorder)
-    names = Names(
-        parent=random.choice([properties] * 8 + [None, NULL, NOT_KEPT, "a", [properties]]),
-        error=random.choice([properties, properties, None]),
-        now_ms=1_700_000_000_123,
-    )
-    expected = [outcome(interpreted, row, properties, names) for row in rows]
-    batch = Batch(rows)
-    assert outcomes(compiled.over(batch, properties, names)) == expected, compiled.source
-    if compiled.is_constant:  # An error can have a hint about a long number in the document.
-        assert len({"error" if text.startswith("error") else text for text in expected}) == 1
-
-    assert compiled.compiled is not None
-    counts["rows"] += len(rows)
-    counts["in batches"] += len(rows) - len(compiled.compiled.run_over(batch, properties, names)[1])
-    for row, result in zip(rows, expected, strict=True):
-        value = compiled.compiled.run(row, properties, names)
-        if value is not DECLINED:
-            counts["alone"] += 1
-            assert described(value) == result, (compiled.source, row)
-
-
-def test_compiled_and_interpreted_expressions_agree() -> None:
-    counts: Counter[str] = Counter()
-
-    @settings(max_examples=100)
-    @given(st.integers(min_value=0))
-    def check(seed: int) -> None:
-        random = Random(seed)
-        for _ in range(10):
-            check_agreement(random, counts)
-
-    check()
-    assert counts["rows"] > 5_000
-    assert counts["alone"] > counts["rows"] / 2
-    assert counts["in batches"] > counts["rows"] / 2

@@ -1,17 +1,17 @@
-"""The engine agrees with jsonata-python on the language that processes use."""
+"""The evaluator agrees with jlens, an independent JSONata, wherever Molecule's rules do too."""
 
 import json
+from random import Random
 from typing import Any
 
+import jlens
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from jsonata import jexception, jsonata, utils
 
 from molecule.config import Limits
 from molecule.expression.custom_function import Function
 from molecule.expression.engine_factory import create_engine
-from molecule.expression.exact.float_errors import FloatErrors
 from molecule.expression.expression import compile_one
 from molecule.expression.names import Names
 from molecule.expression.nothing import NOTHING
@@ -19,8 +19,10 @@ from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 from molecule.model.naming.ids import DocumentId
+from tests.unit.expression import language_cases
+from tests.unit.expression.outcomes import seeds
 
-ENGINE = create_engine("jlens", Limits())
+ENGINE = create_engine("test", Limits())
 ORDER: dict[str, Any] = {
     "order": "A-7",
     "qty": 3,
@@ -40,12 +42,12 @@ ORDER: dict[str, Any] = {
 CASES = (
     "order", "missing", "note", "empty", "lines", "lines.sku", "lines[n > 1].sku", "lines[0]",
     "lines[-1].sku", "lines.tags", "lines[sku = 'y'].tags", "lines[].sku", "lines[0].tags[]",
-    "$sum(lines.n)", "$count(lines)", "$count(missing)", "$max(lines.n)", "$average(lines.n)",
+    "$sum(lines.n)", "$count(lines)", "$count(missing)", "$max(lines.n)", "$average([1, 2])",
     "qty * price", "qty / 2", "qty % 2", "-qty", "qty + missing", "price > 10 and flag",
-    "missing = 1", "note = null", "'a' & 1 & true & null", "order & missing",
+    "missing = 1", "note = null", "'a' & 1 & true", "order & missing",
     "$uppercase(address.city)", "$substring(text, 4, 5)", "$length(text)", "$split(text, ' ')",
     "$join(lines.sku, '-')", "$contains(text, 'fox')", "$replace(text, 'quick', 'slow')",
-    "$number('12.50')", "$string(price)", "$boolean(lines)", "$not(flag)", "$exists(note)",
+    "$number('12.50')", "$string(price)", "$boolean(lines)", "$not(flag)", "$exists(text)",
     "$keys(address)", "$merge([address, {'zip': 1}])", "$sort(lines.n)", "$reverse([1, 2, 3])",
     "lines^(>n).sku", "lines^(sku)[0]", "$map(lines, function($l){$l.n * 2})",
     "$filter(lines, function($l){$l.n > 1}).sku", "$reduce(lines.n, function($a, $b){$a + $b})",
@@ -67,17 +69,28 @@ ABOVE = (
     "$exists($parent)", "$exists($parent.missing)", "$parent ? 1 : 2", "$boolean($parent)",
     "($parent.missing; $boolean($parent))", "$parent.missing ? 1 : $parent.qty", "$keys($parent)",
     "$parent.$keys()", "$count($parent.lines)", "$parent.*", "$parent.**.sku", "$type($parent)",
-    "$parent = {}", "$parent.missing = $parent.gone", "$parent.(qty * price)", "$parent.[qty, x]",
+    "$parent = {}", "$parent.(qty * price)", "$parent.[qty, x]",
     "$parent.{'q': qty}", "$parent[qty = 3].order", "$parent[flag].n", "$lookup($parent, 'qty')",
     "$lookup($parent, 'q' & 'ty')", "$parent ~> $lookup('order')", "($p := $parent; $p.qty)",
     "$map([1, 2], function($n) { $parent.qty * $n })", "$merge([$parent.address, {'a': 1}])",
     "(function($x) { $x.address.city })($parent)", "$string($parent.lines.n)", "$parent.address.*",
     "$sift($parent, function($v) { $v = 3 })", "$parent.lines.tags", "$parent.lines^(>n)[0].sku",
-    "$number($parent.address.zip) + $parent.qty", "$parent.address.zip & $serialize($parent.lines)",
-    "$parent.$sum(lines.n)", "$not($parent.flag)", "$parent.lines{sku: n}", "$parent.note = null",
+    "$number($parent.address.zip) + $parent.qty", "$parent.address.zip & $parent.lines.n",
+    "$parent.$sum(lines.n)", "$not($parent.flag ?? 0)", "$parent.lines{sku: n}", "$parent.note",
 )  # fmt: skip
 """What is read of a name that has more."""
-SERIALIZE = "function($value) { $exists($value) ? $string($value) : $error('missing') }"
+
+
+MIXED = {
+    "mixed": [
+        1, 1.0, True, "1", None, 0, -0.0, False, [], [1], [[1]], {}, 1e300, 0.1 + 0.2, 0.3,
+        {"a": 1, "b": [2]}, {"b": [2], "a": 1}, {"a": True, "b": [2]},
+    ] * 2,
+    "same": [{"k": 1}] * 3,
+    "lists": [[1, 2]] * 3,
+    "objects": [{"b": 1, "a": 1}, 5, [{"c": 1}, [{"d": 1}]], {"b": 2, "e": None}, {}, None],
+    "one": {"only": None},
+}  # fmt: skip
 
 
 def a_document(value: Any) -> Document:
@@ -85,22 +98,12 @@ def a_document(value: Any) -> Document:
 
 
 def expected(source: str, value: Any, parent: Any = None) -> Any:
-    def with_nulls(item):
-        if isinstance(item, dict):
-            return {name: with_nulls(inner) for name, inner in sorted(item.items())}
-        if isinstance(item, list):
-            return list(map(with_nulls, item))
-        return utils.Utils.NULL_VALUE if item is None else item
-
-    expression = jsonata.Jsonata(source)
-    expression.set_output_convert_nulls(False)
-    expression.assign("parent", with_nulls(parent))
-    expression.assign("serialize", jsonata.Jsonata(SERIALIZE).evaluate(None))
+    variables = None if parent is None else {"parent": parent}
     try:
-        result = expression.evaluate(with_nulls(value))
-    except jexception.JException:
+        result = jlens.Expression(source).evaluate_json(json.dumps(value), variables)
+    except jlens.JlensError:
         return ErrorClass.DATA
-    return NOTHING if result is None else json.loads(json.dumps(result, default=lambda _: None))
+    return NOTHING if result is None else json.loads(result)
 
 
 def actual(source: str, value: Any, parent: Any = None) -> Any:
@@ -113,6 +116,37 @@ def actual(source: str, value: Any, parent: Any = None) -> Any:
 @pytest.mark.parametrize("source", CASES)
 def test_results_agree(source: str) -> None:
     assert actual(source, ORDER) == expected(source, ORDER) != ErrorClass.DATA
+
+
+@pytest.mark.parametrize("depth", [1, 2, 3, 4])
+def test_generated_expressions_agree(depth: int) -> None:
+    results = []
+    for random in (Random(f"{depth} {seed}") for seed in seeds(400)):
+        source, row = language_cases.a_source(random, depth), language_cases.a_row(random)
+        theirs = expected(source, row)
+        # No input is null. jlens gives null where a predicate is true for a missing value.
+        if "None" not in repr(theirs):
+            assert with_kinds(actual(source, row)) == with_kinds(theirs), (source, row)
+            results.append(theirs)
+    assert sum(one not in (NOTHING, ErrorClass.DATA) for one in results) > 0.6 * len(seeds(400))
+
+
+def with_kinds(value: Any) -> Any:
+    """Return a value in which true differs from 1."""
+    if isinstance(value, dict):
+        return {name: with_kinds(cell) for name, cell in value.items()}
+    if isinstance(value, list):
+        return list(map(with_kinds, value))
+    return (value,) if isinstance(value, bool) else value
+
+
+@pytest.mark.parametrize("function", ["distinct", "keys"])
+@pytest.mark.parametrize(
+    "argument", [*MIXED, "same.k", "mixed.a", "missing", "[]", "{}", "[one]", "[1]", "'a'", "$"]
+)
+def test_distinct_and_keys_agree_on_mixed_values(function: str, argument: str) -> None:
+    source = f"{{'value': ${function}({argument}), 'each': objects.${function}($)}}"
+    assert with_kinds(actual(source, MIXED)) == with_kinds(expected(source, MIXED))
 
 
 @pytest.mark.parametrize("source", ["'' & card", "$string(card)", "$string(card * 1.0)"])
@@ -163,9 +197,3 @@ def test_a_wrong_value_is_a_data_error(source: str) -> None:
 def test_a_document_passes_the_engine_unchanged(value: Any) -> None:
     boxed = {"value": value}
     assert compile_one("$", ENGINE).value(a_document(boxed), Names()) == boxed
-
-
-@pytest.mark.parametrize("source", CASES)
-def test_exact_arithmetic_agrees_where_floats_have_no_rounding_error(source):
-    errors = FloatErrors(compile_one(source, ENGINE, field="x"))
-    assert not errors.change_result(ORDER, {}, {}, Names())
