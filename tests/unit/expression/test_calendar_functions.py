@@ -94,11 +94,12 @@ def test_an_empty_date_passes_through(source):
         ('$add_days("01.03.2026", 1)', r"read other forms with \$parse_date"),
         ('$add_days("2026-02-30", 1)', "a valid date"),
         ('$add_days("2026-02-01", 1.5)', "a whole number"),
-        ('$add_days("2026-02-01", missing)', "a whole number"),
+        ('$add_days("2026-02-01", 1.25)', "a whole number"),
         ('$add_months("9999-12-01", 1)', "outside the years"),
         ('$format_date("2026-02-01", "[Z]")', "has no UTC offset"),
         ('$instant("", "UTC")', "let an empty date pass"),
-        (f'$toMillis("31.02.20", {SHORT})', "no day 31"),
+        (f'$toMillis("31.02.20", {SHORT})', "does not tell the century"),
+        (f'$toMillis("31.02.2020", {GERMAN})', "no day 31"),
     ],
 )
 def test_error(source, message):

@@ -86,7 +86,7 @@ def test_the_reference_has_an_example_of_each_function() -> None:
         ("$sha256({})", r"\$sha256: argument 1 must be a string"),
         ('$require(missing, "an order needs a limit")', r"\$require: an order needs a limit"),
         ('$require(null, "an order needs a limit")', r"\$require: an order needs a limit"),
-        ('$map(["1"], $add)', r"\$add: takes 2 arguments, got 1"),
+        ('($f := $add; $f("1"))', r"\$add: 1 is the wrong number of arguments"),
     ],
 )
 def test_an_invalid_argument_is_a_data_error_that_names_the_function(
