@@ -68,7 +68,10 @@ def _sorted(value: Any) -> Any:
 class _Float(Tagged, float):
     """A float result with its exact value, which counts if a decimal joins the calculation."""
 
-    declared, is_decimal, base, plain = "", False, float, staticmethod(lossless_json.normalize)
+    declared = ""
+    is_decimal = False
+    base = float
+    plain = staticmethod(lossless_json.normalize)  # type: ignore[assignment]
     exact: Any
 
 

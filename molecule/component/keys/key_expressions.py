@@ -55,7 +55,8 @@ class KeyExpression(Expression):
             own_names = replace(names, parent=parent) if has_spellings else names
             # No key was ever stored for a record that fails or has no key in the fixed form.
             with suppress(StepError):
-                evaluate = (self.fixed_form or super())._result  # noqa: SLF001
+                form = self.fixed_form
+                evaluate = form._result if form else super()._result  # noqa: SLF001
                 result = evaluate(own, types, properties, own_names, keeps_types=keeps_types)
                 if result[0] is not NOTHING and self._is_valid(result[0]):
                     return result

@@ -50,7 +50,8 @@ class MappedKeys:
             return mapped
         if isinstance(names, OwnParents):
             return None
-        pairs = source.own.values if source.own else [[source.media_type, source.properties]]
+        shared: list[Any] = [source.media_type, source.properties]
+        pairs = source.own.values if source.own else [shared]
         fields = self._selected if any(PROPERTY in one for _, one in pairs) else self._computed
         forms = {
             name: one.over(source, source.properties, names).values for name, one in fields.items()
