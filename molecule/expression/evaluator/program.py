@@ -25,7 +25,7 @@ from molecule.expression.script_function import ScriptCall
 from molecule.expression.source_tree import Form, Term
 from molecule.expression.state.cache_function import CACHED, CACHES
 from molecule.model.errors import StepError
-from molecule.model.types.field_types import FieldTypes, value_type
+from molecule.model.types.field_types import FieldTypes, nest, value_type
 
 _ROWS_PER_RUN: Final = 512
 """So many rows share the limits of one evaluation. Only if they exceed them, each has its own."""
@@ -133,9 +133,12 @@ class Program:
             ]
             if self.dialect is not None:
                 arguments = list(map(self.dialect.prepare, arguments))
-            return exported(code.function(*arguments), keeps_types=keeps_types)
+            result = exported(code.function(*arguments), keeps_types=keeps_types)
         except (ExpressionError, RecursionError) as error:
             raise _located(error, code, run) from None
+        if result[0] is NOTHING and self.copied and not self.is_constant:
+            return NOTHING, inputs.located(None, nest(types), self.copied.fields)[1]
+        return result
 
     def copy(
         self,
