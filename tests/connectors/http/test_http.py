@@ -133,7 +133,8 @@ async def test_a_key_in_computed_headers_is_replaced_with_one_warning(
 
 async def test_a_repeat_sends_the_same_bytes_under_the_same_key(desk: Desk, client: Http) -> None:
     operation, made = a_step(POST).component, {"b": 1, "a": [2]}
-    for value in (made, decode_value(encode_value(made))):  # of another worker: from a checkpoint
+    from_checkpoint = decode_value(encode_value(made, in_order=True))
+    for value in (made, from_checkpoint):
         request = operation.prepare(a_document(value), a_context())
         await operation.perform(client, request, a_call("e1/tell/0"))
     assert desk.applied[0] == desk.applied[1]

@@ -8,7 +8,7 @@ from lxml import etree
 
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
-from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.exact_number import ExactNumber, SpelledFloat
 from tests.connectors.soap.builders import NAMESPACES, a_schema, an_echo, received, reply_to, sent
 
 XSI_TYPE = "{http://www.w3.org/2001/XMLSchema-instance}type"
@@ -245,7 +245,7 @@ def test_the_same_value_is_sent_as_the_same_valid_xml(case):
         ("int", "+007", 7),
         ("int", "many", "many"),
         ("integer", "1" + "0" * 30, ExactNumber("1" + "0" * 30)),
-        ("double", "1E3", 1000.0),
+        ("double", "1E3", SpelledFloat("1e3")),
         ("float", "-INF", "-INF"),
         ("decimal", "+.50", "0.50"),
         ("date", "2026-03-01+02:00", "2026-03-01+02:00"),
