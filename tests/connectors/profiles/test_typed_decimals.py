@@ -35,11 +35,11 @@ async def test_tryton_gets_the_prices_of_nested_lines_as_strings():
     body = await sent(
         f"type: app.sales.create, values: {values}", catalog.content("tryton").decode()
     )
-    lines = [{"quantity": 2, "unit_price": "19.9"}, {"quantity": 1, "unit_price": "5"}]
+    lines = [{"quantity": 2, "unit_price": "19.90"}, {"quantity": 1, "unit_price": "5"}]
     assert body == {"company": 1, "party": 2, "lines": [["create", lines]]}
 
 
-@pytest.mark.parametrize(("form", "prices"), [("string", ["19.9", "5"]), ("number", [19.9, 5])])
+@pytest.mark.parametrize(("form", "prices"), [("string", ["19.90", "5"]), ("number", [19.9, 5])])
 async def test_the_document_as_values(form, prices):
     body = await sent("type: app.tickets.create", desk(form))
     assert [one["unit_price"] for one in body["ticket"]["lines"]] == prices
@@ -55,4 +55,4 @@ async def test_the_inputs_of_an_operation():
     profile = desk("string").replace("result: ticket", "body: {a: '${lines}'}")
     profile = profile.replace("{ticket: {required: true}}", "{ticket: {required: true}, lines: {}}")
     body = await sent('type: app.close, ticket: 1, lines: "${lines}"', profile)
-    assert [one["unit_price"] for one in body["a"]] == ["19.9", "5"]
+    assert [one["unit_price"] for one in body["a"]] == ["19.90", "5"]
