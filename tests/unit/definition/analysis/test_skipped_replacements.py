@@ -19,7 +19,7 @@ WRITE = "{id: store, type: sql.replace, connection: db, table: t, %s}"
         ("where: {month: month}, if_empty: clear", True),
         ("where: {month: month, shop: $trigger.shop}, if_empty: clear", True),
         ("where: {month: month}, values: {n: n}, if_empty: clear", True),
-        ("where: {month: '$substring($trigger.day, 0, 7)'}, if_empty: clear", True),
+        ("where: {month: '$substring($trigger.day, 0, 7)'}, if_empty: clear", False),
         ("where: {month: $trigger.month}, if_empty: clear", False),
         ("where: {month: month}, values: lines, if_empty: clear", False),
         ("where: {month: month}, if_empty: fail", False),

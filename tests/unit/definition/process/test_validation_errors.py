@@ -48,7 +48,7 @@ p.yaml:4:17 trigger.type: unknown trigger type file.wach (did you mean file.watc
 p.yaml:6:13 options.failover: must be one of resume, restart, hold, fail; got resum (did you mean resume?)
 p.yaml:7:12 options.timeout: must be a duration: an integer followed by a unit (for example 250ms, 5s, 30m, 2h or 1d)
 p.yaml:8:3 options.spill: spilling to disk is not supported; lists between steps are kept in memory (remove it; stream large files with `large: true`, split and foreach)
-p.yaml:9:31 options.concurrency.by: Unexpected end of expression
+p.yaml:9:31 options.concurrency.by: unexpected end of the expression
 p.yaml:9:41 options.concurrency.limit: must be from 1 to 10000, got 0
 p.yaml:12:11 steps[0].type: unknown step type decison (did you mean decision?)
 p.yaml:13:9 steps[1].id: duplicate step ID late, first used on line 11
@@ -193,7 +193,7 @@ def test_an_invalid_step_is_reported_with_its_line(steps: str, what: str) -> Non
         ("{deadline: {documents: [5, 1]}}", "the minimum 5 is greater than the maximum 1"),
         ("{deadline: {within: 2h, route: ops}}", "unknown field route"),
         ("{max_failed: some}", "a number of documents or a percentage"),
-        ("{track: {a: 'x +'}}", "Unexpected end"),
+        ("{track: {a: 'x +'}}", "unexpected end"),
         ("{" + "track: {" + ", ".join(f"k{n}: x" for n in range(17)) + "}}", "track_fields_max"),
         ("[]", "must be a map"),
     ],
