@@ -16,6 +16,7 @@ from molecule.expression.evaluator.values import (
     is_empty,
     items_of,
     list_of,
+    long_id_as_text,
     tagger,
     untagged,
     with_type,
@@ -67,7 +68,7 @@ def without_missing(fields: dict[str, Any]) -> dict[str, Any]:
 
 
 def _name_of(key: Any) -> str:
-    if not isinstance(key, str):
+    if not isinstance(key, str) and not isinstance(key := long_id_as_text(key), str):
         message = f"the key of an object must be a string, but got {preview(key)}; use $string"
         raise ExpressionError(message, code="T1003")
     return str.__str__(key) if type(key) is not str else key

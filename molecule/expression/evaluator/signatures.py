@@ -24,6 +24,7 @@ from molecule.expression.evaluator.values import (
     empty_of,
     is_empty,
     items_of,
+    long_id_as_text,
 )
 from molecule.expression.nothing import NOTHING
 
@@ -39,6 +40,7 @@ _NOUNS: Final = {
 _PARAMETER: Final = re.compile(r"(?:([snblofaujx])|\(([snblofa]+)\))(<)?")
 _PARAMETERS_MAX: Final = 16
 _CONTEXT: Final = -1
+_NO_CONTEXT: Final = object()
 
 
 class Parameter(NamedTuple):
@@ -105,7 +107,7 @@ class Signature:
     ) -> list[tuple[Parameter, Any]]:
         """Return the value of each parameter, which is `NOTHING` for an omitted one."""
         places = self.places("".join([KINDS[type(one)] for one in arguments]))
-        if places is None:
+        if places is None or (context is _NO_CONTEXT and _CONTEXT in (at for _, at in places)):
             raise self._mismatch(name, arguments)
         values = (*arguments, context)
         for one, at in places:
@@ -140,7 +142,7 @@ class Signature:
         given = [one for one, at in places if at is not None]
         is_direct = [at for _, at in places[: len(classes)]] == list(range(len(classes)))
         if not places or not is_direct or len(given) != len(classes):
-            return lambda *arguments: self.call(name, function, None, arguments)
+            return lambda *arguments: self.call(name, function, _NO_CONTEXT, arguments)
         converters = [
             _converter(name, at, one, class_)
             for at, (one, class_) in enumerate(zip(given, classes, strict=True), 1)
@@ -161,7 +163,12 @@ class Signature:
         self, name: str, function: Callable[..., Any], context: Any, arguments: tuple[Any, ...]
     ) -> Any:
         """Call a built-in function, whose first argument may be the context."""
-        values = []
+        values, strings = [], [one.symbols in (TEXT, "sf") for one in self.parameters]
+        arguments = tuple(
+            long_id_as_text(one) if strings[at : at + 1] == [True] else one
+            for at, one in enumerate(arguments)
+        )
+        context = long_id_as_text(context) if strings[:1] == [True] else context
         for at, (one, value) in enumerate(self.bound(name, context, arguments), 1):
             convert = _converter(name, at, one, type(value))
             if convert is _passes_on:
@@ -231,6 +238,8 @@ def _checked_items(name: str, at: int, one: Parameter, value: Any) -> list[Any]:
     kinds = {KINDS[class_] for class_ in set(map(type, items))}
     if EMPTY in kinds:
         items = [item for item in items if not is_empty(item)]
+    if one.items == TEXT and NUMBER in kinds:
+        items = list(map(long_id_as_text, items))
     for item in () if kinds <= {*accepted, EMPTY} else items:
         is_read = one.reads_text and to_number(item) is not None
         if KINDS[type(item)] not in accepted and not is_read:

@@ -11,7 +11,7 @@ from types import NoneType
 from typing import Any, ClassVar, Final
 
 from molecule.expression.nothing import NOTHING, Nothing
-from molecule.model.types.exact_number import ExactNumber, SpelledFloat
+from molecule.model.types.exact_number import SAFE_INTEGER_MAX, ExactNumber, SpelledFloat
 from molecule.model.types.field_types import is_decimal
 from molecule.model.types.quantities import MONEY, is_quantity
 
@@ -155,6 +155,13 @@ def with_type(value: Any, declared: str) -> Any:
 def untagged(value: Any) -> Any:
     """Return a single value without its type, and any other value as it is."""
     return type(value).plain(value) if isinstance(value, Tagged) else value
+
+
+def long_id_as_text(value: Any) -> Any:
+    """Return the digits of an integer beyond 2^53, for a place that requires a string."""
+    return (
+        int.__repr__(value) if isinstance(value, int) and abs(value) > SAFE_INTEGER_MAX else value
+    )
 
 
 def is_empty(value: Any) -> bool:

@@ -26,6 +26,7 @@ from molecule.expression.evaluator.values import (
     collapsed,
     is_empty,
     list_of,
+    long_id_as_text,
 )
 from molecule.expression.functions.declaration import added, standard
 from molecule.expression.nothing import NOTHING
@@ -160,6 +161,7 @@ def _sift(fields: dict[str, Any], test: Procedure) -> Any:
 
 
 def _lookup(value: Any, name: Any) -> Any:
+    name = long_id_as_text(name)
     if not isinstance(name, str) and not is_empty(name):
         reject_argument("lookup", 2, "a string", name)
     return NOTHING if is_empty(name) else paths.lookup(value, name)

@@ -15,7 +15,13 @@ from molecule.expression.evaluator.arithmetic import Number
 from molecule.expression.evaluator.budget import check_items, check_size, current
 from molecule.expression.evaluator.procedures import Lambda, call
 from molecule.expression.evaluator.text_forms import to_text
-from molecule.expression.evaluator.values import Procedure, collapsed, is_empty, untagged
+from molecule.expression.evaluator.values import (
+    Procedure,
+    collapsed,
+    is_empty,
+    long_id_as_text,
+    untagged,
+)
 from molecule.expression.functions.declaration import standard
 from molecule.expression.nothing import NOTHING
 
@@ -192,7 +198,7 @@ def _match(text: str, matcher: Procedure, limit: Number | None = None) -> Any:
 def _contains(text: Any, wanted: Any) -> Any:
     if is_empty(text):
         return False
-    if not isinstance(text, str):
+    if not isinstance(text, str) and not isinstance(text := long_id_as_text(text), str):
         reject_argument("contains", 1, "a string", text)
     return wanted in text if isinstance(wanted, str) else any(True for _ in _matches(wanted, text))
 

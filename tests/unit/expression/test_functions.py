@@ -82,6 +82,7 @@ def test_the_reference_has_an_example_of_each_function() -> None:
         ('$format_time("2026-07-01", "[Y]", "UTC")', r"\$format_time: .* has no UTC offset"),
         ('$parse("{")', r"\$parse: "),
         ('$parse("NaN")', r"\$parse: "),
+        ("$substring(n ?? 50667, 2)", r"\$substring: argument 1 must be a string, got 50667"),
         ("$parse(7)", r"\$parse: argument 1 must be a string, got 7"),
         ("$sha256({})", r"\$sha256: argument 1 must be a string"),
         ('$require(missing, "an order needs a limit")', r"\$require: an order needs a limit"),
