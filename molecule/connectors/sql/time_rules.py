@@ -16,6 +16,8 @@ from zoneinfo import ZoneInfo
 from molecule.component.config import Config
 from molecule.component.contract import Reply
 from molecule.component.spec import Field
+from molecule.connectors.sql.dialects import date_forms
+from molecule.connectors.sql.dialects.date_forms import Temporal
 from molecule.data.rows.columns import Column
 from molecule.expression.expression import data_error
 from molecule.model.runtime.failures.failure_causes import FailureCause
@@ -41,7 +43,7 @@ _SHORT_PARTS: Final = re.compile(
     r"(?<![\d:./+-])(\d\d?)([-/. ]) ?(\d\d?)\2 ?(\d{4}|\d\d?)(?![\d:])"
 )
 _MONTHS: Final = range(1, 13)
-_WITHOUT_LEADING_YEAR: Final = re.compile(rb'"(?![,\]]|\d{4}-)')
+_EPOCH_NUMBER: Final = re.compile(r"-?\d{9,}(\.\d+)?")
 _END_WITHOUT_OFFSET: Final = re.compile(rb'"(?<![Z\[,]")(?<!\d[+-]\d\d:\d\d")')
 
 
@@ -52,6 +54,7 @@ class TimeRules:
     refuses_ambiguous_dates: bool
     zone: ZoneInfo | None = None
     requires_zone: bool = True
+    checks_dates: bool = True
 
     @classmethod
     def of(cls, config: Config) -> Self:
@@ -74,7 +77,9 @@ class _HasRules(Protocol):
     time_rules: TimeRules
 
 
-_OUTSIDE_STEPS: Final = TimeRules(refuses_ambiguous_dates=False, requires_zone=False)
+_OUTSIDE_STEPS: Final = TimeRules(
+    refuses_ambiguous_dates=False, requires_zone=False, checks_dates=False
+)
 """Triggers and replication pass only values that the database has returned."""
 _RULES: Final = ContextVar("time_rules", default=_OUTSIDE_STEPS)
 _WARNINGS: Final = ContextVar[set[str]]("time_warnings")
@@ -119,7 +124,7 @@ def warn(warning: str) -> None:
     _WARNINGS.get().add(warning)
 
 
-def find_ambiguous_date(text: str) -> str:
+def _find_ambiguous_date(text: str) -> str:
     """Return the first date in a string whose parts have no certain order, or an empty string."""
     for match in () if _LEADING_YEAR.match(text) else _SHORT_PARTS.finditer(text):
         first, second, has_short_year = int(match[1]), int(match[3]), len(match[4]) < len("YYYY")
@@ -130,23 +135,36 @@ def find_ambiguous_date(text: str) -> str:
 
 def checks_dates() -> bool:
     """Return whether `check_date` can fail."""
-    return _RULES.get().refuses_ambiguous_dates
+    return _RULES.get().checks_dates
 
 
-def needs_date_check(column: Column) -> bool:
+def needs_date_check(column: Column, kind: Temporal) -> bool:
     """Return False if `check_date` would certainly pass every string of a column."""
-    return checks_dates() and _WITHOUT_LEADING_YEAR.search(column.json) is not None
+    return checks_dates() and not date_forms.are_iso(column, kind)
 
 
-def check_date(name: str, text: str) -> None:
-    """Raise a data error if the database would have to guess the order of a date."""
-    if checks_dates() and (date := find_ambiguous_date(text)):
+def check_date(name: str, text: str, kind: Temporal) -> None:
+    """Raise a data error if the database would have to guess what a date or time means."""
+    rules = _RULES.get()
+    # An empty string is left to the database, whose error names the setting for nulls.
+    if not rules.checks_dates or not text or date_forms.is_iso(text):
+        return
+    if rules.refuses_ambiguous_dates and (date := _find_ambiguous_date(text)):
         message = (
             f"{name}: the date {date!r} can be read in two ways; convert it to YYYY-MM-DD, by "
-            "declaring its format in the file's `layout` or with `$instant`, or set "
+            "declaring its format in the file's `layout` or with `$parse_date`, or set "
             "`ambiguous_dates: allow`"
         )
         raise data_error(message, field=name, cause=FailureCause.BAD_DATE)
+    if date_forms.is_allowed(text, kind, has_any_year=not rules.refuses_ambiguous_dates):
+        return
+    fix = "convert it with `$parse_date`"
+    if _EPOCH_NUMBER.fullmatch(text):
+        fix = (
+            "convert milliseconds since 1970 with `$fromMillis`, and multiply seconds by 1000 first"
+        )
+    expected = "time" if kind is Temporal.TIME else "timestamp or date"
+    raise _date_error(name, text, f"is not a {expected} in ISO 8601; {fix}")
 
 
 def may_lack_zone(column: Column) -> bool:
@@ -185,7 +203,7 @@ def with_zone(name: str, text: str, *, takes_names: bool = False) -> str:
             if takes_names:
                 return f"{text} {zone.key}"
             problem = "is not an ISO 8601 timestamp; convert it with `$parse_date`"
-    raise _zone_error(name, text, problem)
+    raise _date_error(name, text, problem)
 
 
 def time_of_day_with_zone(name: str, text: str) -> str:
@@ -195,10 +213,10 @@ def time_of_day_with_zone(name: str, text: str) -> str:
     zone = _RULES.get().zone
     if zone is None or zone.utcoffset(None) is None:
         problem = "has no offset, but its column has one; append the offset, as in 08:15+02:00"
-        raise _zone_error(name, text, problem)
+        raise _date_error(name, text, problem)
     return f"{text} {zone.key}"
 
 
-def _zone_error(name: str, text: str, problem: str) -> Exception:
+def _date_error(name: str, text: str, problem: str) -> Exception:
     message = f"{name}: {text[:40]!r} {problem}"
     return data_error(message, field=name, column=name, cause=FailureCause.BAD_DATE)

@@ -118,12 +118,51 @@ async def test_other_ambiguous_dates_are_refused(server, step, type_, value):
     assert (stored, "can be read in two ways" in error) == ([], True)
 
 
+@pytest.mark.parametrize(("step", "count"), [(UPSERT, 1), (INSERT, 1_100), (EXECUTE, 4)])
+@pytest.mark.parametrize("setting", ["", "ambiguous_dates: allow"])
+async def test_a_zone_is_never_guessed(server, step, count, setting):
+    values = [*[ZONED] * (count - 1), "2026-03-04 10:00 GMT+2"]
+    stored, error, _ = await written(server, f"{step}, {setting}", "timestamptz", values)
+    assert (len(stored), "`$parse_date`" in error) == (count - 1, True)
+
+
+@pytest.mark.parametrize(
+    ("type_", "value", "fix"),
+    [
+        ("timestamptz", "Wed Mar 04 2026 10:00:00 GMT+0100", "$parse_date"),
+        ("timestamptz", "2026-03-04 10:00 IST", "$parse_date"),
+        ("timestamptz", 1772600000, "$fromMillis"),
+        ("timestamp", "2026-03-04 10:00 EST", "$parse_date"),
+        ("timestamp", "2026-03-04 10:00 Europe/Berlin", "$parse_date"),
+        ("date", "260304", "$parse_date"),
+        ("date", "04-MAR-26", "$parse_date"),
+        ("date", "today", "$parse_date"),
+        ("date[]", "{2026-03-04,today}", "$parse_date"),
+        ("daterange", "[today,)", "$parse_date"),
+        ("time", "now", "$parse_date"),
+        ("timetz", "10:00 GMT+2", "$parse_date"),
+    ],
+)
+async def test_text_that_the_database_would_guess_is_refused(server, type_, value, fix):
+    stored, error, _ = await written(server, INSERT, type_, [value, value])
+    assert (stored, fix in error) == ([], True)
+
+
 @pytest.mark.parametrize(
     ("setting", "type_", "value", "expected"),
     [
         ("", "date", "04/13/2026", "2026-04-13"),
         ("", "date", "04/04/2026", "2026-04-04"),
         ("", "timestamp", "3 Apr 2026 10:11:12", "2026-04-03 10:11:12"),
+        ("", "date", "20260304", "2026-03-04"),
+        ("", "date", "05-MAR-2026", "2026-03-05"),
+        ("", "date", "2026-03-04+01:00", "2026-03-04"),
+        ("", "date", "0044-03-15 BC", "0044-03-15 BC"),
+        ("", "timestamp", "-infinity", "-infinity"),
+        ("", "time", "8:15 PM", "20:15:00"),
+        ("", "date[]", "{2026-03-04,NULL}", "{2026-03-04,NULL}"),
+        ("", "daterange", "empty", "empty"),
+        ("ambiguous_dates: allow", "date", "04-MAR-26", "2026-03-04"),
         ("", "text", "03/04/2026", "03/04/2026"),
         ("ambiguous_dates: allow", "date", "03/04/2026", "2026-03-04"),
         ("rounding: allow", "numeric(3,1)", "1.26", "1.3"),

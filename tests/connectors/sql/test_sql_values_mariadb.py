@@ -225,12 +225,21 @@ async def test_a_missing_grant_names_the_table_and_its_definition(limited, run):
         "sql.execute, statement: 'INSERT INTO t VALUES (:day, :c)', parameters: {day: day, c: c}",
     ],
 )
-async def test_version_2_refuses_an_ambiguous_date_but_no_text(client, server, run, write, count):
+@pytest.mark.parametrize(
+    ("bad", "problem"),
+    [
+        ("03-04-26", "day: the date '03-04-26' can be read in two ways"),
+        ("260304", "day: '260304' is not a timestamp or date in ISO 8601"),
+    ],
+)
+async def test_an_ambiguous_date_is_refused_but_no_text(
+    client, server, run, *, write, count, bad, problem
+):
     await run("CREATE TABLE t (day date, c text)")
-    rows = [{"day": day, "c": "03-04-26"} for day in ["2026-04-03"] * count + ["03-04-26"]]
+    rows = [{"day": day, "c": "03-04-26"} for day in ["2026-04-03"] * count + [bad]]
     write = f"{{id: w, connection: db, on_error: dead_letter, type: {write}}}"
     steps = f"steps: [{{id: s, type: split, path: rows}}, {write}]"
     load = Load(steps, {"db": ("sql", mariadb_server.settings(server))}, {"rows": rows})
     ((_, _, error),) = (await load.outcome()).dead_letters
-    assert "day: the date '03-04-26' can be read in two ways" in error
+    assert problem in error
     assert await query(client, "SELECT * FROM t") == rows[:-1]

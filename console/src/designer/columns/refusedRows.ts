@@ -57,7 +57,7 @@ function dateProblem(text: string, type: string, step: Fields): string | undefin
   if (/^\d\d?[-/.]\d\d?[-/.]\d/.test(text) && step.ambiguous_dates !== "allow") {
     return "is not written as YYYY-MM-DD";
   }
-  return /\d|^(-?infinity|epoch|now|today)$/i.test(text) ? undefined : "is not a date";
+  return /\d|^-?infinity$/i.test(text) ? undefined : "is not a date";
 }
 
 function emptyValueFix(problem: string, isNullable: boolean): string | undefined {

@@ -45,6 +45,7 @@ _ROUNDING_TYPES: Final = ("decimal", "float", "double")
 _INTEGER_TYPES: Final = ("tinyint", "smallint", "mediumint", "int", "bigint")
 _TEXT_TYPES: Final = ("char", "varchar", "tinytext", "text", "mediumtext", "longtext", "enum")
 _DECIMAL: Final = rb"-?[0-9]{1,65}+(?:\.[0-9]{1,38}+)?"
+_DATE: Final = rb"[0-9]{4}-[0-9]{2}-[0-9]{2}"
 _ENGINES: Final = """
     SELECT DISTINCT e.transactions FROM information_schema.tables t
     LEFT JOIN information_schema.engines e ON e.engine = t.engine WHERE
@@ -79,7 +80,7 @@ class MysqlWriter(TableWriter):
         if self.columns[name].startswith("decimal") and tables.all_match(column, _DECIMAL):
             return lambda digits: digits and Decimal(digits)
         ready = {Kind.INTEGER: _INTEGER_TYPES, Kind.TEXT: _TEXT_TYPES}.get(column.kind, ())
-        is_date = self.columns[name] == "date" and tables.all_match(column, rb"[0-9]{4}[-0-9]++")
+        is_date = self.columns[name] == "date" and tables.all_match(column, _DATE)
         return (
             None
             if is_date or self.columns[name].startswith(ready)

@@ -12,6 +12,7 @@ from molecule.connector_base.sql.encoded_bytes import is_encoded_bytes, restore_
 from molecule.connector_base.sql.statement import Statement
 from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.dialects.base import Dialect
+from molecule.connectors.sql.dialects.date_forms import Temporal, is_iso, resembles_date
 from molecule.model.effect import ErrorClass
 
 if TYPE_CHECKING:
@@ -73,19 +74,20 @@ async def _check_dates(
 ) -> None:
     if not time_rules.checks_dates():
         return
-    suspects = {
-        name: value
+    suspects = [
+        (name, value)
         for row in rows
         for name, value in row.items()
-        if isinstance(value, str) and value[:1].isdigit() and time_rules.find_ambiguous_date(value)
-    }
+        if isinstance(value, str) and resembles_date(value) and not is_iso(value)
+    ]
     # SQLite stores and compares a date as the string that it is.
     if suspects and connection.dialect.name != "sqlite":
         dates = await _placeholders_of(
             dialect, connection, statement, lambda declared: declared.startswith(_DATE_TYPES)
         )
-        for name in sorted(dates & suspects.keys()):
-            time_rules.check_date(name, suspects[name])
+        for name, value in suspects:
+            if name in dates:
+                time_rules.check_date(name, value, Temporal.TIMESTAMP)
 
 
 async def _with_zones(

@@ -16,6 +16,7 @@ import orjson
 from molecule.connector_base.sql.encoded_bytes import restore_bytes
 from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.dialects.base import check_storable
+from molecule.connectors.sql.dialects.date_forms import Temporal
 from molecule.connectors.sql.dialects.error_causes import with_nulls_hint
 from molecule.expression.expression import data_error
 from molecule.model.codec import lossless_json
@@ -76,9 +77,13 @@ def column_value(name: str, value: Any, declared: str, kinds: ColumnTypes) -> An
         )
     if isinstance(value, bool):
         return "true" if value else "false"
+    if kind == "time":
+        time_rules.check_date(name, str(value), Temporal.TIME)
     if kind in kinds.dates:
+        time_rules.check_date(name, str(value), Temporal.DATE)
         return _parse_timestamp(name, value, declared, in_utc=False).date()
     if kind in kinds.timestamps or kind in kinds.zoned_timestamps:
+        time_rules.check_date(name, str(value), Temporal.TIMESTAMP)
         text = _timestamp_text(name, value, declared)
         if kind in kinds.zoned_timestamps or kind.endswith("local time zone"):
             text = _timestamp_text(name, time_rules.with_zone(name, str(value).strip()), declared)
@@ -224,5 +229,6 @@ def _parse_timestamp(name: str, value: Any, declared: str, *, in_utc: bool = Tru
             name,
             f"{excerpt(value)!r} is not a timestamp or date",
             declared,
+            "; convert it to ISO 8601 with `$parse_date`",
             cause=FailureCause.BAD_DATE,
         ) from None

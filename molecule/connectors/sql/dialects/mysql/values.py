@@ -14,6 +14,7 @@ from typing import Any, Final
 from molecule.connector_base.sql.encoded_bytes import restore_bytes
 from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.dialects.base import check_storable
+from molecule.connectors.sql.dialects.date_forms import Temporal
 from molecule.connectors.sql.dialects.value_conversion import json_text, modifiers, to_number
 from molecule.expression.expression import data_error
 
@@ -29,6 +30,11 @@ _DAY_OF_TIMESTAMP: Final = re.compile(r"(\d{4}-\d\d-\d\d)[T ]\d\d:[\d:.]+(?:Z|[+
 _LONG_NUMBER: Final = re.compile(r"[\d.]{16}|\d[eE][-+]?\d{3}")
 _JSON_INTEGERS: Final = range(-(2**63), 2**64)
 _TIMESTAMP_TYPES: Final = frozenset({"datetime", "timestamp"})
+_TEMPORAL_TYPES: Final = {
+    "date": Temporal.DATE,
+    "time": Temporal.TIME,
+    **dict.fromkeys(_TIMESTAMP_TYPES, Temporal.TIMESTAMP),
+}
 
 
 def column_value(name: str, value: Any, declared: str) -> Any:
@@ -49,8 +55,8 @@ def column_value(name: str, value: Any, declared: str) -> Any:
         )
     if isinstance(value, bool):
         return "true" if value else "false"
-    if kind == "date" or kind in _TIMESTAMP_TYPES:
-        time_rules.check_date(name, str(value))
+    if temporal := _TEMPORAL_TYPES.get(kind):
+        time_rules.check_date(name, str(value), temporal)
     if kind == "timestamp":
         value = time_rules.with_zone(name, str(value))
     if kind in _TIMESTAMP_TYPES and isinstance(value, str):

@@ -7,6 +7,7 @@ from typing import Any, Final
 from molecule.connector_base.sql.encoded_bytes import is_json_string, restore_bytes
 from molecule.connectors.sql import time_rules
 from molecule.connectors.sql.dialects.base import nested_value_error
+from molecule.connectors.sql.dialects.date_forms import Temporal
 from molecule.connectors.sql.dialects.postgresql.catalog_types import PostgresqlType
 from molecule.connectors.sql.dialects.value_conversion import (
     excerpt,
@@ -24,10 +25,12 @@ from molecule.model.runtime.failures.failure_causes import FailureCause
 from molecule.model.types.exact_number import ExactNumber
 
 INTEGER_TYPES: Final = frozenset({"int2", "int4", "int8"})
-_DATE_TYPES: Final = frozenset(
-    {"date", "timestamp", "timestamptz", "daterange", "tsrange", "tstzrange"}
-    | {"datemultirange", "tsmultirange", "tstzmultirange"}
-)
+_TEMPORAL_TYPES: Final = {
+    **dict.fromkeys(("date", "daterange", "datemultirange"), Temporal.DATE),
+    **dict.fromkeys(("time", "timetz"), Temporal.TIME),
+    **dict.fromkeys(("timestamp", "tsrange", "tsmultirange"), Temporal.TIMESTAMP),
+    **dict.fromkeys(("timestamptz", "tstzrange", "tstzmultirange"), Temporal.INSTANT),
+}
 _ZONED_TYPES: Final = frozenset({"timestamptz", "tstzrange", "tstzmultirange"})
 _ELEMENT: Final = re.compile(r'[^][(){},"\s][^][(){},"]*')
 """A time in the text form of an array or a range."""
@@ -103,8 +106,11 @@ def _scalar_text(name: str, value: str | float, type_: PostgresqlType) -> str:
     if type_.name == "pg_lsn" and isinstance(value, int):
         return f"{value >> 32:X}/{value & 0xFFFFFFFF:X}"
     kind = (type_.element or type_).name
-    if kind in _DATE_TYPES:
-        time_rules.check_date(name, text)
+    if temporal := _TEMPORAL_TYPES.get(kind):
+        is_single = type_.element is None and not kind.endswith("range")
+        for one in (text,) if is_single else _ELEMENT.findall(text.rpartition("]=")[2]):
+            if is_single or one.strip().lower() not in ("null", "empty"):
+                time_rules.check_date(name, one, temporal)
     if type_.name == "timestamptz":
         return time_rules.with_zone(name, text, takes_names=True)
     if kind in _ZONED_TYPES:
@@ -124,7 +130,8 @@ def takes_as_written(column: Column, type_: PostgresqlType) -> bool:
     kind = (type_.element or type_).name
     if (kind in _ZONED_TYPES or kind == "timetz") and time_rules.may_lack_zone(column):
         return False
-    return kind not in _DATE_TYPES or not time_rules.needs_date_check(column)
+    temporal = _TEMPORAL_TYPES.get(kind)
+    return temporal is None or not time_rules.needs_date_check(column, temporal)
 
 
 def _in_utc(name: str, text: str) -> str:
