@@ -127,7 +127,7 @@ def to_number(value: Any) -> Number | None:
 def _failed(symbol: str, left: Any, right: Any) -> Any:
     """Return the result for operands that are not both numbers, or raise their error."""
     for side, value, code in (("left", left, "T2001"), ("right", right, "T2002")):
-        if not is_empty(value) and to_number(value) is None:
+        if not is_empty(value) and value != "" and to_number(value) is None:
             message = f"the {side} side of {symbol} must be a number, but got {preview(value)}"
             raise ExpressionError(message, code=code)
     return empty_of(left, right)

@@ -45,9 +45,8 @@ def _number(value: Any) -> Any:
     if number is not None and getattr(value, "quantity_type", ""):
         return settled(number)
     if number is None or form is None:
-        raise function_error(
-            f"$number: {preview(value)} is not a number; read other formats with $parse_decimal"
-        )
+        advice = "read other formats with $parse_decimal" if value else "write $number(a ?: null)"
+        raise function_error(f"$number: {preview(value)} is not a number; {advice}")
     if form[1] and not form[2]:
         result = exact_fraction(format(number, "f"))
         return result if kind is TEXT else with_type(result, CALCULATED)

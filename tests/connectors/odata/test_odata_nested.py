@@ -78,9 +78,9 @@ async def test_a_decimal_property_is_a_number_in_expressions(fake, verb):
     types = dict.fromkeys(("Open", "Lines/Net"), "Decimal")
     reply = await run(fake, verb, types=types, **({"key": 1} if verb == "get" else {}))
     document = testing.make_document(reply.values[0]).with_value(reply.values[0], reply.types)
-    mapping = testing.make_step("{type: map, to: '[Open = 0, Code = 0, $sum(Lines.Net)]'}")
+    mapping = testing.make_step("{type: map, to: '[Open ? 1 : 0, Code ? 1 : 0, $sum(Lines.Net)]'}")
     result = mapping.component.process(document, testing.make_context()).document
-    assert result.value == [True, False, 0.3]
+    assert result.value == [0, 1, 0.3]
 
 
 async def test_an_expansion_is_bounded_and_stays_under_the_service_root(fake):

@@ -21,7 +21,7 @@ async def main() -> None:
         assert not outcome.error, outcome.error
         result = json.dumps(outcome.values, sort_keys=True).encode()
         report[name] = [spent, hashlib.sha256(result).hexdigest()]
-    print(json.dumps(report))
+    sys.stdout.write(json.dumps(report))
 
 
 asyncio.run(main())
