@@ -3,14 +3,16 @@
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import lru_cache
 from itertools import batched
 from typing import Final
 
 from molecule.expression import source_tree
 from molecule.expression.expression import Expression, Expressions, Nested
-from molecule.expression.field_paths import FieldPath, Need, paths_read
+from molecule.expression.field_paths import FieldPath, paths_read
 from molecule.expression.source_tree import Form, Term
 
+ITEM: Final = "$item"
 _DATA_VARIABLE: Final = re.compile(r"(?<![\w`])(\$(?:parent|properties|trigger|variables))\b")
 
 
@@ -20,8 +22,7 @@ class FieldPlan:
 
     paths: tuple[FieldPath, ...]
     """The fields that it reads. A path from a variable starts with its name, such as `$parent`."""
-    has_default: bool
-    """Whether the expression tests any of them, or gives one a default."""
+    source: str
     is_conditional: bool
     """Whether the expression omits its result on purpose, as `a ? b` does."""
     inside: Mapping[str, FieldPlan] = field(default_factory=dict)
@@ -49,17 +50,37 @@ def plans_of(mapping: Expressions | Expression) -> Plans:
     }
 
 
+@lru_cache(maxsize=1024)
+def item_paths(source: str) -> tuple[FieldPath, ...]:
+    """Return the fields that an expression reads. Those of its context start with `ITEM`."""
+    return tuple(path for path in _paths(source, f"`{ITEM}`.") if path != (ITEM,))
+
+
+@lru_cache(maxsize=1024)
+def list_source(source: str) -> str:
+    """Return `lines` for `lines.{"a": x}`, or "" if the constructor has no context of its own."""
+    term, steps = source_tree.parse(source), []
+    while True:
+        if term.form in (Form.BLOCK, Form.LIST) and len(term.operands) == 1:
+            term = term.operands[0]
+        elif term.form is Form.OPERATOR and term.text == ".":
+            left, term = term.operands
+            steps.append(source[left.position : left.end])
+        else:
+            return ".".join(steps)
+
+
 def _plan(source: str, context: str, inside: Plans) -> FieldPlan:
+    is_conditional = _is_conditional(source_tree.parse(source))
+    return FieldPlan(_paths(source, context), source, is_conditional, inside)
+
+
+def _paths(source: str, context: str) -> tuple[FieldPath, ...]:
     # `paths_read` follows only fields, so the variables are spelled as fields.
-    reads = list(paths_read(_DATA_VARIABLE.sub(r"`\1`", f"{context}({source}\n)")))
+    reads = paths_read(_DATA_VARIABLE.sub(r"`\1`", f"{context}({source}\n)"))
     every = dict.fromkeys(_from_root(path) for path, _ in reads)
     owners = {path[:-1] for path in every}
-    return FieldPlan(
-        tuple(path for path in every if path not in owners),
-        any(need is Need.OPTIONAL for _, need in reads),
-        _is_conditional(source_tree.parse(source)),
-        inside,
-    )
+    return tuple(path for path in every if path not in owners)
 
 
 def _from_root(path: FieldPath) -> FieldPath:

@@ -1,21 +1,23 @@
 """Decide what it means that a field which a mapping names has no value, and record that."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
-from functools import cached_property
-from typing import Any, Final
+from functools import cache, cached_property, partial
+from itertools import repeat
+from typing import Any, Final, cast
 
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.component.mappings.empty_fields import may_have_absent_fields
 from molecule.component.mappings.field_plans import FieldPlan, Plans, plans_of
+from molecule.component.mappings.partial_inputs import PartialInput
 from molecule.component.spec import Field
 from molecule.data.rows.row_batches import Rows
-from molecule.expression.expression import Expression, Expressions
+from molecule.expression.expression import Expression, Expressions, compile_one
 from molecule.expression.field_paths import FieldPath
 from molecule.model.document import Document
-from molecule.model.errors import InvalidConfig
+from molecule.model.errors import InvalidConfig, StepError
 from molecule.model.types import absent_fields
 from molecule.model.types.absent_fields import (
     ABSENT,
@@ -97,6 +99,12 @@ class NamedFields:
         return plans_of(self._mapping)
 
     @cached_property
+    def _compiled(self) -> Callable[[str], Expression]:
+        mapping = self._mapping
+        one = mapping if isinstance(mapping, Expression) else next(iter(mapping.items.values()))
+        return cache(partial(compile_one, engine=cast("Any", one.engine)))
+
+    @cached_property
     def _nested(self) -> tuple[str, ...]:
         return tuple(name for name, plan in self._plans.items() if plan.inside)
 
@@ -110,11 +118,15 @@ class NamedFields:
         """Return the mapping's result for a document, with its absent fields in the types."""
         if self._is_whole(value):
             return value, types
+        if self._is_partial:
+            source = self._mapping.source if isinstance(self._mapping, Expression) else ""
+            partial_input = PartialInput(document, context.names, document, self._compiled)
+            value = partial_input.changes(source, self._plans, value)
         given = _Input(document.value, document.types, document.properties, context)
         return self._marked(self._plans, value, types, given)
 
     def marked_rows(self, mapped: Rows, inputs: Rows, context: StepContext) -> Rows | None:
-        """Do the same for the results of a batch, or return None if each needs its variables."""
+        """Do the same for the results of a batch, or return None if each needs `marked`."""
         if self._are_whole(mapped):
             return mapped
         is_plain = not self._is_partial and not may_have_absent_fields(inputs)
@@ -122,6 +134,12 @@ class NamedFields:
         if not is_plain and self._reads_variables:
             return None
         values, types = mapped.values(), mapped.row_types()
+        if self._is_partial:
+            try:
+                results = list(map(self.marked, values, types, inputs.documents(), repeat(context)))
+            except StepError:
+                return None
+            return mapped.with_typed_values(*map(list, zip(*results, strict=True)))
         if is_plain and not self._nested and set(map(type, values)) == {dict}:
             return mapped.with_typed_values(values, self._types_by_shape(values, types, context))
         results = [
@@ -172,8 +190,6 @@ class NamedFields:
             return values, shared_fields([own for _, own in items], values)
         if not isinstance(value, dict):
             return value, types
-        if self._is_partial:
-            value = self._changes(plans, value, given)
         for name, plan in plans.items():
             if plan.inside and name in value:
                 before = unnest(types.get(name, ""))
@@ -188,22 +204,8 @@ class NamedFields:
         }
         return value, absent_fields.with_states(types, states)
 
-    def _changes(self, plans: Plans, value: dict[str, Any], given: _Input) -> dict[str, Any]:
-        """Return the fields that a partial input has set or cleared."""
-        changes: dict[str, Any] = {}
-        for name, plan in plans.items():
-            lacking = [self._state_of_path(name, path, given) == UNCHANGED for path in plan.paths]
-            if name not in value:
-                # A real null keeps its meaning in a list whose other items leave the field alone.
-                if not (plan.is_conditional or any(lacking)):
-                    changes[name] = None
-            elif plan.has_default or plan.inside or not (lacking and all(lacking)):
-                # `first & " " & last` has a value even if the input has neither field.
-                changes[name] = value[name]
-        return changes | {name: one for name, one in value.items() if name not in plans}
-
     def _state(self, name: str, plan: FieldPlan, given: _Input) -> str:
-        if plan.is_conditional:
+        if plan.is_conditional or self._is_partial:
             return UNCHANGED
         states = (self._state_of_path(name, path, given) for path in plan.paths)
         return max((EMPTY, *states), key=absent_fields.caution)
@@ -224,8 +226,8 @@ class NamedFields:
 
     def _state_of_key(self, name: str, path: FieldPath, index: int, step: str) -> str:
         """Return the state for a key that the source has omitted."""
-        if self._is_partial is not None:
-            return UNCHANGED if self._is_partial else EMPTY
+        if self._is_partial is False:
+            return EMPTY
         match self.origin.of(path):
             case Origin.READ:
                 return EMPTY

@@ -93,14 +93,74 @@ async def test_only_an_ambiguous_field_that_is_sent_fails_a_request():
 @pytest.mark.parametrize(
     ("value", "body"),
     [
-        ({"id": 1}, {"id": 1, "n": 0}),
-        ({"id": 1, "first": "A", "last": "B"}, {"id": 1, "name": "A B", "n": 0}),
-        ({"id": 1, "owner": None}, {"id": 1, "who": None, "n": 0}),
+        ({"id": 1}, {"id": 1}),
+        ({"id": 1, "first": "A", "last": "B"}, {"id": 1, "name": "A B"}),
+        ({"id": 1, "owner": None, "n": None}, {"id": 1, "who": None, "n": 0}),
     ],
 )
 async def test_a_partial_input_sets_only_the_fields_whose_keys_it_has(value, body):
     to = """to: {id: id, who: owner.name, name: 'first & " " & last', n: 'n ?? 0'}, partial: true"""
     assert await sent(to, PATCH, value) == body
+
+
+ITEMS = [{"id": 1, "a": None}, {"id": 2, "b": "new"}, {"id": 3, "o": None, "a": "x", "b": "y"}]
+
+
+@pytest.mark.parametrize(
+    ("expression", "value", "body"),
+    [
+        ('a ?? "none"', {}, {}),
+        ("a ?? null", {}, {"f": None}),
+        ("a ?? b", {"a": 1}, {"f": 1}),
+        ("a ? b : c", {"a": False, "c": 2}, {"f": 2}),
+        ("$exists(b) ? a & b", {"a": "x"}, {}),
+        ("$properties.unit & a", {}, {}),
+        ('{"email": c.email, "in": {"phone": c.phone}}', {}, {}),
+        ('{"email": c.email, "phone": c.phone}', {"c": {"phone": 1}}, {"f": {"phone": 1}}),
+        ('[items.{"a": a}]', {}, {}),
+        ('[items.{"a": a}]', {"items": []}, {"f": []}),
+        ("items.b", {"items": ITEMS}, {"f": ["new", "y"]}),
+        (
+            'items.{"a": a, "b": $uppercase(b), "n": o.n}',
+            {"items": ITEMS},
+            {"f": [{"a": None}, {"b": "NEW"}, {"a": "x", "b": "Y", "n": None}]},
+        ),
+        (
+            'items[id > 1].{"a": a ?? "none", "top": $$.id}',
+            {"items": ITEMS},
+            {"f": [{"top": 1}, {"a": "x", "top": 1}]},
+        ),
+        (
+            'orders.{"lines": items.{"id": id, "b": b & "!"}}',
+            {"orders": [{"items": ITEMS[:2]}, {}]},
+            {"f": [{"lines": [{"id": 1}, {"id": 2, "b": "new!"}]}, {}]},
+        ),
+    ],
+)
+async def test_a_partial_update_sends_exactly_what_has_changed(expression, value, body):
+    to = f"to: {{id: id, f: '{expression}'}}, partial: true"
+    assert await sent(to, PATCH, {"id": 1, **value}) == {"id": 1, **body}
+
+
+async def test_a_partial_update_omits_a_nested_object_or_a_list_that_was_not_sent():
+    to = "to: {id: id, contact: {email: contact.email}, 'tags[]': tags}, partial: true"
+    assert await sent(to, PATCH, {"id": 1}) == {"id": 1}
+
+
+@pytest.mark.parametrize("expression", ['a & " " & b', "a * b", "b ?? a", 'a & (b ?? "")'])
+async def test_a_field_that_is_computed_from_sent_and_absent_keys_fails(expression):
+    error = await sent(f"to: {{f: '{expression}'}}, partial: true", PATCH, {"a": 2})
+    assert "lacks `b`" in error
+    assert "`$exists(b) ?`" in error
+
+
+async def test_a_batch_of_partial_inputs_fails_only_the_incomplete_ones():
+    step = "{id: m, type: map, partial: true, on_error: dead_letter, to: {id: id, f: a & b}}"
+    rows = [{"id": at, "a": "x", "b": "y"} if at % 2 else {"id": at} for at in range(1_200)]
+    steps = f"options: {{max_failed: 1}}\nsteps: [{SPLIT}, {step}]"
+    outcome = await same_with_and_without_batches(steps, {}, {"rows": [*rows, {"a": "x"}]})
+    assert list(outcome.values[:2]) == [{"id": 0}, {"id": 1, "f": "xy"}]
+    assert len(outcome.dead_letters) == 1
 
 
 @pytest.mark.parametrize(

@@ -177,3 +177,11 @@ async def test_partial_says_what_an_absent_key_means(target, has_map, partial, v
 async def test_an_insert_of_a_sent_input_needs_no_setting(target):
     await event(target, "type: sql.insert, table: t", {"id": 1}, MAP)
     assert await stored(target) == [(1, None, "d")]
+
+
+async def test_each_item_of_a_partial_list_changes_only_its_own_fields(target):
+    await store(target, (1, 2, 3))
+    write = f"""{UPSERT}, partial: true, values: 'items.{{"id": id, "n": owner.n, "s": s}}'"""
+    items = [{"id": 1, "s": None}, {"id": 2, "owner": {"n": 7}}, {"id": 3, "owner": None}]
+    assert (await event(target, write, {"items": items})).error == ""
+    assert await stored(target) == [(1, 1, None), (2, 7, "old"), (3, None, "old")]
