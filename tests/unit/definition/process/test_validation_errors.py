@@ -52,14 +52,14 @@ p.yaml:9:31 options.concurrency.by: unexpected end of the expression
 p.yaml:9:41 options.concurrency.limit: must be from 1 to 10000, got 0
 p.yaml:12:11 steps[0].type: unknown step type decison (did you mean decision?)
 p.yaml:13:9 steps[1].id: duplicate step ID late, first used on line 11
-p.yaml:15:22 steps[1].to.a: Expected ")" before end of expression
-p.yaml:16:5 steps[1].colour: unknown field colour (available: accept_warnings, effect, effect_key, fill_empty, fixed_scale, flatten, group_by, id, if_request_differs, intents_per_commit, keep_empty, label, merge, nest, on_error, once_for, once_per, output, record_key, retry, schema, source_version, target_honours_key, timeout, to, type, types, undo, verify, when, when_empty, write_kind)
+p.yaml:15:22 steps[1].to.a: unexpected end of the expression
+p.yaml:16:5 steps[1].colour: unknown field colour (available: accept_warnings, effect, effect_key, fill_empty, fixed_scale, flatten, group_by, id, if_request_differs, intents_per_commit, keep_empty, label, merge, nest, on_error, once_for, once_per, output, partial, record_key, retry, schema, source_version, target_honours_key, timeout, to, type, types, undo, verify, when, when_empty, write_kind)
 p.yaml:17:5 steps[2]: id is missing (add a short name that is unique in the process)
 p.yaml:18:12 steps[2].table: unknown table airline (did you mean airlines?)
 p.yaml:20:10 steps[2].set: must be a non-empty map of names to expressions, got a list
 p.yaml:23:17 steps[3].connection: unknown connection dsk (did you mean desk?)
 p.yaml:24:13 steps[3].method: must be one of GET, HEAD, OPTIONS, PUT, DELETE, POST, PATCH; got PUSH
-p.yaml:25:18 steps[3].path: Syntax error: "b" (put a string in quotes ('"a b"'), or a field's name in backticks)
+p.yaml:25:18 steps[3].path: unexpected `b` (put a string in quotes ('"a b"'), or a field's name in backticks)
 p.yaml:26:18 steps[3].retry.max: must be from 0 to 100, got 500
 p.yaml:26:32 steps[3].retry.errors[0]: transient.maybe is not an error class or a valid error code (did you mean transient.definite?)
 p.yaml:27:5 steps[4]: route is missing (Notification route defined in the environment file.)
