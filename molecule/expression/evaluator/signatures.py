@@ -171,7 +171,7 @@ class Signature:
         context = long_id_as_text(context) if strings[:1] == [True] else context
         for at, (one, value) in enumerate(self.bound(name, context, arguments), 1):
             convert = _converter(name, at, one, type(value))
-            if convert is _passes_on:
+            if convert is _passes_on or (one.symbols == NUMBER and value == ""):
                 return empty_of(value)
             values.append(value if convert is None else convert(value))
         return function(*values)
@@ -238,6 +238,8 @@ def _checked_items(name: str, at: int, one: Parameter, value: Any) -> list[Any]:
     kinds = {KINDS[class_] for class_ in set(map(type, items))}
     if EMPTY in kinds:
         items = [item for item in items if not is_empty(item)]
+    if one.reads_text and TEXT in kinds:
+        items = [item for item in items if item != ""]
     if one.items == TEXT and NUMBER in kinds:
         items = list(map(long_id_as_text, items))
     for item in () if kinds <= {*accepted, EMPTY} else items:

@@ -19,7 +19,15 @@ from molecule.expression.evaluator.arithmetic import (
     too_many_digits,
 )
 from molecule.expression.evaluator.budget import current
-from molecule.expression.evaluator.values import BOOLEAN, KINDS, NUMBER, TEXT, is_empty, with_type
+from molecule.expression.evaluator.values import (
+    BOOLEAN,
+    KINDS,
+    NUMBER,
+    TEXT,
+    Tagged,
+    is_empty,
+    with_type,
+)
 from molecule.expression.functions.declaration import standard
 from molecule.expression.nothing import NOTHING
 from molecule.expression.pictures import decimals, integers
@@ -42,7 +50,7 @@ def _number(value: Any) -> Any:
     if _OTHER_BASE.fullmatch(value):
         return settled(int(value, 0))
     number, form = to_number(value), _JSON_NUMBER.fullmatch(value)
-    if number is not None and getattr(value, "quantity_type", ""):
+    if number is not None and isinstance(value, Tagged) and value.quantity_type:
         return settled(number)
     if number is None or form is None:
         advice = "read other formats with $parse_decimal" if value else "write $number(a ?: null)"
