@@ -73,9 +73,8 @@ class Statements:
         parsed = {at for at, type_ in types if type_.name in SEMI_STRUCTURED}
         cells = {at: f"PARSE_JSON(C{at})" for at in parsed}
         for at, field in enumerate(self._plan.schema):
-            if field.name in self._plan.resets:
-                default = field.metadata[RESETTABLE].decode()
-                cells[at] = f"COALESCE({cells.get(at, f'C{at}')}, {default})"
+            if not field.nullable and field.name in self._plan.resets:
+                cells[at] = self._or_default(field.name, cells.get(at, f"C{at}"))
         values = ", ".join(
             f"{cells[at]} AS C{at}" if at in cells else f"C{at}" for at in range(len(self._sources))
         )
@@ -120,7 +119,12 @@ class Statements:
                 message = "a row has none of the table's columns; filter it out in an earlier step"
                 raise refused(message, "statement")
             listed = ", ".join(quote(self._names[name]) for name in names)
-            yield condition, listed, ", ".join(self._sources[name] for name in names)
+            yield condition, listed, ", ".join(self._or_default(n, self._sources[n]) for n in names)
+
+    def _or_default(self, name: str, cell: str) -> str:
+        if name not in self._plan.resets:
+            return cell
+        return f"COALESCE({cell}, {self._plan.schema.field(name).metadata[RESETTABLE].decode()})"
 
     def _cases(
         self, names: Sequence[str], staged: StagedRows

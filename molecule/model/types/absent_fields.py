@@ -21,7 +21,7 @@ EMPTY: Final = "empty"
 UNCHANGED: Final = "unchanged"
 """An update leaves the field alone."""
 DEFAULT: Final = "default"
-"""In the request of an update, the field's null stands for its column's default."""
+"""In the request of an update, a null that becomes the default in a new row, or if NOT NULL."""
 _NO_STATES: Final[States] = {}
 
 

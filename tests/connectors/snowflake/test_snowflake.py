@@ -397,15 +397,15 @@ async def test_omitted_fields_are_left_to_the_table(server, client, monkeypatch,
     assert not any(reads.search(request["sqlText"]) for request in server.statements)
 
 
-async def test_a_merge_gives_an_empty_mapped_field_its_default(server, client):
-    server.sql("CREATE TABLE cleared (id INT, a INT NOT NULL DEFAULT 7, c INT, kept INT)")
+async def test_a_merge_clears_an_empty_field_unless_the_row_is_new_or_needs_a_value(server, client):
+    server.sql("CREATE TABLE cleared (id INT, a INT NOT NULL DEFAULT 7, c INT DEFAULT 8, kept INT)")
     server.sql("INSERT INTO cleared VALUES (0, 0, 0, 0)")
     types = with_states({}, {"id": PRESENT, "a": EMPTY, "c": EMPTY})
     merge = testing.make_step(step("write", table="cleared", key=["id"])).component
     rows = testing.make_document(None).with_value([{"id": 0}, {"id": 1}], types)
     await merge.perform(client, merge.prepare(rows, testing.make_context()), testing.make_call())
     stored = server.sql("SELECT a, c, kept FROM cleared ORDER BY id")
-    assert stored == [(7, None, 0), (7, None, None)]
+    assert stored == [(7, None, 0), (7, 8, None)]
 
 
 @pytest.mark.parametrize("change", ["release", "attribute", "factory"])

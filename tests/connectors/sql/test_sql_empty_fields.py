@@ -43,9 +43,16 @@ def records(count):
     return [{"id": at, **shapes[at % 4]} for at in range(count)]
 
 
-def expected(count):
-    cells = ((5, "new"), (None, "new"), (None, "d"), (None, "d"))
-    return [(at, *cells[at % 4]) for at in range(count)]
+def expected(count, stored_count):
+    """Only a new row gets the default of `s`."""
+    return [
+        (
+            at,
+            5 if at % 4 == 0 else None,
+            "new" if at % 4 < 2 else None if at < stored_count else "d",
+        )
+        for at in range(count)
+    ]
 
 
 async def store(target, ids):
@@ -58,12 +65,14 @@ async def stored(target):
 
 @pytest.mark.parametrize(("count", "batches"), [(8, False), (1_200, True)])
 @pytest.mark.parametrize("way", WAYS)
-async def test_an_upsert_clears_a_field_or_gives_it_the_default(target, way, count, batches):
+async def test_an_upsert_clears_a_field_and_gives_a_new_row_the_default(
+    target, way, count, batches
+):
     between, write = WAYS[way]
     await store(target, range(count // 2))
     outcome = await target.load(write, records(count), between=between, batches=batches).outcome()
     assert (outcome.error, outcome.dead_letters) == ("", ())
-    assert await stored(target) == expected(count)
+    assert await stored(target) == expected(count, count // 2)
 
 
 DIFF = "{id: d, type: diff, by: id}, "
@@ -88,7 +97,7 @@ async def test_an_empty_field_survives_other_steps(target, steps, count):
     write, between = f"{UPSERT}, new_columns: ignore", f"{MAP}{BETWEEN[steps]}, "
     outcome = await target.load(write, records(count), between=between).outcome()
     assert (outcome.error, outcome.dead_letters) == ("", ())
-    assert await stored(target) == expected(count)
+    assert await stored(target) == expected(count, count)
 
 
 async def test_an_explicit_null_is_not_the_default_and_an_insert_uses_defaults(target):
@@ -97,6 +106,23 @@ async def test_an_explicit_null_is_not_the_default_and_an_insert_uses_defaults(t
         await target.run("DELETE FROM t")
         await target.load(write, rows, between=MAP).outcome()
         assert await stored(target) == [(0, 5, None), (1, None, "d")]
+
+
+@pytest.mark.parametrize("batches", [True, False])
+async def test_a_repeated_key_of_several_columns_is_an_update(target, batches):
+    await target.run("DROP TABLE t")
+    await target.run("CREATE TABLE t (d date, k varchar(9), s varchar(9) DEFAULT 'd')")
+    await target.run(
+        "INSERT INTO t VALUES ('2026-03-01', 'k0', 'old'), ('2026-03-02', 'k1', 'old')"
+    )
+    rows = [
+        {"d": "2026-03-01", "k": f"k{at}"} for at in (0, 1, 2, *range(2, 1_200 if batches else 4))
+    ]
+    rows[1]["s"] = "new"
+    write = "type: sql.upsert, table: t, match: [d, k], values: {d: d, k: k, s: s}"
+    assert (await target.load(write, rows, batches=batches).outcome()).error == ""
+    assert await target.run("SELECT k FROM t WHERE s IS NULL ORDER BY k") == [("k0",), ("k2",)]
+    assert await target.run("SELECT count(*) FROM t WHERE s = 'd'") == [(len(rows) - 4,)]
 
 
 async def test_other_columns_and_conditional_fields_are_left_alone(target):
@@ -119,14 +145,14 @@ async def test_required_defaults_are_evaluated_and_numbers_are_kept(target):
         "s varchar(9) NOT NULL DEFAULT 'it''s 5%', d date DEFAULT '2026-03-01')"
     )
     write = f"{UPSERT}, values: {{id: id, n: n, r: r, s: s, d: d}}"
-    for _ in range(2):
+    for is_new in (True, False):
         outcome = await target.load(write, [{"id": at} for at in (1, 2, 3)]).outcome()
         assert outcome.error == ""
         rows = await target.run("SELECT n, s, d, r FROM t ORDER BY id")
         assert [(n, s, str(d)) for n, s, d, _ in rows] == [
-            (n, "it's 5%", "2026-03-01") for n in (1, 2, 3)
+            (n, "it's 5%", "2026-03-01" if is_new else "None") for n in (1, 2, 3)
         ]
-        assert len({row[3] for row in rows}) == 3
+        assert len({row[3] for row in rows}) == (3 if is_new else 1)
 
 
 @pytest.mark.parametrize("write", ["sql.insert", "sql.upsert, match: id"])
@@ -162,7 +188,7 @@ async def test_an_absent_key_of_a_sent_input_fails_the_update_with_the_line_to_a
     [
         ("true", {"id": 1, "s": "new"}, (1, 1, "new")),
         ("true", {"id": 1, "owner": None}, (1, None, "old")),
-        ("false", {"id": 1}, (1, None, "d")),
+        ("false", {"id": 1}, (1, None, None)),
     ],
 )
 @pytest.mark.parametrize("has_map", [True, False])

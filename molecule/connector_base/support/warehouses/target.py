@@ -121,7 +121,9 @@ class WritePlan:
     delete of its key in the same write: it has nulls instead.
     """
     resets: tuple[str, ...] = field(default=(), kw_only=True)
-    """The `RESETTABLE` columns in which a null that is not omitted stands for the default."""
+    """The `RESETTABLE` columns in which a null that is not omitted stands for the default, unless
+    it updates a row and the column is nullable.
+    """
 
     @property
     def batch_schema(self) -> Any:

@@ -9,6 +9,7 @@ from molecule.component.batches.contract import refuse_rows
 from molecule.component.mappings import empty_fields
 from molecule.connector_base.sql.encoded_bytes import is_unmarked_base64, marked_column, marked_row
 from molecule.connectors.sql.bulk import column_defaults, tables, versions
+from molecule.connectors.sql.bulk.row_locks import LOCK_SLOTS, lock_names
 from molecule.connectors.sql.bulk.table_rows import TableRows
 from molecule.connectors.sql.bulk.table_writer import Refusals, TableWriter
 from molecule.connectors.sql.dialects.mysql.values import MARIADB_JSON
@@ -96,13 +97,25 @@ class TableWrite:
             except StepError as error:
                 raise refuse_rows({0: error}) from None
         absent = empty_fields.defaulted(rows) if self.match_fields else {}
-        return await self.with_defaults(fitted, absent) if absent else fitted
+        if not absent:
+            return fitted
+        await self.lock(rows)  # A value depends on whether its row exists.
+        return await self.with_defaults(fitted, absent, self.match)
 
-    async def with_defaults(self, rows: TableRows, absent: Mapping[str, list[int]]) -> TableRows:
-        """Return converted rows with the columns' defaults for these fields, at these indexes."""
+    async def lock(self, rows: Rows) -> None:
+        """Lock the rows of an upsert, so that concurrent writers never insert duplicates."""
+        if self.match_fields and rows:
+            writer, match = self.writer, dict(zip(self.match_fields, self.match, strict=True))
+            few = rows.values() if len(rows) < LOCK_SLOTS else ()
+            await writer.dialect.lock_rows(writer.connection, lock_names(writer.table, match, few))
+
+    async def with_defaults(
+        self, rows: TableRows, absent: Mapping[str, list[int]], match: Sequence[str]
+    ) -> TableRows:
+        """Return converted rows with the defaults that these fields need, at these indexes."""
         columns = column_names.resolve(absent, self.writer.columns)
         indexes = {column: absent[name] for name, column in columns.items()}
-        return await column_defaults.filled(self.writer, rows, indexes)
+        return await column_defaults.filled(self.writer, rows, indexes, match)
 
     def _fit(self, rows: Rows) -> TableRows:
         refused: Refusals = {}

@@ -20,7 +20,7 @@ from molecule.component.batches.ordered_writes import (
 )
 from molecule.component.contract import CallContext, Receipt, Reply, RowKeys
 from molecule.connectors.sql import table_rules
-from molecule.connectors.sql.bulk import effect_ledger, tables, writing
+from molecule.connectors.sql.bulk import effect_ledger, tables
 from molecule.connectors.sql.bulk.fitting import TableWrite
 from molecule.connectors.sql.bulk.table_writer import StepRows
 from molecule.connectors.sql.bulk.target_table import TargetTable
@@ -78,7 +78,7 @@ class _Part:
             if refused := sorted(refused_rows(error).items(), reverse=True):
                 raise refuse_rows({self.owners[at]: one for at, one in refused}) from None
             raise
-        await writing.lock_rows(write, self.rows)
+        await write.lock(self.rows)
         self.table = write
         self.fitted = StepRows(write.writer, rows, write.match, self.action.deletes)
         return Reply(detail=write.detail())

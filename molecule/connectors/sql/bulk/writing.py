@@ -6,7 +6,6 @@ from typing import Final, NamedTuple
 from molecule.component.batches.contract import refuse_rows, refused_rows
 from molecule.component.contract import Receipt
 from molecule.connectors.sql.bulk.fitting import TableWrite
-from molecule.connectors.sql.bulk.row_locks import LOCK_SLOTS, lock_names
 from molecule.connectors.sql.bulk.table_writer import Refusals
 from molecule.connectors.sql.stored_results import TypedResult
 from molecule.data.lists.list_builder import BATCH_ROWS
@@ -44,7 +43,7 @@ async def write_list(write: TableWrite, rows: Rows, match: Sequence[str] = ()) -
         try:
             fitted = await write.fit(rows.slice(start, start + _PART_ROWS))
             if not start:
-                await lock_rows(write, rows)
+                await write.lock(rows)
             await write.writer.write(fitted, match or write.match)
         except StepError as error:
             if refused := refused_rows(error):
@@ -55,13 +54,5 @@ async def write_list(write: TableWrite, rows: Rows, match: Sequence[str] = ()) -
 async def find_refused(write: TableWrite, rows: Rows, cause: StepError) -> Refusals | None:
     """Return the rows for which `write_list` fails."""
     fitted = await write.fit(rows)
-    await lock_rows(write, rows)
+    await write.lock(rows)
     return await write.writer.find_refused_writes(fitted, write.match, cause)
-
-
-async def lock_rows(write: TableWrite, rows: Rows) -> None:
-    """Lock the rows of an upsert, so that concurrent writers never insert duplicates."""
-    if write.match_fields and rows:
-        writer, match = write.writer, dict(zip(write.match_fields, write.match, strict=True))
-        few = rows.values() if len(rows) < LOCK_SLOTS else ()
-        await writer.dialect.lock_rows(writer.connection, lock_names(writer.table, match, few))

@@ -88,7 +88,7 @@ class RowSender:
     on_progress: Callable[[], None] = lambda: None
     renumbered: Collection[str] = ()
     resets: Collection[str] = ()
-    """The columns in which a null stands for the default."""
+    """The columns in which a null stands for an absent value."""
     rejected: list[RejectedRow] = field(default_factory=list)
     _rejected_bytes: int = 0
 
@@ -221,7 +221,9 @@ class RowSender:
             for name in given
             if name in self.resets
         }
-        return await self.write.with_defaults(rows, absent) if any(absent.values()) else rows
+        if not any(absent.values()):
+            return rows
+        return await self.write.with_defaults(rows, absent, self.key)
 
     def _decode(self, array: Any) -> Column:
         column = _verbatim.decode(array)
