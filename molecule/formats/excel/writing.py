@@ -3,16 +3,17 @@
 Strings are always written as text, so external data can never become a formula. A value that Excel
 would truncate, round or alter raises a data error. Equal documents produce equal bytes.
 
-A decimal, date or timestamp of the source becomes such a cell, or text if Excel cannot hold it.
+A number, date or timestamp of the source becomes such a cell, or text if Excel cannot hold it.
 A calculated fraction is rounded to Excel's 15 digits.
 """
 
 import datetime as dt
+import math
 import re
 from collections.abc import Callable, Iterable, Sequence
 from decimal import Decimal
 from io import BytesIO
-from typing import Any, Final
+from typing import Any, Final, override
 
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error
@@ -32,6 +33,9 @@ _TEXT_LENGTH_MAX: Final = 32_767
 _UNWRITABLE: Final = re.compile("[\x00\ufffe\uffff\ud800-\udfff]")
 _CELLS_IN_MEMORY_MAX: Final = 200_000
 _FIRST_YEAR: Final = 1900
+_EPOCH: Final = dt.datetime(1899, 12, 31)  # noqa: DTZ001 - Excel has no time zones
+_MISSING_LEAP_DAY: Final = 60
+"""Excel counts 29 February 1900, which did not exist."""
 _FIXED_CREATION_TIME: Final = dt.datetime(2000, 1, 1, tzinfo=dt.UTC)
 _KINDS: Final = {
     **dict.fromkeys((Family.INTEGER, Family.DECIMAL, Family.FLOAT), "number"),
@@ -76,6 +80,15 @@ def write_excel(
         _Writer(streamed, forms, layout).write_table(names, batches)
 
 
+class _WholeFloat(float):
+    """A float that keeps its 17th digit in the sheet writers, which format only 16."""
+
+    @override
+    def __format__(self, specification: str, /) -> str:
+        text = super().__format__(specification)
+        return text if float(text) == self else repr(self)
+
+
 class _Writer:
     def __init__(self, sheet: Any, forms: dict[str, Any], layout: ExcelLayout) -> None:
         self._sheet = sheet
@@ -99,7 +112,8 @@ class _Writer:
                     value = _shortened(value, declared)
                 is_text = not self._layout.has_source_types and isinstance(value, str)
                 kind = kinds.get(name, "text" if is_text else "")
-                if not kind and declared and (source := _source_kind(declared)):
+                source = _source_kind(declared) if declared else None
+                if not kind and (source := source or ("number" if type(value) is int else None)):
                     try:
                         self._write(line, at, value, source)
                         continue
@@ -123,8 +137,9 @@ class _Writer:
             case "number":
                 self._sheet.write_number(line, column, _number(value))
             case "date" | "date_time":
-                at = _instant(value, kind)
-                self._sheet.write_datetime(line, column, at, self._forms[kind])
+                # XlsxWriter's own conversion takes 1 January 1900 for a time without a date.
+                days = _serial_number(_instant(value, kind))
+                self._sheet.write_number(line, column, days, self._forms[kind])
             case "text":
                 self._write_text(line, column, _text(value))
             case _ if (value := converted(value, kind)) is not None:
@@ -158,6 +173,8 @@ def _kind_of(value: Any) -> str:
 
 
 def _text(value: Any) -> str:
+    if isinstance(value, float):
+        return decimal_strings.number_text(value)
     text = value if isinstance(value, str) else decimal_strings.format_decimal(value)
     if len(text) > _TEXT_LENGTH_MAX:
         raise ValueError(
@@ -169,6 +186,8 @@ def _text(value: Any) -> str:
 
 
 def _number(value: Any) -> float:
+    if isinstance(value, float) and math.isfinite(value):
+        return _WholeFloat(value)
     text = decimal_strings.shortest_decimal(value)
     number = float(text)
     digits = text.replace(".", "").strip("-0")
@@ -194,6 +213,12 @@ def _instant(value: Any, kind: str) -> dt.date:
     if instant.year < _FIRST_YEAR:
         raise ValueError(f"Excel cannot store dates before {_FIRST_YEAR}, got {_preview(value)}")
     return instant
+
+
+def _serial_number(value: dt.date) -> float:
+    at = value if isinstance(value, dt.datetime) else dt.datetime.combine(value, dt.time())
+    days = (at - _EPOCH) / dt.timedelta(days=1)
+    return days + (days >= _MISSING_LEAP_DAY)
 
 
 def _preview(value: Any) -> str:

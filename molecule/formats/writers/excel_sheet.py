@@ -5,7 +5,6 @@ therefore only supplies the other parts of the workbook.
 """
 
 import contextlib
-import datetime as dt
 import re
 import zipfile
 from collections.abc import Callable, Iterator
@@ -18,9 +17,6 @@ from molecule.expression.expression import data_error
 from molecule.formats.writers.callback_file import CallbackFile
 
 _SHEET_PATH: Final = "xl/worksheets/sheet1.xml"
-_EPOCH: Final = dt.datetime(1899, 12, 31)  # noqa: DTZ001 - Excel has no time zones
-_LAST_DAY_BEFORE_GAP: Final = 60
-"""Excel counts 29 February 1900, which did not exist."""
 _NEEDS_CODE: Final = re.compile(r"[\x00-\x08\x0b-\x1f]|_(?=x[0-9a-fA-F]{4})")
 _PENDING_MAX: Final = 1_000
 _SHEET_BYTES_MAX: Final = 2_000_000_000
@@ -40,16 +36,10 @@ class StreamedSheet:
         """Write true or false."""
         self._cell(line, column, f' t="b"><v>{value:d}</v>')
 
-    def write_number(self, line: int, column: int, value: float) -> None:
-        """Write a number."""
-        self._cell(line, column, f"><v>{value:.16G}</v>")
-
-    def write_datetime(self, line: int, column: int, value: dt.date, form: Any) -> None:
-        """Write a date or a time, in a format that the template workbook uses."""
-        at = value if isinstance(value, dt.datetime) else dt.datetime.combine(value, dt.time())
-        days = (at - _EPOCH) / dt.timedelta(days=1)
-        days += days >= _LAST_DAY_BEFORE_GAP
-        self._cell(line, column, f' s="{form.xf_index}"><v>{days:.16G}</v>')
+    def write_number(self, line: int, column: int, value: float, form: Any = None) -> None:
+        """Write a number, optionally in a format that the template workbook uses."""
+        style = f' s="{form.xf_index}"' if form else ""
+        self._cell(line, column, f"{style}><v>{value:.16G}</v>")
 
     def write_string(self, line: int, column: int, text: str) -> None:
         """Write text, which is never a formula."""

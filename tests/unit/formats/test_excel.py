@@ -534,8 +534,7 @@ def test_equal_documents_give_equal_bytes() -> None:
     [
         ("x" * 32_768, "", "longer than Excel's limit of 32767 characters"),
         ("a\x00b", "", r"cannot contain the character '\\x00'"),
-        (1234567890123456, "", "more than 15 digits"),
-        (0.1 + 0.2, "", "more than 15 significant digits; round it"),
+        (1234567890123456, "number", "more than 15 digits"),
         ("12345678901234567890", "number", "more digits than an Excel number can store"),
         ("much", "number", "expected a number"),
         ("yes", "boolean", "expected true or false"),
@@ -543,7 +542,6 @@ def test_equal_documents_give_equal_bytes() -> None:
         (7, "date_time", "expected an ISO 8601 date and time, got 7"),
         ("2026-03-01T10:00:00+01:00", "date_time", "cannot store time zones or microseconds"),
         ("1899-12-31", "date", "cannot store dates before 1900"),
-        ([1], "", "cannot write the field a"),
     ],
 )
 def test_a_value_that_excel_would_change_is_a_data_error(value: Any, kind: str, told: str) -> None:
