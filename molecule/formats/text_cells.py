@@ -7,20 +7,14 @@ from molecule.component.conversions.sql_columns import json_text
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.model.codec.lossless_json import as_base64
-from molecule.model.types.field_types import Family, parse, unnest
 
 
 def with_text_cells(rows: Rows, *, is_flat: bool) -> Rows:
-    """Return rows with base64 for bytes and, if `is_flat`, JSON text for JSON and array fields.
+    """Return rows with base64 for bytes and, if `is_flat`, JSON text for objects and lists."""
 
-    Other objects and lists stay, so that the writer reports a mapping that forgot to flatten them.
-    """
-
-    def cell(value: Any, declared: str) -> Any:
-        if not is_flat or not isinstance(value, dict | list):
-            return _without_bytes(value)
-        is_json = declared.endswith("[]") or parse(declared).family is Family.JSON
-        return json_text(value) if is_json else value
+    def cell(value: Any) -> Any:
+        plain = _without_bytes(value)
+        return json_text(plain) if is_flat and isinstance(value, dict | list) else plain
 
     def column(given: Column) -> Column:
         if given.kind is not Kind.ANY or {dict, list, bytes}.isdisjoint(map(type, given.values)):
@@ -28,19 +22,19 @@ def with_text_cells(rows: Rows, *, is_flat: bool) -> Rows:
         if not is_flat and not given.has_bytes:
             return given
         types = given.value_types()
-        return Column.of_typed(list(map(cell, given.values, types)), types)
+        return Column.of_typed(list(map(cell, given.values)), types)
 
-    def row(value: Any, declared: str) -> Any:
+    def row(value: Any) -> Any:
         if not isinstance(value, dict):
             return value
-        return {name: cell(one, unnest(declared).get(name, "")) for name, one in value.items()}
+        return {name: cell(one) for name, one in value.items()}
 
     if rows.whole is None:
         return rows.with_columns({name: column(one) for name, one in rows.fields().items()})
     if not is_flat and not rows.whole.has_bytes:
         return rows
     types = rows.whole.value_types()
-    return replace(rows, whole=Column.of_typed(list(map(row, rows.whole.values, types)), types))
+    return replace(rows, whole=Column.of_typed(list(map(row, rows.whole.values)), types))
 
 
 def _without_bytes(value: Any) -> Any:

@@ -10,7 +10,7 @@ from typing import Any, Final
 import orjson
 
 from molecule.component.mappings.empty_fields import with_all_columns
-from molecule.data.rows.columns import Column, Kind
+from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
 from molecule.expression.expression import data_error
 from molecule.formats.binary.layout import BINARY_FORMATS, BinaryLayout
@@ -250,16 +250,12 @@ def _csv(table: Table, layout: CsvLayout) -> Iterator[str]:
 
 
 def _rows_to_check(table: Table) -> Iterator[Any]:
-    """Yield the rows. A batch with only scalars is represented by one empty row."""
+    """Yield the rows. A batch of columns is represented by one empty row."""
     for rows in table.batches():
-        if rows.columns and all(map(_is_flat, rows.columns.values())):
+        if rows.columns:
             yield dict.fromkeys(rows.columns)
         else:
             yield from rows.values()
-
-
-def _is_flat(column: Column) -> bool:
-    return column.kind is not Kind.ANY or {dict, list}.isdisjoint(map(type, column.values))
 
 
 def _columns(rows: Iterable[Any], declared: Sequence[str], format_: str) -> list[str]:
@@ -278,13 +274,6 @@ def _columns(rows: Iterable[Any], declared: Sequence[str], format_: str) -> list
                 field=name,
             )
         names.update(dict.fromkeys(row))
-        for name, item in row.items():
-            if isinstance(item, dict | list):
-                raise data_error(
-                    f"format {format_} cannot write the field {name}, because it is an "
-                    "object or a list; map its parts to fields, or convert it with `$string`",
-                    field=name,
-                )
     return list(names)
 
 

@@ -11,7 +11,7 @@ from decimal import Decimal
 from typing import Any, Final
 
 from molecule.model.codec import lossless_json
-from molecule.model.types.exact_number import exact_integer
+from molecule.model.types.exact_number import exact_integer, shortest_single
 
 _LOSSLESS_TYPES: Final = frozenset(
     {
@@ -45,7 +45,13 @@ def _or_null(read: CellReader) -> CellReader:
 
 
 def _reader(name: str, kind: Any, *, stored: bool) -> CellReader:
-    if stored and kind.id in {"float", "double"}:
+    if kind.id == "float":
+        return lambda cell: (
+            shortest_single(cell)
+            if math.isfinite(cell)
+            else _to_document_value(name, Decimal(cell) if stored else cell)
+        )
+    if stored and kind.id == "double":
         return lambda cell: _to_document_value(name, cell if math.isfinite(cell) else Decimal(cell))
     if str(kind) == "JSON":
         return lambda cell: _to_document_value(name, lossless_json.loads(cell))

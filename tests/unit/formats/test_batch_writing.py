@@ -1,6 +1,9 @@
 """A file that is written batch by batch has the content of one that is written at once."""
 
+import io
 import math
+import re
+import zipfile
 from functools import partial
 
 import pytest
@@ -128,6 +131,26 @@ def test_a_streamed_excel_sheet_has_the_same_cells(monkeypatch):
     rows, expected = values_of(streamed, "excel"), values_of(ordinary, "excel")
     assert [row["text"] for row in rows] == texts
     assert [row | {"text": ""} for row in rows] == [row | {"text": ""} for row in expected]
+
+
+@pytest.mark.parametrize("cells_max", [0, 1_000])
+def test_both_excel_writers_keep_early_dates_and_long_numbers(monkeypatch, cells_max):
+    monkeypatch.setattr(excel_writing, "_CELLS_IN_MEMORY_MAX", cells_max)
+    times = ["1900-01-01T00:00:00", "1900-02-28T12:00:00", "1900-03-01T00:00:00"]
+    values = [{"at": at, "id": 2**53 + 1, "x": 0.1 + 0.2} for at in times]
+    content = in_batches(values, "excel", {"kinds": {"at": "date_time"}})
+    with zipfile.ZipFile(io.BytesIO(content)) as archive:
+        sheet = archive.read("xl/worksheets/sheet1.xml").decode()
+    assert re.findall(r'<c r="A[234]"[^>]*><v>([^<]*)', sheet) == ["1", "59.5", "61"]
+    assert re.findall(r'<c r="C[234]"><v>([^<]*)', sheet) == ["0.30000000000000004"] * 3
+    rows = values_of(content, "excel")
+    assert [(row["at"], row["id"]) for row in rows] == [(at, "9007199254740993") for at in times]
+
+
+@pytest.mark.parametrize("format_", ["csv", "excel"])
+def test_an_object_or_a_list_in_a_cell_is_json_text(format_):
+    content = in_batches([{"a": {"z": 1, "b": "x"}, "b": [1, None]}], format_)
+    assert values_of(content, format_) == [{"a": '{"z":1,"b":"x"}', "b": "[1,null]"}]
 
 
 def test_excel_refuses_more_rows_than_a_sheet_has():

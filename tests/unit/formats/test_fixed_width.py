@@ -122,7 +122,6 @@ def test_widths_count_characters_and_a_nul_is_one() -> None:
     [
         ({"account": "DE7777"}, "account: the value has 6 characters, but the column width is 5"),
         ({"account": "a\nb"}, "account: a fixed-width value cannot contain a line break"),
-        ({"account": ["a"]}, "account: expected a number"),
         ({"acount": "a"}, "acount: this field is not a column in the layout"),
         ({"amount": "12.505"}, "amount: 12.505 has more than 2 decimal places"),
         ({"amount": 0.1 + 0.2}, "amount: 0.30000000000000004 has more than 15 significant digits"),

@@ -44,6 +44,11 @@ def of_query(query: str) -> bytes:
         return Path(file.name).read_bytes()
 
 
+def test_a_float_of_32_bits_has_its_shortest_digits() -> None:
+    content = of_query("SELECT 0.1::FLOAT AS x, [0.3::FLOAT] AS l, 'nan'::FLOAT AS n")
+    assert values(content) == [{"x": 0.1, "l": [0.3], "n": "NaN"}]
+
+
 def test_written_rows_are_read_back() -> None:
     rows = [
         {"name": "Ann", "n": 1, "x": 0.5, "ok": True, "lines": [{"a": "ü"}, None]},

@@ -101,7 +101,7 @@ def _scalar_text(name: str, value: str | float, type_: PostgresqlType) -> str:
     text = str(value)
     if "\0" in text:
         raise _nul_error(name, type_)
-    if type_.name in INTEGER_TYPES and isinstance(value, float | ExactNumber):
+    if type_.name in INTEGER_TYPES and (isinstance(value, float | ExactNumber) or "." in text):
         return str(to_integer(name, value, type_.label))
     if type_.name == "pg_lsn" and isinstance(value, int):
         return f"{value >> 32:X}/{value & 0xFFFFFFFF:X}"
@@ -126,6 +126,8 @@ def takes_as_written(column: Column, type_: PostgresqlType) -> bool:
         return False
     content = column.characters
     if b"\0" in content or (b"\\" in content and rb"\u0000" in content):
+        return False
+    if type_.name in INTEGER_TYPES and b"." in content:
         return False
     kind = (type_.element or type_).name
     if (kind in _ZONED_TYPES or kind == "timetz") and time_rules.may_lack_zone(column):
