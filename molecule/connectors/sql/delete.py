@@ -69,7 +69,9 @@ class SqlDelete(WriteOperation, standard=True):
     def __init__(self, config: Config) -> None:
         # A key must find the row that a write with `rounding: allow` has stored for it.
         name, version = config.text("table"), config.optional_text("source_version") or ""
-        target = TargetTable(check_table_name(name), rounding="allow", version=version)
+        target = TargetTable(
+            check_table_name(name), rounding="allow", version=version, takes_only_keys=True
+        )
         super().__init__(config, target)
         self._source = RowSource(config, version=version)
         match = tuple(self._source.match)

@@ -10,7 +10,7 @@ from typing import Any
 import orjson
 
 from molecule.data.rows import arrow_arrays
-from molecule.data.rows.arrow_arrays import Array, pa
+from molecule.data.rows.arrow_arrays import Array, pa, pc
 from molecule.data.rows.columns import Column, Kind, Selection
 from molecule.model.types.field_types import nest
 
@@ -67,6 +67,12 @@ class ArrowColumn(Column):
     @property
     def characters(self) -> bytes:
         return arrow_arrays.characters(self.array) if self.kind is Kind.TEXT else self.json
+
+    @property
+    def may_have_empty_string(self) -> bool:
+        if self.kind is not Kind.TEXT:
+            return False
+        return bool(pc.min(pc.binary_length(self.array)).as_py() == 0)
 
     def select(self, select: Callable[[list[Any]], list[Any]]) -> Column:
         selection = select if isinstance(select, Selection) else Selection(select)

@@ -181,6 +181,20 @@ class Column:
         return self.json
 
     @property
+    def may_have_empty_string(self) -> bool:
+        """False if no value is an empty string."""
+        if self.kind is Kind.ANY:
+            return "" in self.values
+        return self.kind is Kind.TEXT and b'""' in self.json
+
+    def with_null_for_empty(self) -> Column:
+        """Return the column with null in place of each empty string."""
+        if not self.may_have_empty_string:
+            return self
+        values = [None if value == "" else value for value in self.values]
+        return Column.of_typed(values, self.value_types())
+
+    @property
     def encoded_tags(self) -> str:
         """The tags inside the values, which `json` omits; see `type_tags`."""
         return self._tags if self.size_bytes else ""  # Measuring the values encodes them.

@@ -132,8 +132,8 @@ class Aggregate(BatchListStep, CoreCapabilities, standard=True):
     """Computes aggregates per group.
 
     Groups are ordered by their first document, whose id and properties they keep. Sums, averages
-    and comparisons ignore null and missing values. An empty sum is 0; any other aggregate without
-    values is null.
+    and comparisons ignore null, missing values and empty strings. An empty sum is 0; any other
+    aggregate without values is null.
     """
 
     data_flow = MERGES

@@ -90,7 +90,7 @@ class AggregateInputs:
                 column.select(_with_nulls) if _has_gaps(column) else column
             )
             if operand.function in _ADDING + _COMPARING:
-                fields[str(index)] = filled = with_plain_amounts(filled)
+                fields[str(index)] = filled = with_plain_amounts(filled.with_null_for_empty())
                 errors = self._invalid_values(index, filled) | errors
             elif filled is not column:
                 fields[f"{_ABSENT}{index}"] = Column([one is NOTHING for one in column.values])

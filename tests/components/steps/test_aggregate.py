@@ -32,15 +32,15 @@ def test_sums_are_exact() -> None:
 
 
 def test_a_sum_refuses_what_is_no_number() -> None:
-    for wrong in ("n/a", "1e5", "", [1], True):
+    for wrong in ("n/a", "1e5", [1], True):
         with pytest.raises(StepError, match=r"sum.s: must return numbers, but returned"):
             summed(1, wrong)
 
 
 def test_null_and_nothing_count_for_no_sum_and_no_average() -> None:
     config = "{type: aggregate, count: n, sum: {s: v}, average: {a: v}, min: {least: v}}"
-    assert values(config, {"v": 4}, {"v": None}, {}, {"v": 1}) == [
-        {"n": 4, "s": 5, "a": 2.5, "least": 1}
+    assert values(config, {"v": 4}, {"v": None}, {}, {"v": ""}, {"v": 1}) == [
+        {"n": 5, "s": 5, "a": 2.5, "least": 1}
     ]
     assert values(config, {}) == [{"n": 1, "s": 0, "a": None, "least": None}]
 

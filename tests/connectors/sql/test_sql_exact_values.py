@@ -175,6 +175,19 @@ async def test_clear_values_and_explicit_choices_cause_no_warning(
     assert result == ([expected], "", "")
 
 
+@pytest.mark.parametrize(
+    ("type_", "expected"),
+    [("int[]", None), ("daterange", None), ("mood", None), ("blank", ""), ("bytea", "\\x")],
+)
+async def test_an_empty_string_is_null_if_the_type_has_no_such_value(server, type_, expected):
+    await server.run(
+        "DROP TYPE IF EXISTS mood, blank CASCADE",
+        "CREATE TYPE mood AS ENUM ('good')",
+        "CREATE TYPE blank AS ENUM ('')",
+    )
+    assert await written(server, INSERT, type_, ["", ""]) == ([expected] * 2, "", "")
+
+
 @pytest.mark.parametrize("count", [1, 1_100])
 @pytest.mark.parametrize("is_mapped", [True, False])
 async def test_copied_bytes_are_hashed_and_signed_as_bytes(server, count, is_mapped):

@@ -57,7 +57,7 @@ def test_a_value_is_converted_alike_whatever_else_its_batch_has(type_):
         (pa.time64("ns"), "03:04:05.000000001", "12", "not a time"),
         (pa.float64(), "Infinity", 2**53 + 1, "rounded"),
         (pa.float32(), 0.1, 0.123456789, "rounded"),
-        (pa.decimal128(3, 1), "1.5", "", "empty string"),
+        (pa.decimal128(3, 1), "1.5", "1.55", "rounded"),
         (pa.uuid(), UUID, "123", "not a UUID"),
         (pa.field("c", pa.string(), metadata={SQL_TYPE: "varchar(2)"}), "\xe9\xe9", "abc", "long"),
         (pa.field("c", pa.int32(), nullable=False), 1, None, "null"),
@@ -69,6 +69,11 @@ def test_a_value_is_converted_alike_whatever_else_its_batch_has(type_):
 def test_an_existing_column_holds_a_value_exactly_or_refuses_it(type_, kept, refused, reason):
     assert stored([kept], type_) == kept
     assert reason in stored([refused], type_)
+
+
+@pytest.mark.parametrize("type_", [pa.decimal128(3, 1), pa.int64(), pa.date32(), pa.uuid()])
+def test_an_empty_string_is_null_unless_the_column_holds_text(type_):
+    assert (stored([""], type_), stored([""], pa.string())) == (None, "")
 
 
 def test_the_source_type_tells_what_a_string_stands_for():

@@ -79,9 +79,10 @@ test.each([
 });
 
 test.each([
-  ["integer", "", "choose Number, which turns an empty value into NULL"],
-  ["date", "", "choose Date, which turns an empty value into NULL"],
-  ["boolean", "", "choose Default, which turns an empty value into NULL"],
+  ["integer", "", undefined],
+  ["date", "", undefined],
+  ["boolean", "", undefined],
+  ["integer", "x", "choose Number"],
   ["jsonb", { a: 1 }, undefined],
   ["text[]", ["a"], undefined],
 ])("the advice for a nullable %s column with %j is: %s", (type, value, advice) => {

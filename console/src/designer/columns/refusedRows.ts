@@ -60,15 +60,9 @@ function dateProblem(text: string, type: string, step: Fields): string | undefin
   return /\d|^-?infinity$/i.test(text) ? undefined : "is not a date";
 }
 
-function emptyValueFix(problem: string, isNullable: boolean): string | undefined {
-  if (!isNullable) return FIXES["is not allowed"];
-  const choice = { "is not a number": "Number", "is not a date": "Date" }[problem] ?? "Default";
-  return `choose ${choice}, which turns an empty value into NULL`;
-}
-
 /** Return the sentence with the remedy for a problem that `valueProblem` has returned. */
-export function remedy(problem: string, value: unknown, isNullable: boolean): string {
-  const fix = value === "" ? emptyValueFix(problem, isNullable) : FIXES[problem];
+export function remedy(problem: string): string {
+  const fix = FIXES[problem];
   return fix ? ` In the data mapper, select the field and ${fix}.` : "";
 }
 
@@ -77,6 +71,8 @@ export function valueProblem(
   { type, nullable, key }: Omit<Column, "name">,
   step: Fields,
 ) {
+  const isTyped = [INTEGER_TYPE, NUMBER_TYPE, /^(date|time|bool)/].some((one) => one.test(type));
+  if (value === "" && isTyped) return nullable ? undefined : "is not allowed";
   // The database may generate a key.
   if (value === null) return nullable || key ? undefined : "is not allowed";
   if (isRecord(value) && isScalarType(type)) return "is an object";
@@ -104,7 +100,7 @@ function* rowProblems(row: Fields, columns: readonly Column[], step: Fields) {
     const isNested = isRecord(value) || Array.isArray(value);
     const quoted = isNested ? "the value" : JSON.stringify(value).slice(0, QUOTED_MAX);
     const text = `\`${table}.${column.name}\` (${column.type}): ${quoted} ${problem}`;
-    yield { text, fix: remedy(problem, value, column.nullable) };
+    yield { text, fix: remedy(problem) };
   }
 }
 

@@ -23,7 +23,7 @@ export function columnMisfit(field: Target, value: unknown, write: Fields = {}) 
   const nullable = !field.isRequired;
   const problem = valueProblem(value, { type: columnType, nullable, key: false }, write);
   if (!problem) return undefined;
-  const fix = remedy(problem, value, nullable);
+  const fix = remedy(problem);
   return `The column has the type ${columnType}, and ${preview(value, 40)} ${problem}.${fix}`;
 }
 

@@ -48,14 +48,16 @@ class Unfit(Exception):
 def converter(column: Any, declared: str, types: TypeTable) -> Convert:
     """Return the conversion from values of the type `declared`, which raises `Unfit`."""
     convert = _for_type(column, declared, types)
-    is_scalar = pa.types.is_primitive(column.type) or pa.types.is_decimal(column.type)
+    has_no_empty_value = column.type == pa.uuid() or any(
+        test(column.type)
+        for test in (pa.types.is_primitive, pa.types.is_decimal, pa.types.is_nested)
+    )
     keeps_json_null = declared in field_types.NOT_NULL and "string" in str(column.type)
     keeps_json_null &= not pa.types.is_nested(column.type)
 
     def unless_null(value: Any) -> Any:
-        if is_scalar and value == "":
-            raise Unfit("is an empty string (read the file with a `schema` to make it null)")
-        if value is not None or keeps_json_null:
+        is_null = value is None or (value == "" and has_no_empty_value)
+        if not is_null or keeps_json_null:
             return convert(value)
         if not column.nullable:
             raise Unfit("is null or missing, which is not allowed")

@@ -56,9 +56,7 @@ def to_array(
         except _cells.Unfit as unfit:
             cells.append(None)
             reasons[index] = f"the value {unfit}, and the column's type is {name}"
-            if value == "":
-                reasons[index] += "; if an empty string means no value, map it to null"
-            elif str(unfit) == _cells.NO_ZONE:
+            if str(unfit) == _cells.NO_ZONE:
                 reasons[index] += _ZONE_FIX
             elif (
                 pa.types.is_decimal(field.type) and field_types.parse(own or declared) == _UNBOUNDED

@@ -1,9 +1,10 @@
 """Fit rows to the columns of their table: match the names, and check and convert the values."""
 
+import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 from molecule.component.batches.contract import refuse_rows
 from molecule.component.mappings import empty_fields
@@ -24,6 +25,13 @@ from molecule.model.runtime.failures.failure_causes import FailureCause
 from molecule.model.types.exact_number import ExactNumber
 from molecule.model.types.field_types import NOT_NULL, Family, FieldTypes, parse
 
+_HAS_NO_EMPTY_VALUE: Final = re.compile(
+    r"(unsigned |tiny|small|medium|big|binary_| )*"
+    r"(int|dec|num|real|float|double|money|bit|bool|date|time|year|uuid|uniqueidentifier|inet)"
+    r"|enum\((?!.*(?<=[(,])''[,)])",
+    re.IGNORECASE,
+)
+
 
 @dataclass(slots=True)
 class TableWrite:
@@ -39,6 +47,8 @@ class TableWrite:
     notes: Sequence[str] = ()
     checks_size: bool = False
     """Whether a value that is too long or too large is refused by name, even if it may round."""
+    nulls_empty_strings: bool = False
+    """Whether "" is null in a column that has no such value. Keys and versions are exempt."""
     _ignored: dict[str, None] = field(default_factory=dict)
     _warnings: dict[str, str] = field(default_factory=dict)
 
@@ -71,6 +81,8 @@ class TableWrite:
         row, fitted, writer = marked_row(row, types), {}, self.writer
         for source, name in self.resolve(row).items():
             value = row[source]
+            if value == "" and self._reads_empty_as_null(name):
+                value = None
             if name == writer.version and writer.has_text_versions:
                 versions.checked(name, value)
             if is_unmarked_base64(value) and self._holds_bytes(name):
@@ -121,6 +133,8 @@ class TableWrite:
         refused: Refusals = {}
 
         def convert(name: str, column: Column) -> Column:
+            if self._reads_empty_as_null(name):
+                column = column.with_null_for_empty()
             if name == self.writer.version and self.writer.has_text_versions:
                 tables.converted_values(column.values, partial(versions.checked, name), refused)
             if column.kind is Kind.ANY and ExactNumber in map(type, column.values):
@@ -185,6 +199,19 @@ class TableWrite:
             f"warning: the binary column {name} received text that looks like base64; to store "
             f"its bytes, add `types: {{{name}: binary}}` to a map"
         )
+
+    def _reads_empty_as_null(self, name: str) -> bool:
+        """Return whether "" is null in a column. A null key or version would select other rows."""
+        if not self.nulls_empty_strings:
+            return False
+        type_ = self.writer.columns[name]
+        if isinstance(type_, str):
+            is_typed = bool(_HAS_NO_EMPTY_VALUE.match(type_)) and not self._holds_bytes(name)
+        else:
+            is_typed = type_.has_no_empty_value
+        if not is_typed or name == self.writer.version:
+            return False
+        return name not in column_names.resolve(self.match_fields, self.writer.columns).values()
 
     def _holds_bytes(self, name: str) -> bool:
         type_ = self.writer.columns[name]

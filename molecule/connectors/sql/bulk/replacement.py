@@ -119,7 +119,7 @@ class Replacement:
             return
         async for portion in read():
             if portion.parents is not None:
-                keys = await self.write.fit(portion.parents)
+                keys = await replace(self.write, nulls_empty_strings=False).fit(portion.parents)
                 yield keys.without_repeats(list(keys.columns))
 
     async def _choose_removal(

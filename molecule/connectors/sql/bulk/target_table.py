@@ -85,6 +85,7 @@ class TargetTable:
     rounding: str = "fail"
     version: str = ""
     """The field that `source_version` names."""
+    takes_only_keys: bool = False
 
     @classmethod
     def of(cls, config: Config, key: Sequence[str] = (), version: str = "") -> "TargetTable":
@@ -157,6 +158,7 @@ class TargetTable:
             self.rounding,
             [name for name, own in plan.own.items() if own.name is Guess.JSON],
             notes,
+            nulls_empty_strings=not self.takes_only_keys,
         )
         if self.version and plan.columns:
             write.compare_versions(self.version)

@@ -203,6 +203,7 @@ class _Write:
         table = self.table
         writer = PostgresqlWriter(session.dialect, session.connection, table.name, columns)
         write = TableWrite(writer, table.key, table.new_columns == "ignore", table.rounding)
+        write.nulls_empty_strings = not table.takes_only_keys
         if table.version:
             write.compare_versions(table.version)
         return write

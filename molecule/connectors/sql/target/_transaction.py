@@ -241,7 +241,9 @@ class PlanTransaction:
         writer.interception._replace(overrides_identity=True).remember(self.connection, name)
         as_json = [column for column, own in table.own.items() if own.name is Guess.JSON]
         return RowSender(
-            TableWrite(writer, rounding=self.rounding, json_columns=as_json),
+            TableWrite(
+                writer, key, rounding=self.rounding, json_columns=as_json, nulls_empty_strings=True
+            ),
             [one for one in self.plan.schema.names if one in key or one not in table.generated],
             key,
             [column for column in key if column in table.collated],

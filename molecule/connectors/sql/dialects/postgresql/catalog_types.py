@@ -13,12 +13,20 @@ if TYPE_CHECKING:
 NO_MODIFIER: Final = -1
 _FIRST_USER_OID: Final = 16_384
 _TIME_TYPES: Final = frozenset({"time", "timetz", "timestamp", "timestamptz"})
+_WITHOUT_EMPTY_VALUE: Final = _TIME_TYPES | {
+    "int2", "int4", "int8", "oid", "numeric", "float4", "float8", "money", "bool", "date",
+    "interval", "uuid", "inet", "cidr", "macaddr", "macaddr8", "pg_lsn", "bit", "point", "line",
+    "lseg", "box", "path", "polygon", "circle", "vector",
+}  # fmt: skip
 _TYPE: Final = """
     SELECT t.oid, typname AS name, format_type(t.oid, NULL) AS label, CAST(typtype AS text) AS kind,
         format('%I.%I', nspname, typname) AS cast_target, CAST(typdelim AS text) AS delimiter,
         typbasetype AS base, typtypmod AS base_modifier,
         CASE WHEN typinput = CAST('array_in' AS regproc) THEN typelem END AS element,
-        attname AS field, atttypid AS field_type, atttypmod AS field_modifier
+        attname AS field, atttypid AS field_type, atttypmod AS field_modifier,
+        typtype IN ('c', 'e', 'm', 'r') AND NOT EXISTS (
+            SELECT FROM pg_enum WHERE enumtypid = t.oid AND enumlabel = ''
+        ) AS refuses_empty
     FROM pg_type t
     JOIN pg_namespace n ON n.oid = typnamespace
     LEFT JOIN pg_attribute ON attrelid = typrelid AND attnum > 0 AND NOT attisdropped
@@ -42,6 +50,7 @@ class _CatalogRow(NamedTuple):
     field: str | None
     field_type: int
     field_modifier: int
+    refuses_empty: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,6 +75,13 @@ class PostgresqlType:
     is_multirange: bool = False
     modifier: int = NO_MODIFIER
     """The length, scale or precision, as the catalog encodes it."""
+    refuses_empty: bool = False
+    """Whether this is a range, a composite type, or an enum without an empty label."""
+
+    @property
+    def has_no_empty_value(self) -> bool:
+        """Return whether an empty string is certainly no value of this type."""
+        return self.refuses_empty or self.element is not None or self.name in _WITHOUT_EMPTY_VALUE
 
     @property
     def is_json(self) -> bool:
@@ -129,6 +145,7 @@ class TypeCatalog:
             row.delimiter,
             is_multirange=row.kind == "m",
             modifier=modifier,
+            refuses_empty=row.refuses_empty,
         )
         if row.element is not None:
             element = await self.describe(connection, row.element, modifier)
