@@ -4,6 +4,8 @@
 
 import pytest
 
+from molecule.data.rows.arrow_columns import as_arrow
+from molecule.data.rows.columns import Column
 from tests.connectors.sql.test_sql_batches import database, target  # noqa: F401
 
 pytestmark = [pytest.mark.server, pytest.mark.asyncio(loop_scope="module")]
@@ -16,7 +18,14 @@ async def create(target, columns):
 
 @pytest.mark.parametrize("count", [1, 300])
 @pytest.mark.parametrize(
-    "write", ["sql.insert", "sql.upsert, match: id", "sql.replace", "sql.write, key: [id]"]
+    "write",
+    [
+        "sql.insert",
+        "sql.upsert, match: id",
+        "sql.insert, create: true",
+        "sql.replace",
+        "sql.write, key: [id]",
+    ],
 )
 async def test_an_empty_string_is_null_unless_the_column_holds_text(target, write, count):
     await create(
@@ -46,3 +55,8 @@ async def test_a_whole_number_with_a_point_fits_an_integer_column(target, count)
     load = target.load("type: sql.upsert, table: cells, match: id", rows)
     assert (await load.outcome()).error == ""
     assert await target.run("SELECT id FROM cells ORDER BY id") == [(at,) for at in range(count)]
+
+
+async def test_an_arrow_column_finds_its_empty_strings():
+    column = as_arrow(Column(["1", "", None]))
+    assert (column.is_arrow, column.with_null_for_empty().values) == (True, ["1", None, None])
