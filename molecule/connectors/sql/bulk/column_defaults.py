@@ -7,7 +7,7 @@ many rows, nor COPY, nor SQLite's UPDATE.
 # The statements contain only expressions from the catalog.
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import batched
 from typing import Any, Final, NamedTuple
 
@@ -151,7 +151,7 @@ async def _stored(
         return value if isinstance(value, ColumnElement) else bindparam(None, value, NullType())
 
     for some in batched(indexes, _KEY_VALUES_PER_QUERY // len(keys) or 1, strict=False):
-        queries = (
+        queries: Iterator[Any] = (
             select(literal_column(str(at)))
             .select_from(target)
             .where(*(target.c[name] == bound(values[at]) for name, values in keys.items()))
