@@ -141,6 +141,8 @@ def _iso_millis(text: str) -> int:
         moment = datetime.fromisoformat(text + "0000-01-01"[len(text) :])
     except ValueError:
         reject_argument("toMillis", 1, "a valid date and time", text)
+    if " " in text and not moment.tzinfo:  # Databases and files write their local times so.
+        raise function_error(f"$toMillis: {text} has no UTC offset; name its zone with $instant")
     return (moment - (_EPOCH if moment.tzinfo else _LOCAL_EPOCH)) // _MILLISECOND
 
 
