@@ -171,7 +171,7 @@ class Committer:
                 target_of(node, request),
                 block.reference,
                 node.verify is not None,
-                record and request and record_keys.for_intent(node, record, request),
+                record_keys.for_intent(node, record, request) if record and request else None,
             )
 
     def _checkpoint(self, run: Run) -> Checkpoint:

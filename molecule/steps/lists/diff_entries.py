@@ -23,8 +23,9 @@ from molecule.data.lists.list_builder import Spilled
 from molecule.formats.xml.names import SEQUENCE
 from molecule.model.codec import payload
 from molecule.model.document import DocumentRef
-from molecule.model.types.exact_number import ExactNumber, is_float_result_of
+from molecule.model.types.exact_number import ExactNumber, is_float_result_of, shortest_single
 
+_SINGLE_LENGTH_MAX: Final = 13
 Entry = Sequence[Any]
 """A document's key, its position, and its value and compared part as encoded by `to_text`."""
 KEY, POSITION, VALUE, COMPARED, DOUBT = range(5)
@@ -190,8 +191,14 @@ def _have_same_value(new: Any, old: Any) -> bool:
     if isinstance(new, list) and isinstance(old, list):
         return len(new) == len(old) and all(map(_have_same_value, new, old))
     if new != old:
-        return is_float_result_of(old, new)
+        return is_float_result_of(old, new) or _is_widened_single(old, new)
     return all(isinstance(new, kind) == isinstance(old, kind) for kind in (bool, ExactNumber))
+
+
+def _is_widened_single(old: Any, new: Any) -> bool:
+    """Return whether `old` is a 32-bit float with all its digits, and `new` its shortest form."""
+    is_long = type(old) is float and not old.is_integer() and len(repr(old)) > _SINGLE_LENGTH_MAX
+    return is_long and shortest_single(old) == new
 
 
 def _from_text(text: str) -> Any:

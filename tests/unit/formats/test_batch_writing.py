@@ -4,6 +4,7 @@ import io
 import math
 import re
 import zipfile
+from decimal import Decimal
 from functools import partial
 
 import pytest
@@ -63,6 +64,8 @@ def test_parquet_types_are_inferred_from_all_batches(monkeypatch):
     content = in_batches(values, "parquet")
     encoded = ["AP8=", None, "", "YQ==", None]
     expected = [value | {"bytes": cell} for value, cell in zip(values, encoded, strict=True)]
+    for row in expected:
+        row["number"] = row["number"] and f"{Decimal(str(row['number'])):.18f}"
     assert values_of(content, "parquet") == expected
     assert write(values, "parquet", layout=read_layout("parquet", None)) == content
     monkeypatch.setattr(parquet, "_GROUP_ROWS_MAX", 3)

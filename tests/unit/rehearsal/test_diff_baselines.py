@@ -91,3 +91,8 @@ def test_two_documents_of_one_key_are_an_error() -> None:
 def test_an_invalid_last_section_is_reported(last: str, what: str) -> None:
     found = report(FIND % "", f"last: {last}\ninput: [{{id: 1}}]\nexpect: {{}}")
     assert [finding.what for finding in found.findings] == [what]
+
+
+def test_a_32_bit_float_equals_its_shortest_form():
+    assert diff_entries.are_equal({"share": 0.1}, {"share": 0.10000000149011612})
+    assert not diff_entries.are_equal({"total": 123456790.0}, {"total": 123456792.0})
