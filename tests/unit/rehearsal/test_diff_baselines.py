@@ -2,6 +2,7 @@
 
 import pytest
 
+from molecule.steps.lists import diff_entries
 from tests.unit.rehearsal.case_runner import problems, report
 
 FIND = """
