@@ -6,7 +6,6 @@ from email.utils import parsedate_to_datetime
 
 import pytest
 
-from molecule.engine.checkpoints.effect_codec import encode_request
 from molecule.engine.operations import record_keys
 from molecule.model.codec import payload
 from molecule.model.encoding.key_sets import digest
@@ -87,5 +86,5 @@ def test_the_mail_about_a_later_change_still_differs_under_an_inherited_key():
         later = replace(context, names=replace(context.names, now_ms=now_ms))
         request = node.component.prepare(a_document({}), later)
         key = RecordKey(b"record", 1_000)
-        keys.append(record_keys.for_intent(node, key, request, encode_request(request)))
+        keys.append(record_keys.for_intent(node, key, request))
     assert keys[0].request != keys[1].request

@@ -185,8 +185,8 @@ def test_a_pattern_may_hold_slashes_and_brackets() -> None:
 
 
 def test_a_pattern_that_would_never_end_is_stopped() -> None:
-    endless = "replace, pattern: '(a+)+$', with: x"
-    refused(endless, "a" * 40 + "!", "pattern: .*timeout", ErrorClass.LIMIT)
+    endless = "replace, pattern: '(a|aa)+$', with: x"
+    refused(endless, "a" * 80 + "!", "pattern: .*took longer", ErrorClass.LIMIT)
 
 
 def test_a_result_that_would_grow_without_bounds_is_not_made() -> None:

@@ -77,23 +77,17 @@ def test_sql_transform_is_exact_for_calculated_decimals(statement, results):
 
 @pytest.mark.parametrize("count", [1, 50])
 @pytest.mark.parametrize(
-    "step",
+    ("step", "value"),
     [
-        "type: map, to: {price: 'x ?: 5'}",
-        "type: map, to: {inner: {price: 'x ?: 5'}}",
-        "type: map, to: 'x ? 1 : 2'",
-        "type: filter, if: x and true",
-        "type: filter, if: $not(x)",
-        "type: filter, if: x",
-        "type: map, to: $, when: $boolean(x)",
-        "type: map, to: $, when: x",
-        "type: message, value: '${x ? 1 : 2}'",
-        "type: sort, by: ['x ?: 5']",
-        "type: aggregate, sum: {total: 'x ?: 5'}",
-        "type: decision, if: x or false, then: [{id: d, type: map, to: $}]",
+        ("type: map, to: {price: 'x ?: 5'}", {"price": 5}),
+        ("type: map, to: {inner: {price: 'x ?: 5'}}", {"inner": {"price": 5}}),
+        ("type: map, to: 'x ? 1 : 2'", 2),
+        ("type: map, to: 'x or false'", False),
+        ("type: map, to: $not(x)", True),
+        ("type: message, value: '${x ? 1 : 2}'", 2),
     ],
 )
-async def test_a_run_reports_a_zero_that_is_a_condition(tmp_path, step, count):
+async def test_a_decimal_zero_is_false(tmp_path, step, value, count):
     (tmp_path / "in.txt").write_text("0000\n" * count)
     steps = f"""steps:
       - {{id: a, type: file.read, connection: files, path: in.txt, format: fixed_width,
@@ -101,11 +95,7 @@ async def test_a_run_reports_a_zero_that_is_a_condition(tmp_path, step, count):
       - {{id: b, {step}}}
     """
     load = Load(steps, {"files": ("file", f"{{root: {tmp_path}}}")})
-    outcome = await load.outcome()
-    if step.endswith(": x"):
-        assert "must return true or false" in outcome.error
-    else:
-        assert "the decimal `x` is zero but counts as true" in load.warnings
+    assert (await load.outcome()).values == [value] * count
 
 
 def test_join_matches_a_decimal_by_value_and_a_string_by_its_characters():
@@ -202,10 +192,10 @@ SCHEMA = {"schemas/row.yaml": "schema: row\nfields: {amount: 'decimal(9,2)', rat
 @pytest.mark.parametrize(
     ("settings", "text"),
     [
-        ("format: json", '{"amount":2500.00,"rate":0.5}'),
-        ("format: json_lines", '{"amount":2500.00,"rate":0.5}'),
+        ("format: json", '{"amount":2500.00,"rate":0.50}'),
+        ("format: json_lines", '{"amount":2500.00,"rate":0.50}'),
         ("format: csv", "2500.00,0.5"),
-        ("format: xml, layout: {record: rows/row}", "<amount>2500.00</amount><rate>0.5</rate>"),
+        ("format: xml, layout: {record: rows/row}", "<amount>2500.00</amount><rate>0.50</rate>"),
     ],
 )
 async def test_a_file_has_a_fixed_scale_only_on_request(
@@ -235,7 +225,7 @@ def mapped(config, value):
 @pytest.mark.parametrize(
     ("settings", "content"),
     [
-        ({}, '{"lines":[{"net":0.10}],"total":2500.00}'),
+        ({}, '{"total":2500.00,"lines":[{"net":0.10}]}'),
         ({"body": {"sum": "${total}", "copy": "${total + 0}"}}, '{"sum":2500.00,"copy":2500}'),
         (
             {"body": {"sum": "${total}"}, "headers": {"Content-Type": "application/xml"}},

@@ -80,7 +80,7 @@ def test_unchanged_is_what_was_read_before_also_when_that_was_nothing() -> None:
     config = "{type: table.put, table: t, key: id, value: 2, if: unchanged, was: before}"
     for before, condition in (
         (None, ("absent", "")),
-        ({"b": 1, "a": 2}, ("equals", '{"a":2,"b":1}')),
+        ({"b": 1, "a": 2}, ("equals", '{"b":1,"a":2}')),
     ):
         keys = Keys("done")
         perform(config, keys, {"id": "x", "before": before})

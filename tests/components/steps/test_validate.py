@@ -38,7 +38,7 @@ def test_rejected_documents_carry_every_reason() -> None:
     ] == [
         ("schema", '$: "b" is a required property'),
         ("schema", '$.a: "x" is not of type "integer"'),
-        ("small", 'rules.small: The values "x" and 5 either side of operator "<"'),
+        ("small", 'rules.small: < compares two numbers or two strings, but got "x" and 5 in a < 5'),
         ("named", "$exists(name) is false"),
     ]
     assert (error["class"], error["code"], error["step"]) == ("data", "invalid", "step")

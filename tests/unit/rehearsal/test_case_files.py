@@ -247,7 +247,7 @@ def test_a_process_with_a_fault_is_not_tried() -> None:
 def test_numbers_too_large_for_an_integer_are_compared_as_they_are() -> None:
     steps = "- {id: it, type: map, to: {a: '$power(2, 70)', b: '$power(10, 3)'}}"
     assert (
-        problems(steps, "input: [{}]\nexpect: {documents: [{a: 1.1805916207174113e21, b: 1000}]}")
+        problems(steps, "input: [{}]\nexpect: {documents: [{a: 1180591620717411303424, b: 1000}]}")
         == []
     )
     assert problems(steps, "input: [{}]\nexpect: {documents: [{a: 1.2e21, b: 1000}]}")

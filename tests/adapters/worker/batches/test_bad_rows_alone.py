@@ -19,8 +19,16 @@ pytestmark = pytest.mark.parametrize("limits", [Limits(batch_rows=2), Limits()],
     ("step", "outputs", "rejected"),
     [
         ("aggregate, sum: {s: v}, count: n", {1: {"s": "9.50", "n": 3}}, [0, 4]),
-        ("aggregate, by: {k: k}, max: {v: v}", {at: ROWS[at] for at in (1, 3, 4)}, [0, 2]),
-        ("aggregate, by: {k: k}, to: {v: $sum(v)}", {1: ROWS[1]}, [0, 2, 3, 4]),
+        (
+            "aggregate, by: {k: k}, max: {v: v}",
+            {at: {"k": None} | ROWS[at] for at in (1, 2, 3, 4)},
+            [0],
+        ),
+        (
+            "aggregate, by: {k: k}, to: {v: $sum(v)}",
+            {1: ROWS[1], 2: {"k": None, "v": 3}},
+            [0, 3, 4],
+        ),
         ("combine, by: k", {0: [ROWS[0], ROWS[3]], 1: [ROWS[1]], 4: [ROWS[4]]}, [2]),
         (
             "combine, format: csv, charset: ascii",

@@ -146,7 +146,7 @@ async def test_a_source_whose_keys_are_null_does_not_need_on(tmp_path, count):
     [
         ("C1", "C1  ", "padding"),
         ("c1", "C1", "only in case"),
-        (7, "007", "leading zeros"),
+        ("7", "007", "leading zeros"),
         (1, 2, "no key in common"),
         (None, 2, "no document has a key"),
         (1, None, "no row of the other side has a key"),
@@ -184,7 +184,7 @@ async def test_a_join_with_others_warns_and_keeps_its_result(tmp_path):
 @pytest.mark.parametrize(("count", "warns"), [(1, False), (2, True)])
 async def test_a_join_with_a_table_warns_about_several_documents(tmp_path, count, warns):
     step = "{id: j, type: join, table: names, by: customer, set: {name: name}, missing: keep}"
-    orders = orders_of(*[7] * count)
+    orders = orders_of(*["7"] * count)
     run = load(tmp_path, step, orders, None, files={"tables/names.csv": "id,name\n007,Ada\n"})
     await run.outcome()
     assert saved(tmp_path) == orders

@@ -47,8 +47,8 @@ async def test_a_batch_has_the_results_of_single_rows(files, language, code, fai
     assert (len(outcome.documents), len(outcome.dead_letters)) == (20 - failed, failed)
 
 
-async def test_only_a_long_fraction_needs_a_call_of_its_own(files, monkeypatch):
+async def test_no_number_needs_a_call_of_its_own(files, monkeypatch):
     alone, run = [], SandboxPool.run
     monkeypatch.setattr(SandboxPool, "run", lambda *a, **k: alone.append(a) or run(*a, **k))
     load = Load(process("python", "return document"), files, limits=Limits(batch_rows=10))
-    assert ((await load.outcome()).values, len(alone)) == (ROWS, 1)
+    assert ((await load.outcome()).values, len(alone)) == (ROWS, 0)

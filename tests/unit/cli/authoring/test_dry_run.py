@@ -92,7 +92,7 @@ def test_a_kept_list_is_compared_with_another_version(
     service.resources["dry_run/orders"] = told_twice
     other = shell.run(*run, "--compare", "before.json", "--version", "cdcdcd")
     assert other.code == 4
-    added = '  +{"effect":"once","sent":{"n":1},"step":"tell","target":"POST /late"}'
+    added = '  +{"step":"tell","target":"POST /late","sent":{"n":1},"effect":"once"}'
     assert [line for line in other.stdout.splitlines() if line.startswith("  +")] == [added]
     # The same documents at the same time, or the two lists would differ by them.
     assert sent_request(service) == {
