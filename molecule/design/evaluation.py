@@ -14,8 +14,8 @@ from molecule.definition.syntax.safe_yaml import as_node
 from molecule.definition.syntax.value_reader import ValueReader
 from molecule.design.bounded_samples import Budget
 from molecule.design.task_input import TaskInput
-from molecule.expression.backend import ExpressionError
 from molecule.expression.engine import Engine
+from molecule.expression.errors import ExpressionError
 from molecule.expression.expression import NOTHING, compile_one
 from molecule.expression.names import Names
 from molecule.expression.state.shared_state import SharedState

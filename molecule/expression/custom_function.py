@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any, Final, NoReturn
 
-from molecule.expression.backend import ExpressionError
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator.values import BOOLEAN, EMPTY, KINDS, TEXT, Procedure, untagged
 from molecule.expression.nothing import NOTHING
 

@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from molecule.expression import source_tree
-from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import REPLACEABLE_FUNCTIONS, Function
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator.generator import Generator
 from molecule.expression.evaluator.library import Library
 from molecule.expression.evaluator.program import Program

@@ -13,10 +13,10 @@ from typing import Any, Final
 import orjson
 
 from molecule.data.rows.columns import Column
-from molecule.expression.backend import ExpressionError
 from molecule.expression.columns import Columns, Evaluated
 from molecule.expression.custom_function import preview
 from molecule.expression.engine import Engine
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator.budget import Run
 from molecule.expression.evaluator.inputs import DOCUMENT
 from molecule.expression.evaluator.library import Dialect

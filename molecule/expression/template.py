@@ -10,8 +10,8 @@ from dataclasses import dataclass, replace
 from decimal import Decimal
 from typing import Any
 
-from molecule.expression.backend import ExpressionError
 from molecule.expression.engine import Engine
+from molecule.expression.errors import ExpressionError
 from molecule.expression.expression import (
     NOTHING,
     Expression,

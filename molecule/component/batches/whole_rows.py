@@ -9,8 +9,8 @@ from molecule.component.batches.mapping import evaluate_column, map_rows, merge_
 from molecule.data.rows.columns import Column, Kind
 from molecule.data.rows.row_batches import Rows
 from molecule.expression import source_tree
-from molecule.expression.backend import ExpressionError
 from molecule.expression.engine import Engine
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator.program import Program
 from molecule.expression.expression import NOTHING, Expression, Expressions, compile_one
 from molecule.expression.names import Names

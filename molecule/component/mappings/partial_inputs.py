@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from molecule.component.mappings.field_plans import ITEM, FieldPlan, Plans, item_paths, list_source
 from molecule.expression import source_tree
-from molecule.expression.backend import ExpressionError
+from molecule.expression.errors import ExpressionError
 from molecule.expression.expression import NOTHING, Expression, data_error
 from molecule.expression.field_paths import FieldPath
 from molecule.expression.names import Names

@@ -15,9 +15,9 @@ from molecule.connector_base.http.lists import completeness
 from molecule.connector_base.http.paginate import FIELDS, BasePaginate
 from molecule.connector_base.http.responses import body_errors
 from molecule.connector_base.http.responses.response_bodies import parse_body
-from molecule.expression.backend import ExpressionError
 from molecule.expression.engine import Engine
 from molecule.expression.engine_factory import create_engine
+from molecule.expression.errors import ExpressionError
 from molecule.expression.expression import compile_one
 from molecule.expression.template import Template
 from molecule.model.errors import InvalidConfig

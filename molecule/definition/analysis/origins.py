@@ -6,8 +6,8 @@ from typing import Final
 
 from molecule.definition.process.state_usage import expressions_in
 from molecule.expression import source_tree
-from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import Function
+from molecule.expression.errors import ExpressionError
 from molecule.expression.expression import Expression
 from molecule.expression.field_paths import FieldPath
 from molecule.expression.source_tree import Form, Term

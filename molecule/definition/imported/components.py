@@ -21,7 +21,7 @@ from molecule.definition.imported import connector_file, key_positions, profile_
 from molecule.definition.imported.connector_file import ConnectorFile
 from molecule.definition.imported.profile_steps import ProfileSteps
 from molecule.definition.syntax.findings import OptionalAdvisory, did_you_mean
-from molecule.expression.backend import ExpressionError
+from molecule.expression.errors import ExpressionError
 from molecule.expression.expression import compile_one
 from molecule.model import error_text
 from molecule.model.errors import Finding, InvalidConfig

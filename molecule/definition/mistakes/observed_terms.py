@@ -11,7 +11,7 @@ from enum import Enum, auto
 from typing import Any, Final, NamedTuple, NoReturn, override
 
 from molecule.definition.mistakes.terms import bare, is_literal, is_operator
-from molecule.expression.backend import ExpressionError
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator import inputs, operator_code, python_code, values
 from molecule.expression.evaluator.arithmetic import OPERATORS, to_number
 from molecule.expression.evaluator.budget import Run

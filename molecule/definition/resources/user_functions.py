@@ -15,9 +15,9 @@ from molecule.config import Limits
 from molecule.definition.syntax import keywords, unreadable_pictures
 from molecule.definition.syntax.findings import Findings
 from molecule.expression import source_tree
-from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import Function
 from molecule.expression.engine import Engine
+from molecule.expression.errors import ExpressionError
 from molecule.expression.script_function import (
     SandboxedFunction,
     SandboxLost,

@@ -4,8 +4,8 @@ import re
 from typing import Final
 
 from molecule.definition.syntax.findings import did_you_mean
-from molecule.expression.backend import ExpressionError
 from molecule.expression.engine import STANDARD_FUNCTIONS
+from molecule.expression.errors import ExpressionError
 
 EARLIER_RESULT: Final = (
     "keep an earlier step's result with `output: {into: NAME}`, and read it as NAME"

@@ -24,8 +24,8 @@ from molecule.definition.syntax import (
 )
 from molecule.definition.syntax.findings import Findings, did_you_mean
 from molecule.definition.syntax.safe_yaml import YamlNode
-from molecule.expression.backend import ExpressionError
 from molecule.expression.engine import Engine
+from molecule.expression.errors import ExpressionError
 from molecule.expression.expression import Expression, Expressions, compile_one, nested
 from molecule.expression.template import Template, compile_template
 from molecule.formats.schemas.json_schema import Schema

@@ -21,8 +21,8 @@ from decimal import (
 from functools import partial
 from typing import Any, Final, Self
 
-from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import function_error, preview
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator.budget import current
 from molecule.expression.evaluator.values import (
     DIGITS,

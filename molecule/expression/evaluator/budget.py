@@ -9,7 +9,7 @@ from time import monotonic, thread_time
 from typing import Any, Final, Self
 
 from molecule.config import Limits
-from molecule.expression.backend import TOO_MANY_STEPS, TOO_SLOW, ExpressionError
+from molecule.expression.errors import TOO_MANY_STEPS, TOO_SLOW, ExpressionError
 from molecule.expression.names import Names
 
 STRIDE: Final = 32

@@ -10,9 +10,9 @@ from collections.abc import Callable, Hashable, Sequence
 from functools import cmp_to_key
 from typing import Any, Final
 
-from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import preview
 from molecule.expression.dates import instant_order
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator.arithmetic import to_number
 from molecule.expression.evaluator.budget import current
 from molecule.expression.evaluator.values import (

@@ -3,8 +3,8 @@
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Final
 
-from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import preview
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator import paths
 from molecule.expression.evaluator.arithmetic import to_number
 from molecule.expression.evaluator.budget import STRIDE, check_items, current

@@ -4,69 +4,25 @@ Each method returns one Python expression. `copied` says whether the value may r
 unchanged, and so needs its type. Operators and paths are in `operator_code` and `path_code`.
 """
 
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
 from functools import partial
-from typing import Final, NamedTuple
+from typing import Final, override
 
 from molecule.expression import source_tree
-from molecule.expression.backend import ExpressionError
-from molecule.expression.custom_function import Function
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator import constructors, operator_code, path_code, procedures
-from molecule.expression.evaluator.budget import in_time
-from molecule.expression.evaluator.inputs import COMPUTED, DOCUMENT, Input
-from molecule.expression.evaluator.library import Dialect, Library
-from molecule.expression.evaluator.python_code import Module, at_site, last_of
+from molecule.expression.evaluator.code_writer import NESTING_MAX, CodeWriter
+from molecule.expression.evaluator.inputs import COMPUTED
+from molecule.expression.evaluator.python_code import last_of
+from molecule.expression.evaluator.regexes import Pattern
 from molecule.expression.evaluator.signatures import Signature
 from molecule.expression.evaluator.values import EMPTY, FUNCTION, NUMBER, TEXT
-from molecule.expression.functions.patterns import Pattern
-from molecule.expression.names import BOUND
 from molecule.expression.source_tree import Form, Term, is_operator, is_placeholder
 
-_NESTING_MAX: Final = 20
-"""Deeper terms move to a function of their own, because Python allows 200 open brackets."""
-_SITES_PER_CHECK: Final = 16
 _LITERAL_KINDS: Final = {Form.STRING: TEXT, Form.NUMBER: NUMBER, Form.LAMBDA: FUNCTION}
 
 
-class Context(NamedTuple):
-    """The code for `$`, or "" where that is the document, and for the item that `%` gives."""
-
-    value: str = ""
-    parent: str = "None"
-
-
-class Site(NamedTuple):
-    """A place in the expression, or in one of the custom functions that it calls."""
-
-    position: int
-    function: Function | None
-
-
-class Generator:
-    """Writes the code of one expression, and notes what it reads and calls."""
-
-    def __init__(
-        self,
-        library: Library,
-        *,
-        keeps_types: bool,
-        dialect: Dialect | None = None,
-        computed: Mapping[Term, str] | None = None,
-    ) -> None:
-        self.library, self.module, self.context = library, Module(), Context()
-        self.replaced = dialect.operators if dialect else {}
-        self.keeps_types, self._computed = keeps_types, computed or {}
-        self.inputs: dict[Input, str] = {}
-        self.sites: list[Site] = []
-        self.used: dict[str, Function] = {}
-        self.calls: list[tuple[Term, Function]] = []
-        """The expression's own calls of library functions."""
-        self.unknown: list[Term] = []
-        self._custom: Function | None = None
-        self._linked: dict[str, str] = {}
-        self._nesting = 0
-        self._has_contextual_lambda = False
+class Generator(CodeWriter):
+    """Writes the code of one expression."""
 
     def write(self, tree: Term) -> None:
         """Write the main function, whose parameters are the `inputs`."""
@@ -79,31 +35,18 @@ class Generator:
         self.module.main.body = last_of([*definitions.values(), body])
         self.module.main.parameters = list(self.inputs.values())
 
+    @override
     def value(self, term: Term, *, copied: bool = False, is_tail: bool = False) -> str:
-        """Return code for a term's value. In tail position, that may be a `TailCall`."""
         if self._computed and not self.context.value and term in self._computed:
             return self.input(COMPUTED, (self._computed[term],), copied=copied)
         outer, self._nesting = self._nesting, self._nesting + 1
-        if self._nesting < _NESTING_MAX or not term.operands:
+        if self._nesting < NESTING_MAX or not term.operands:
             code = self._value(term, copied, is_tail)
         else:
             self._nesting = 0
             code = self.module.define([], lambda: self._value(term, copied, is_tail)) + "()"
         self._nesting = outer
         return code
-
-    def operands(self, term: Term, write_code: Callable[[Term], str]) -> list[str]:
-        """Return the code of a term's operands, for an operator that nests without `value`."""
-        outer, codes = self._nesting, []
-        for one in term.operands:
-            self._nesting = outer + 1
-            if self._nesting < _NESTING_MAX:
-                codes.append(write_code(one))
-            else:
-                self._nesting = 0
-                codes.append(self.module.define([], partial(write_code, one)) + "()")
-        self._nesting = outer
-        return codes
 
     def _value(self, term: Term, copied: bool, is_tail: bool) -> str:  # noqa: FBT001
         if path_code.is_path(term):
@@ -128,46 +71,6 @@ class Generator:
         if term.text == "|":
             return self._transform(term)
         return operator_code.write(self, term, copied=copied, is_tail=is_tail)
-
-    def input(
-        self, root: str, fields: tuple[str, ...], *, copied: bool, is_narrowed: bool = False
-    ) -> str:
-        """Return the parameter that has a part of the document or of a variable."""
-        wanted = Input(root, fields, copied and self.keeps_types, is_narrowed)
-        return self.inputs.setdefault(wanted, f"i{len(self.inputs)}")
-
-    def root_of(self, term: Term) -> str | None:
-        """Return the root of an input, if a term is the document or a built-in variable."""
-        if term.form is not Form.VARIABLE:
-            return None
-        if term.text == "$$" or (term.text == "$" and not self.context.value):
-            return DOCUMENT
-        name = term.text[1:]
-        is_free = name not in self.library.functions or name == "error"
-        return name if name in BOUND and is_free and not self.module.local(term.text) else None
-
-    def context_value(self, *, copied: bool) -> str:
-        """Return code for `$`."""
-        return self.context.value or self.input(DOCUMENT, (), copied=copied)
-
-    @contextmanager
-    def within(self, context: Context) -> Iterator[None]:
-        """Change the context for the code that is written meanwhile."""
-        outer, self.context = self.context, context
-        yield
-        self.context = outer
-
-    def of_item(self, write_body: Callable[[], str], parent: str = "None") -> str:
-        """Define a function whose argument is the context, and return its name."""
-        with self.within(Context(name := self.module.fresh("x"), parent)):
-            return self.module.define([name], write_body)
-
-    def located(self, term: Term, code: str) -> str:
-        """Return code that can fail or take long, marked with its place in the source."""
-        self.sites.append(Site(term.position, self._custom))
-        if len(self.sites) % _SITES_PER_CHECK == 0:
-            code = self.module.call(in_time, code)
-        return at_site(len(self.sites) - 1, code)
 
     def _variable(self, term: Term, *, copied: bool) -> str:
         if root := self.root_of(term):
@@ -202,8 +105,8 @@ class Generator:
             parts += [self.value(term) for term in terms[:-1]]
             return last_of([*parts, self.value(terms[-1], copied=copied, is_tail=is_tail)])
 
+    @override
     def list_code(self, term: Term, *, copied: bool) -> str:
-        """Return code for `[...]`, in which only a list that is written as one stays nested."""
         if all(one.form in (Form.STRING, Form.NUMBER) for one in term.operands):
             return self.module.constant(list(map(operator_code.literal, term.operands)))
         parts = []
@@ -227,16 +130,6 @@ class Generator:
             parts.append(self.value(key))
             parts.append(module.define([], partial(self.value, value, copied=copied)))
         return self.located(term, module.call(constructors.build_object, *parts))
-
-    def grouping(self, term: Term, items: str, pairs: tuple[Term, ...], *, copied: bool) -> str:
-        """Return code that groups items by the keys of these pairs."""
-        functions = [
-            self.of_item(
-                partial(self.value, one, copied=copied and at % 2 == 1), self.context.parent
-            )
-            for at, one in enumerate(pairs)
-        ]
-        return self.located(term, self.module.call(constructors.grouped, items, *functions))
 
     def _lambda(self, term: Term) -> str:
         module, (*parameters, body) = self.module, term.operands
@@ -264,13 +157,6 @@ class Generator:
 
         function = module.define([subject], write_body)
         return module.call(procedures.Lambda, function, "1", module.constant(Signature("<(oa)>")))
-
-    def native_of(self, term: Term) -> procedures.Native | None:
-        """Return the function in Python that a term certainly calls."""
-        function = self.library.functions.get(term.text[1:]) if term.form is Form.CALL else None
-        if function is None or function.source or self.module.local(term.text):
-            return None
-        return self.library.native(function.name)
 
     def _call(self, term: Term, *, copied: bool, is_tail: bool) -> str:
         module, arguments = self.module, term.operands if term.text else term.operands[1:]
@@ -312,8 +198,8 @@ class Generator:
             return is_composed or native.function.copies or any(map(is_placeholder, term.operands))
         return term.form not in (Form.NAME, Form.STRING) and not is_operator(term, ".", "&")
 
+    @override
     def native_call(self, term: Term, native: procedures.Native, *, copied: bool) -> str:
-        """Return code for a call of a function in Python."""
         module, function = self.module, native.function
         self.used.setdefault(function.name, self.library.functions[function.name])
         copied = copied and function.copies

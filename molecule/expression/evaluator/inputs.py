@@ -8,8 +8,8 @@ from operator import itemgetter
 from typing import Any, Final, NamedTuple
 
 from molecule.data.rows.columns import Column, Kind
-from molecule.expression.backend import ExpressionError
 from molecule.expression.columns import Columns
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator import paths
 from molecule.expression.evaluator.values import PLAIN_SCALARS, TaggedList, TaggedObject, tagger
 from molecule.expression.names import PER_DOCUMENT, Names

@@ -4,11 +4,12 @@ import math
 from collections.abc import Iterator
 from decimal import Decimal
 from types import NoneType
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
-from molecule.expression.backend import ExpressionError
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator import arithmetic, comparisons, constructors, procedures
 from molecule.expression.evaluator.budget import check_size
+from molecule.expression.evaluator.code_writer import CodeWriter
 from molecule.expression.evaluator.text_forms import to_text
 from molecule.expression.evaluator.values import EMPTY, KINDS
 from molecule.expression.nothing import Nothing
@@ -22,9 +23,6 @@ from molecule.expression.source_tree import (
     without_parentheses,
 )
 from molecule.model.types.exact_number import SAFE_INTEGER_MAX, exact_fraction, exact_integer
-
-if TYPE_CHECKING:
-    from molecule.expression.evaluator.generator import Generator
 
 CONDITIONALS: Final = ("?", "??", "?:")
 _CONSTANTS: Final = {"true": True, "false": False, "null": None}
@@ -65,7 +63,7 @@ def _is_literal(term: Term) -> bool:
     return term.form in (Form.STRING, Form.NUMBER, Form.CONSTANT)
 
 
-def write(writer: Generator, term: Term, *, copied: bool, is_tail: bool) -> str:
+def write(writer: CodeWriter, term: Term, *, copied: bool, is_tail: bool) -> str:
     """Return code for an operator that is no part of a path."""
     module, name, (left, *rest) = writer.module, term.text, term.operands
     if name in CONDITIONALS:
@@ -103,7 +101,7 @@ def _chain(term: Term, name: str) -> list[Term]:
     return [term, *reversed(operands)]
 
 
-def number(writer: Generator, term: Term) -> str:
+def number(writer: CodeWriter, term: Term) -> str:
     """Return code for an operand of arithmetic, which may be a result that is not yet settled."""
     term, module = folded(term), writer.module
     if term.form is Form.NUMBER and "*" not in writer.replaced:
@@ -130,24 +128,24 @@ def is_short(term: Term) -> bool:
     return sum(is_operator(one, "*", "/") for one in walk(term)) <= _FACTORS_MAX
 
 
-def truth(writer: Generator, term: Term) -> str:
+def truth(writer: CodeWriter, term: Term) -> str:
     """Return code whose truth in Python is that of the term's value."""
     code = writer.value(term)
     return code if is_operator(without_parentheses(term), *_TESTS) else _truth_of(writer, code)[0]
 
 
-def _truth_of(writer: Generator, code: str) -> tuple[str, str]:
+def _truth_of(writer: CodeWriter, code: str) -> tuple[str, str]:
     module = writer.module
     first, name = module.saved(code)
     general = module.call(writer.replaced.get("truth", comparisons.truth), name)
     return f"({name} if type({first}) in {module.constant(_OWN_TRUTH)} else {general})", name
 
 
-def _is_empty(writer: Generator, code: str) -> str:
+def _is_empty(writer: CodeWriter, code: str) -> str:
     return f"({writer.module.constant(KINDS)}[type({code})] is {writer.module.constant(EMPTY)})"
 
 
-def _conditional(writer: Generator, term: Term, *, copied: bool, is_tail: bool) -> str:
+def _conditional(writer: CodeWriter, term: Term, *, copied: bool, is_tail: bool) -> str:
     module, branches = writer.module, list(_branches(term))
     others = [sample for one in branches for sample in _samples(writer, one)]
     is_filtered = copied and writer.keeps_types and any(one is not None for one in others)
@@ -191,7 +189,7 @@ def _branches(term: Term) -> Iterator[Term]:
             yield one
 
 
-def _samples(writer: Generator, branch: Term) -> list[Any]:
+def _samples(writer: CodeWriter, branch: Term) -> list[Any]:
     """Return a value like those that a branch gives without a type, or none if it may have one."""
     if _is_literal(branch):
         return [literal(branch)]
@@ -202,7 +200,7 @@ def _samples(writer: Generator, branch: Term) -> list[Any]:
     return [branch] if is_computed or is_operator(branch, "&", *_TESTS) else []
 
 
-def _concatenation(writer: Generator, term: Term) -> str:
+def _concatenation(writer: CodeWriter, term: Term) -> str:
     module, parts = writer.module, []
     for operand in _chain(term, "&"):
         first, name = module.saved(writer.value(operand))
@@ -227,7 +225,7 @@ def _is_only_text(value: Any) -> bool:
     return is_text and arithmetic.to_number(value) is None and not comparisons.may_be_time(value)
 
 
-def _equality(writer: Generator, left: Term, right: Term) -> str:
+def _equality(writer: CodeWriter, left: Term, right: Term) -> str:
     module = writer.module
     if replacement := writer.replaced.get("="):
         return module.call(replacement, writer.value(left), writer.value(right))
@@ -250,7 +248,7 @@ def _equality(writer: Generator, left: Term, right: Term) -> str:
     return f"({name} == {constant} if type({first}) is {same} else {general})"
 
 
-def _membership(writer: Generator, left: Term, right: Term) -> str:
+def _membership(writer: CodeWriter, left: Term, right: Term) -> str:
     module, code, items = writer.module, writer.value(left), writer.value(right)
     function = writer.replaced.get("in", comparisons.is_member)
     are_literals = right.form is Form.LIST and all(map(_is_literal, right.operands))
@@ -263,7 +261,7 @@ def _membership(writer: Generator, left: Term, right: Term) -> str:
     return f"({direct} if type({first}) is {same} else {module.call(function, name, items)})"
 
 
-def _ordering(writer: Generator, term: Term) -> str:
+def _ordering(writer: CodeWriter, term: Term) -> str:
     module, function = writer.module, comparisons.ORDERINGS[term.text]
     left, right = map(folded, term.operands)
     if right.form is not Form.NUMBER or type(value := literal(right)) not in _JSON_NUMBERS:

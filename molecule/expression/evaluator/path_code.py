@@ -5,9 +5,9 @@ import sys
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING
 
 from molecule.expression.evaluator import operator_code, paths, tracked_paths
+from molecule.expression.evaluator.code_writer import CodeWriter
 from molecule.expression.evaluator.inputs import DOCUMENT
 from molecule.expression.evaluator.python_code import last_of
 from molecule.expression.evaluator.values import KeptList, collapsed, items_of
@@ -19,9 +19,6 @@ from molecule.expression.source_tree import (
     walk,
     without_parentheses,
 )
-
-if TYPE_CHECKING:
-    from molecule.expression.evaluator.generator import Generator
 
 
 @dataclass(slots=True)
@@ -92,7 +89,7 @@ def _count_parents(term: Term) -> int:
     return sum(one.form is Form.OPAQUE and one.text == "%" for one in walk(term))
 
 
-def write(writer: Generator, term: Term, *, copied: bool) -> str:
+def write(writer: CodeWriter, term: Term, *, copied: bool) -> str:
     """Return code for the value of a path."""
     module = writer.module
     if term.form is Form.OPAQUE and term.text == "%":
@@ -113,7 +110,7 @@ def write(writer: Generator, term: Term, *, copied: bool) -> str:
     return code if code.isidentifier() else writer.located(term, code)
 
 
-def _ordinary(writer: Generator, path: _Path, *, copied: bool) -> str:
+def _ordinary(writer: CodeWriter, path: _Path, *, copied: bool) -> str:
     module, (first, *rest) = writer.module, path.steps
     root = None if first.stages else writer.root_of(first.term)
     names = _only_names(rest if first.term.form is Form.VARIABLE else path.steps)
@@ -149,7 +146,7 @@ def _only_names(steps: list[_Step]) -> tuple[str, ...]:
 
 
 def _field_path(
-    writer: Generator, first: Term, root: str | None, names: tuple[str, ...], *, copied: bool
+    writer: CodeWriter, first: Term, root: str | None, names: tuple[str, ...], *, copied: bool
 ) -> str:
     module, is_variable = writer.module, first.form is Form.VARIABLE
     if root or not (is_variable or writer.context.value):
@@ -162,7 +159,7 @@ def _field_path(
     return f"({direct} if isinstance({start}, dict) else {general})"
 
 
-def _next_results(writer: Generator, results: str, step: _Step, *, copied: bool) -> str:
+def _next_results(writer: CodeWriter, results: str, step: _Step, *, copied: bool) -> str:
     module = writer.module
     if step.is_sort:
         keys = [writer.of_item(partial(writer.value, key)) for key in step.term.operands[1:]]
@@ -181,7 +178,7 @@ def _next_results(writer: Generator, results: str, step: _Step, *, copied: bool)
     return module.call(paths.step, results, writer.of_item(write_body))
 
 
-def _staged(writer: Generator, step: _Step, *, copied: bool) -> str:
+def _staged(writer: CodeWriter, step: _Step, *, copied: bool) -> str:
     return _with_stages(writer, writer.value(step.term, copied=copied), step)
 
 
@@ -192,7 +189,7 @@ def _position(stage: Term) -> int | None:
     return math.floor(max(min(float(operator_code.literal(number)), sys.maxsize), -sys.maxsize))
 
 
-def _with_stages(writer: Generator, code: str, step: _Step) -> str:
+def _with_stages(writer: CodeWriter, code: str, step: _Step) -> str:
     for stage in step.stages:
         if isinstance(stage, Term):
             if (position := _position(stage)) is not None:
@@ -206,7 +203,7 @@ def _with_stages(writer: Generator, code: str, step: _Step) -> str:
 class _Tracked:
     """Writes a path whose items carry their parents and the variables that it binds."""
 
-    def __init__(self, writer: Generator, path: _Path, *, copied: bool) -> None:
+    def __init__(self, writer: CodeWriter, path: _Path, *, copied: bool) -> None:
         self._writer, self._module, self._path, self._copied = writer, writer.module, path, copied
         self._bound: list[str] = []
 

@@ -4,8 +4,8 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Final, NamedTuple, override
 
-from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import Function, function_error, preview
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator.budget import current
 from molecule.expression.evaluator.inputs import imported
 from molecule.expression.evaluator.results import exported, plain

@@ -9,12 +9,13 @@ from typing import Any, Final, NamedTuple
 
 from molecule.data.rows.columns import Column
 from molecule.expression import source_tree
-from molecule.expression.backend import ExpressionError
 from molecule.expression.columns import Columns
 from molecule.expression.custom_function import Function
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator import inputs, python_code
 from molecule.expression.evaluator.budget import Run
-from molecule.expression.evaluator.generator import Generator, Site
+from molecule.expression.evaluator.code_writer import Site
+from molecule.expression.evaluator.generator import Generator
 from molecule.expression.evaluator.inputs import COMPUTED, DOCUMENT, Input
 from molecule.expression.evaluator.library import Dialect, Library
 from molecule.expression.evaluator.results import exported, exported_column

@@ -4,7 +4,7 @@ from functools import lru_cache
 from itertools import compress, repeat
 from typing import Any, Final
 
-from molecule.expression.backend import ExpressionError
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator.budget import check_size, current
 from molecule.expression.evaluator.values import (
     FUNCTION,

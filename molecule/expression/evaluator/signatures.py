@@ -9,8 +9,8 @@ from decimal import Decimal
 from functools import lru_cache, partial
 from typing import Any, Final, NamedTuple
 
-from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import preview
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator.arithmetic import READERS, to_number
 from molecule.expression.evaluator.values import (
     BOOLEAN,

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from molecule.expression.backend import ExpressionError
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator import constructors, paths
 from molecule.expression.evaluator.budget import check_items
 from molecule.expression.evaluator.values import collapsed, items_of

@@ -5,6 +5,7 @@ subclass that names the type, so a copy keeps its type wherever it goes, and a c
 none. Decimals, dates, times and bytes are such strings and numbers.
 """
 
+from abc import abstractmethod
 from collections.abc import Callable
 from functools import lru_cache
 from types import NoneType
@@ -90,9 +91,9 @@ class Procedure:
     arity: int
     """The number of arguments that a function such as `$map` passes."""
 
+    @abstractmethod
     def call(self, context: Any, arguments: tuple[Any, ...]) -> Any:
         """Return the result, which may be a call that is still to be made."""
-        raise NotImplementedError
 
 
 _KINDS_BY_BASE: Final = (

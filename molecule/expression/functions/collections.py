@@ -4,8 +4,8 @@ from collections.abc import Hashable, Iterator
 from functools import cmp_to_key, partial
 from typing import Any, Final, NoReturn
 
-from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import function_error, reject_argument
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator import constructors, paths
 from molecule.expression.evaluator.budget import check_items, current
 from molecule.expression.evaluator.comparisons import identity, sorted_positions, truth

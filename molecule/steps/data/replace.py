@@ -13,8 +13,8 @@ from molecule.component.purposes import Purpose
 from molecule.component.registry import step
 from molecule.component.spec import Example, Field, Spec
 from molecule.config import Limits
-from molecule.expression.backend import ExpressionError
 from molecule.expression.engine_factory import create_engine
+from molecule.expression.errors import ExpressionError
 from molecule.expression.expression import Expression, compile_one
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from molecule.config import Limits
 from molecule.data.rows.row_batches import Rows
-from molecule.expression.backend import ExpressionError
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator import inputs
 from molecule.expression.evaluator.budget import Run
 from molecule.expression.evaluator.inputs import Input

@@ -128,8 +128,6 @@ async def test_values_arrive_as_documents_hold_them_and_come_back_so(
     ("change", "told"),
     [
         ({"minutes": "NA"}, "NA"),
-        ({"minutes": ""}, "set `nulls"),
-        ({"at": ""}, "set `nulls"),
         ({"minutes": [1]}, "minutes: a list cannot be stored"),
         ({"flight": {"a": 1}}, "flight: an object cannot be stored .*; map one of its fields"),
         ({"at": "yesterday-ish"}, "yesterday-ish"),

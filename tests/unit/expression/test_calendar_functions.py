@@ -3,8 +3,8 @@
 import pytest
 
 from molecule.config import Limits
-from molecule.expression.backend import ExpressionError
 from molecule.expression.engine_factory import create_engine
+from molecule.expression.errors import ExpressionError
 from molecule.expression.expression import NOTHING, compile_one
 from molecule.expression.names import Names
 from molecule.model.errors import StepError

@@ -8,9 +8,9 @@ import pytest
 
 from molecule.config import Limits
 from molecule.definition.resources.build_results import Environment
-from molecule.expression.backend import ExpressionError
 from molecule.expression.engine import Engine
 from molecule.expression.engine_factory import create_engine
+from molecule.expression.errors import ExpressionError
 from molecule.expression.expression import (
     NOTHING,
     Expressions,

@@ -11,10 +11,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from molecule.config import Limits
-from molecule.expression.backend import ExpressionError
 from molecule.expression.custom_function import Function
 from molecule.expression.engine import STANDARD_FUNCTIONS, Engine
 from molecule.expression.engine_factory import create_engine
+from molecule.expression.errors import ExpressionError
 from molecule.expression.expression import NOTHING, compile_one
 from molecule.expression.names import Names
 from molecule.model.document import Document

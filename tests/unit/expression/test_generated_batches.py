@@ -9,7 +9,7 @@ import pytest
 from molecule.data.rows.arrow_columns import as_arrow, objects_of
 from molecule.data.rows.columns import Column
 from molecule.data.rows.row_batches import Rows
-from molecule.expression.backend import ExpressionError
+from molecule.expression.errors import ExpressionError
 from molecule.expression.expression import Expression, compile_one, nested
 from molecule.expression.names import NOT_KEPT, NULL, Names
 from molecule.model.document import Document

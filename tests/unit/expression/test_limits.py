@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from molecule.config import Limits
-from molecule.expression.backend import ExpressionError
 from molecule.expression.engine_factory import create_engine
+from molecule.expression.errors import ExpressionError
 from molecule.expression.evaluator import budget
 from molecule.expression.expression import compile_one
 from molecule.expression.names import Names

@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from molecule.config import Limits
-from molecule.expression.backend import ExpressionError
 from molecule.expression.engine import BUILT_IN
 from molecule.expression.engine_factory import create_engine
+from molecule.expression.errors import ExpressionError
 from molecule.expression.expression import NOTHING, compile_one
 from molecule.expression.names import Names
 from molecule.expression.tokenizer import tokenize

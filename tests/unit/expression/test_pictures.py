@@ -6,10 +6,10 @@ from decimal import Decimal
 
 import pytest
 
-from molecule.expression.backend import ExpressionError
 from molecule.expression.dates import calendar_functions, instant_order, time_functions
 from molecule.expression.dates.calendar_functions import format_date, parse_date
 from molecule.expression.dates.time_functions import format_time, from_millis, instant
+from molecule.expression.errors import ExpressionError
 from molecule.expression.pictures.decimals import format_number
 from molecule.expression.pictures.integers import format_integer, parse_integer
 

@@ -7,8 +7,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from molecule.config import Limits
-from molecule.expression.backend import ExpressionError
 from molecule.expression.engine_factory import create_engine
+from molecule.expression.errors import ExpressionError
 from molecule.expression.names import Names
 from molecule.expression.template import compile_template
 from molecule.model.document import Document

@@ -13,7 +13,7 @@ from molecule.definition import package
 from molecule.definition.process.model import Output, OutputMode
 from molecule.definition.process.parser import parse_process
 from molecule.definition.shapes import expressions, flow
-from molecule.expression.backend import ExpressionError
+from molecule.expression.errors import ExpressionError
 from molecule.expression.expression import NOTHING, compile_one
 from molecule.expression.names import Names
 from molecule.model.errors import StepError
