@@ -33,6 +33,8 @@ _MAPPINGS: Final[Mapping[str, tuple[str, ...]]] = {
 }
 _MERGING: Final = ("aggregate", "collect", "combine", "diff", "join", "sql.transform")
 """The steps whose output lacks the properties of each input."""
+_STORING: Final = ("variable.", "table.", "cache.", "queue.")
+"""The prefixes of the steps through which a value can get from one path to another."""
 _CONDITION: Final = r"\?\?|!=|null|\$exists|\$count"
 _SPELLING: Final = ("&", "$string", "$serialize")
 
@@ -47,13 +49,32 @@ def find(process: YamlNode) -> Iterator[str]:
     """Yield a description of each such key."""
     trigger, steps = process.items.get("trigger", process), list(steps_in(process))
     for index, part in enumerate((trigger, *steps)):
-        earlier = steps[: max(index - 1, 0)]
-        for name in (*_KEY_FIELDS, *_OWN_KEY_FIELDS.get(text(part, "type"), ())):
-            sources, unreachable = _traced(list(scalars(part.items.get(name))), earlier)
+        names = (*_KEY_FIELDS, *_OWN_KEY_FIELDS.get(text(part, "type"), ()))
+        for name in filter(part.items.__contains__, names):
+            earlier = _upstream(part, steps[: max(index - 1, 0)])
+            sources, unreachable = _traced(list(scalars(part.items[name])), earlier)
             is_lost = any(one in source for source in unreachable for one in _SPELLING)
             if is_lost or _depends_on_empty_values(sources, is_compared=name == "compare"):
                 owner = f"step {text(part, 'id')}" if index else "trigger"
                 yield f"`{name}` in {owner}"
+
+
+def _upstream(part: YamlNode, earlier: Sequence[YamlNode]) -> list[YamlNode]:
+    """Return the earlier steps without those on other paths, whose output `part` never gets."""
+    beside: set[int] = set()
+    for step in earlier:
+        paths = [list(steps_in(path)) for path in _paths(step)]
+        others = [path for path in paths if id(part) not in map(id, path)]
+        for path in others if len(others) < len(paths) else ():
+            if not any(text(one, "type").startswith(_STORING) for one in path):
+                beside.update(map(id, path))
+    return [step for step in earlier if id(step) not in beside]
+
+
+def _paths(step: YamlNode) -> list[YamlNode]:
+    """Return the paths of a step that each start with the step's input."""
+    named = step.items["paths"].items.values() if "paths" in step.items else ()
+    return [*named, *filter(None, map(step.items.get, ("then", "else", "default")))]
 
 
 def _traced(sources: list[str], earlier: Sequence[YamlNode]) -> tuple[list[str], list[str]]:

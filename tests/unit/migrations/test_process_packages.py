@@ -112,6 +112,34 @@ def test_a_version_is_held_if_a_text_reaches_its_key_only_as_spelled_today(steps
     assert bool(opened(process_packages.with_marks_of_age(content, 5, {12: 1})).hold) == is_held
 
 
+BUILT = f"{{id: m, type: map, to: {{ref: {JOINED}}}}}"
+COMBINE = "{id: all, type: combine}"
+DEDUP = "{id: new, type: dedup, key: ref}"
+TESTED = "{id: t, type: map, to: {ref: $exists(id)}}"
+VARIABLE = f"{{id: v, type: variable.set, set: {{ref: {JOINED}}}}}"
+
+
+def branch(first, second):
+    return f"{{id: b, type: branch, paths: {{a: [{first}], b: [{second}]}}}}"
+
+
+@pytest.mark.parametrize(
+    ("steps", "is_held"),
+    [
+        (branch(COMBINE, DEDUP), False),
+        (branch(TESTED, DEDUP), False),
+        (f"{{id: b, type: decision, if: ok, then: [{COMBINE}], else: [{DEDUP}]}}", False),
+        (branch(COMBINE, f"{DIFF}, {DEDUP}"), True),
+        (f"{branch(COMBINE, '{id: end, type: stop}')}, {DEDUP}", True),
+        (branch(VARIABLE, DEDUP.replace("ref", "$variables.ref")), True),
+    ],
+)
+def test_only_the_steps_that_can_reach_a_key_hold_its_version(steps, is_held):
+    content = stored(f"{BUILT}, {steps}", 2)
+    hold = opened(process_packages.with_marks_of_age(content, 5, {12: 1})).hold
+    assert ("`key` in step new" in hold) == is_held
+
+
 def test_a_version_with_a_removed_value_opens_and_is_held():
     content = stored(UPSERT.replace("}", ", on_error: continue}"))
     assert not opened(content).hold
