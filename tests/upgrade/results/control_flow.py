@@ -18,15 +18,23 @@ CREATE TABLE source (
     seed integer, id integer, k text, n jsonb, price text, refused boolean, at timestamptz,
     note text, blob bytea, big jsonb, lines jsonb);
 """
+_UPGRADED: Final = {
+    "$exists(note)": "$exists(note) or $type(note) = 'null'",
+    "n * 2": "$type(n) = 'null' ? $require(n, 'n is null') : n * 2",
+}
+"""The expressions that told null from missing, as the changelog says to rewrite them."""
 
 
-def workload(release: str, seed: int) -> Workload:
+def workload(release: str, seed: int, *, is_upgraded: bool = False) -> Workload:
     """Return processes from the release's own generator, which later changes cannot alter."""
+    cases = _generated(release, seed)
+    for before, after in _UPGRADED.items() if is_upgraded else ():
+        cases = cases.replace(json.dumps(before), json.dumps(after))
     result = Workload(f"flows-{seed}", sql={"db": _TABLES})
     result.add_connection("db", "sql")
     result.add_connection("api", "http")
     result.files["tables/names.csv"] = "k,name\n" + "".join(f"{k},{v}\n" for k, v in NAMES.items())
-    for number, case in json.loads(_generated(release, seed)).items():
+    for number, case in json.loads(cases).items():
         name = f"p{number}"
         rows = sql_literal(json.dumps([row | {"seed": number} for row in case["rows"]]))
         result.sql["db"] += (

@@ -11,7 +11,7 @@ from tests.upgrade import releases
 from tests.upgrade.results import control_flow, examples, exports, runner, targets, typed_writes
 from tests.upgrade.results.comparison import Results, problems
 from tests.upgrade.results.corrections import CORRECTIONS
-from tests.upgrade.results.workloads import Outcome
+from tests.upgrade.results.workloads import Outcome, Workload
 
 pytestmark = pytest.mark.server
 
@@ -19,21 +19,25 @@ RELEASE = releases.latest()
 SEEDS = range(int(os.environ.get("MOLECULE_TEST_RESULT_SEEDS", "1")))
 
 
+def all_workloads(*, is_upgraded: bool) -> list[Workload]:
+    """Return the release's workloads, before or after the upgrade steps of the changelog."""
+    workloads = list(examples.workloads(releases.shared_source(RELEASE)))
+    for seed in SEEDS:
+        workloads += [
+            typed_writes.workload(seed, is_upgraded=is_upgraded),
+            exports.workload(seed),
+            control_flow.workload(RELEASE, seed, is_upgraded=is_upgraded),
+        ]
+    return workloads
+
+
 async def run_on_both(folder: Path) -> Results:
     """Run the release's workloads on one node of that release, and on one of the current code."""
     source = releases.shared_source(RELEASE)
-    workloads = list(examples.workloads(source))
-    for seed in SEEDS:
-        workloads += [
-            typed_writes.workload(seed),
-            exports.workload(seed),
-            control_flow.workload(RELEASE, seed),
-        ]
+    old, new = all_workloads(is_upgraded=False), all_workloads(is_upgraded=True)
     async with targets.running_servers() as servers, asyncio.TaskGroup() as group:
-        released = group.create_task(runner.run_all(source, folder / "old", servers, workloads))
-        current = group.create_task(
-            runner.run_all(releases.ROOT, folder / "new", servers, workloads)
-        )
+        released = group.create_task(runner.run_all(source, folder / "old", servers, old))
+        current = group.create_task(runner.run_all(releases.ROOT, folder / "new", servers, new))
     return Results(released.result(), current.result())
 
 
@@ -66,8 +70,10 @@ def test_every_example_reaches_a_target(results: Results) -> None:
 
 def test_generated_processes_reach_their_targets(results: Results) -> None:
     outcomes = results.current
-    # A value that its column would round is refused, so those jobs compare the refusal.
-    written = [job for job in fnmatch.filter(outcomes, "writes-*") if "/rounded/" not in job]
+    # A value that its column would round, or that lacks a zone, is refused.
+    writes = fnmatch.filter(outcomes, "writes-*")
+    written = [job for job in writes if job.split("/")[1] not in ("rounded", "zoneless")]
+    assert {outcomes[job]["state"] for job in fnmatch.filter(writes, "*/zoneless/*")} == {"FAILED"}
     exported, flows = (fnmatch.filter(outcomes, pattern) for pattern in ("exports-*", "flows-*"))
     for jobs, share in ((written, 1), (exported, 1), (flows, 0.5)):
         empty = {job: outcomes[job]["error"] for job in jobs if not has_arrivals(outcomes[job])}

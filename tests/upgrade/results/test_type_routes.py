@@ -6,7 +6,8 @@ import pytest
 
 from tests.upgrade import releases
 from tests.upgrade.results import runner, targets, type_routes
-from tests.upgrade.results.comparison import Results, problems
+from tests.upgrade.results.comparison import Results, by_column_name, problems
+from tests.upgrade.results.corrections import ROUTE_CORRECTIONS
 
 pytestmark = [pytest.mark.slow, pytest.mark.server]
 
@@ -21,4 +22,6 @@ async def test_every_route_delivers_what_the_last_release_did(tmp_path: Path) ->
         assert outcome["state"] == ("FAILED" if job == "result" else "COMPLETED"), outcome
         assert any(aspect.startswith(("table ", "file ")) for aspect in outcome), job
     for outcomes in upgraded:
-        assert problems(Results(released, outcomes), ()) == []
+        # The release sorted the fields by name on most routes.
+        results = Results(by_column_name(released), by_column_name(outcomes))
+        assert problems(results, ROUTE_CORRECTIONS) == []

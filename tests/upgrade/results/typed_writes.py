@@ -67,6 +67,7 @@ COLUMNS: Final = {
         "timestamp": ["day & 'T10:15:30.123456789'"],
         "varchar(5)": ["code & '  '"],
     },
+    "zoneless": {"timestamptz": ["local", "day"]},
 }
 """The expressions that are written to each column type, in groups."""
 
@@ -87,10 +88,11 @@ def with_source(name: str, seed: int) -> tuple[Workload, list[dict[str, Any]]]:
     return result, rows
 
 
-def workload(seed: int) -> Workload:
+def workload(seed: int, *, is_upgraded: bool = False) -> Workload:
     """Write each expression alone, and each group from one document and from a long list.
 
     Nine consecutive seeds write each expression with every operation, from every source.
+    An upgraded workload names the zone of the group `times`, as the changelog asks.
     """
     draw = random.Random(seed)
     result, rows = with_source(f"writes-{seed}", seed)
@@ -106,6 +108,8 @@ def workload(seed: int) -> Workload:
             result.sql["db"] += f"INSERT INTO {table} (id) VALUES ({draw.choice([1, 2])});"
         values = {"id": "id"} | {f"c{at}": text for at, (_, text) in enumerate(columns)}
         steps = [*_read(source, count), *_write(draw, operation, table, values, exactly_once)]
+        if is_upgraded and group == "times":
+            steps[-2]["time_zone"] = "UTC"
         result.add_process(table, steps=steps)
         what = "all" if len(columns) > 1 else "{1} as {0}".format(*columns[0])
         name = f"{result.name}/{group}/{table}: {operation} {count} from {source}, {what}"
