@@ -1,19 +1,22 @@
 """Find the fields that a mapping names, and the input that each is computed from."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
 from itertools import batched
-from typing import Final
+from typing import Any, Final
 
 from molecule.expression import source_tree
 from molecule.expression.expression import Expression, Expressions, Nested
 from molecule.expression.field_paths import FieldPath, paths_read
-from molecule.expression.source_tree import Form, Term
+from molecule.expression.source_tree import SELECTIONS, Form, Term, is_operator
 
 ITEM: Final = "$item"
 _DATA_VARIABLE: Final = re.compile(r"(?<![\w`])(\$(?:parent|properties|trigger|variables))\b")
+_OF_WHOLE_LISTS: Final = frozenset(
+    {"$average", "$count", "$exists", "$join", "$list", "$max", "$min", "$sum"}
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,12 +73,62 @@ def list_source(source: str) -> str:
             return ".".join(steps)
 
 
+@lru_cache(maxsize=1024)
+def searches(source: str) -> tuple[tuple[str, str], ...]:
+    """Return each search for an item, such as `fields[name = "a"]`, with the list that it reads."""
+    return tuple(_searches(source, source_tree.parse(source)))
+
+
+def is_empty_element(value: Mapping[str, Any], absent: str) -> bool:
+    """Return whether an object lacks a key because it is an XML element without text, or nil."""
+    return absent == "_" or value.get("_nil", value.get("_xsi:nil")) in ("true", "1")
+
+
+def ends_in_null(term: Term) -> bool:
+    """Return whether an expression asks for null in place of a missing value."""
+    if (term.form is Form.BLOCK and term.operands) or (
+        term.form is Form.OPERATOR and term.text == "??"
+    ):
+        last = term.operands[-1]
+        return (last.form is Form.CONSTANT and last.text == "null") or ends_in_null(last)
+    return False
+
+
+def _searches(source: str, term: Term) -> Iterator[tuple[str, str]]:
+    is_whole = (term.form is Form.CALL and term.text in _OF_WHOLE_LISTS) or ends_in_null(term)
+    if is_whole or term.form in (Form.LIST, Form.LAMBDA) or is_operator(term, "[]", "in"):
+        return
+    is_path = is_operator(term, ".", "{", *SELECTIONS)
+    for operand in term.operands[:1] if is_path else term.operands:
+        yield from _searches(source, operand)
+    step = term.operands[1] if is_operator(term, ".") else term
+    end = term.end
+    while is_operator(step, "["):
+        listed, test = step.operands
+        if test.form is not Form.NUMBER and not is_operator(test, "-"):
+            yield source[term.position : end], source[term.position : listed.end]
+        step, end = listed, listed.end
+
+
+def _without_lookups(source: str) -> str:
+    """Spell `$lookup(a, "b")` as the path that it reads."""
+    for call in source_tree.walk(source_tree.parse(source)):
+        match call:
+            case Term(Form.CALL, "$lookup", operands=(owner, Term(Form.STRING, key))) if (
+                "`" not in key
+            ):
+                path = f"{source[owner.position : owner.end]}.`{key}`"
+                return _without_lookups(source[: call.position] + path + source[call.end :])
+    return source
+
+
 def _plan(source: str, context: str, inside: Plans) -> FieldPlan:
     is_conditional = _is_conditional(source_tree.parse(source))
     return FieldPlan(_paths(source, context), source, is_conditional, inside)
 
 
 def _paths(source: str, context: str) -> tuple[FieldPath, ...]:
+    source = _without_lookups(source)
     # `paths_read` follows only fields, so the variables are spelled as fields.
     reads = paths_read(_DATA_VARIABLE.sub(r"`\1`", f"{context}({source}\n)"))
     every = dict.fromkeys(_from_root(path) for path, _ in reads)

@@ -10,7 +10,13 @@ from typing import Any, Final, cast
 from molecule.component.config import Config
 from molecule.component.contract import StepContext
 from molecule.component.mappings.empty_fields import may_have_absent_fields
-from molecule.component.mappings.field_plans import FieldPlan, Plans, plans_of
+from molecule.component.mappings.field_plans import (
+    FieldPlan,
+    Plans,
+    is_empty_element,
+    plans_of,
+    searches,
+)
 from molecule.component.mappings.partial_inputs import PartialInput
 from molecule.component.spec import Field
 from molecule.data.rows.row_batches import Rows
@@ -207,7 +213,11 @@ class NamedFields:
     def _state(self, name: str, plan: FieldPlan, given: _Input) -> str:
         if plan.is_conditional or self._is_partial:
             return UNCHANGED
-        states = (self._state_of_path(name, path, given) for path in plan.paths)
+        states = [self._state_of_path(name, path, given) for path in plan.paths]
+        if self._is_partial is None and (searched := searches(plan.source)):
+            origins = {self.origin.of(path) for path in plan.paths}
+            if origins & {Origin.SENT, Origin.SUBMITTED}:
+                states.append(_ambiguity(name, f"item `{searched[0][0]}`", given.context.step))
         return max((EMPTY, *states), key=absent_fields.caution)
 
     def _state_of_path(self, name: str, path: FieldPath, given: _Input) -> str:
@@ -233,11 +243,15 @@ class NamedFields:
                 return EMPTY
             case Origin.CAPTURED:
                 return UNCHANGED if path[:index] in ((), *_ROW_MEMBERS) else EMPTY
-        return (
-            f"{name}: the input has no key `{'.'.join(path[: index + 1])}`, which can mean empty "
-            f"or unchanged; add `partial: true` to step {step.rpartition('/')[2]} if the sender "
-            "sends only changes, or `partial: false` if it sends whole records"
-        )
+        return _ambiguity(name, f"key `{'.'.join(path[: index + 1])}`", step)
+
+
+def _ambiguity(name: str, absent: str, step: str) -> str:
+    return (
+        f"{name}: the input has no {absent}, which can mean empty or unchanged; add "
+        f"`partial: true` to step {step.rpartition('/')[2]} if the sender sends only changes, "
+        "or `partial: false` if it sends whole records"
+    )
 
 
 def merged(document: Document, value: dict[str, Any], types: FieldTypes) -> Document:
@@ -272,7 +286,8 @@ def _absent_keys(value: Any, types: FieldTypes, path: FieldPath) -> Collection[t
     if not path or not isinstance(value, dict):
         return ()
     if path[0] not in value:
-        return [(len(path), states_of(types).get(path[0], PRESENT))]
+        state = states_of(types).get(path[0], PRESENT)
+        return [(len(path), state)] if state or not is_empty_element(value, path[0]) else ()
     return _absent_keys(value[path[0]], unnest(types.get(path[0], "")), path[1:])
 
 

@@ -41,6 +41,7 @@ FIELDS: Final = {
 }
 _JSON: Final = "application/json"
 _XML: Final = "application/xml"
+_XSI: Final = "http://www.w3.org/2001/XMLSchema-instance"
 _BINARY: Final = "application/octet-stream"
 _FORM: Final = "application/x-www-form-urlencoded"
 _MULTIPART: Final = "multipart/form-data"
@@ -53,8 +54,10 @@ _NAME_ESCAPES: Final = str.maketrans({'"': "%22", "\r": "%0D", "\n": "%0A"})
 class BodyEncoder:
     """Encodes the request bodies of one step."""
 
-    def __init__(self, layout: Any = None, schema: Schema | None = None) -> None:
-        self._schema = schema
+    def __init__(
+        self, layout: Any = None, schema: Schema | None = None, *, is_update: bool = False
+    ) -> None:
+        self._schema, self._is_update = schema, is_update
         self._layout = layout or {}
 
     def encode(
@@ -113,15 +116,18 @@ class BodyEncoder:
         return content if charset == "utf-8" else _encode_text(content.decode(), declared)
 
     def _xml(self, value: Any, charset: str) -> bytes:
-        if "record" in self._layout or self._schema is not None:
-            return self._write(value, "xml", self._layout, charset)
+        layout = self._layout
+        if self._is_update and self._schema is None:
+            value, layout = _with_nil_elements(value, layout)
+        if "record" in layout or self._schema is not None:
+            return self._write(value, "xml", layout, charset)
         if not isinstance(value, dict) or len(value) != 1:
             raise _body_error(
                 "XML must be a string, or a map with one key that names the root element; "
                 "otherwise set layout.record"
             )
         ((root, content),) = value.items()
-        return self._write(content, "xml", {**self._layout, "record": root}, charset)
+        return self._write(content, "xml", {**layout, "record": root}, charset)
 
     def _write(self, value: Any, format_: str, layout: Mapping[str, Any], charset: str) -> bytes:
         try:
@@ -148,6 +154,23 @@ def body_value(
         return value
     restored = with_bytes(*typed_content(template, document, names))
     return {name: _with_file_bytes(field, restored[name]) for name, field in value.items()}
+
+
+def _with_nil_elements(value: Any, layout: Mapping[str, Any]) -> tuple[Any, Mapping[str, Any]]:
+    """Spell each null field as a nil element, because an absent one would not be cleared."""
+    spaces = layout.get("namespaces") or {}
+    prefix = next((name for name, uri in spaces.items() if uri == _XSI), "xsi")
+
+    def marked(one: Any, name: str = "") -> Any:
+        if isinstance(one, dict):
+            return {key: marked(inner, key) for key, inner in one.items()}
+        if isinstance(one, list):
+            return list(map(marked, one))
+        is_element = one is None and name and not name.startswith(("_", "#"))
+        return {f"_{prefix}:nil": "true"} if is_element else one
+
+    result = marked(value)
+    return result, layout if result == value else {**layout, "namespaces": {**spaces, prefix: _XSI}}
 
 
 def _with_file_bytes(field: Any, restored: Any) -> Any:

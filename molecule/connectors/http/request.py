@@ -155,7 +155,9 @@ class HttpRequest(CoreCapabilities, standard=True):
         self._body = config.optional_template("body")
         self._schema = schema_of(config)
         self.fails_alone = self._schema is not None
-        self._encoder = request_bodies.BodyEncoder(config.anything("layout"), self._schema)
+        self._encoder = request_bodies.BodyEncoder(
+            config.anything("layout"), self._schema, is_update=self._method in ("PATCH", "PUT")
+        )
         self._is_full = config.text("response") == "full"
         self._lists_cookies = config.has("set_cookie") and config.text("set_cookie") == "list"
         self._format = config.text("response_format")

@@ -84,6 +84,26 @@ async def test_an_update_sends_null_and_a_create_omits_the_field(request_, body,
     assert await sent(TO, request_, {"id": 1, "owner": None}, between) == body
 
 
+@pytest.mark.parametrize(
+    ("method", "content"),
+    [
+        ("PUT", '<r xmlns:xsi="%s"><id>1</id><who xsi:nil="true"/></r>'),
+        ("PATCH", '<r xmlns:xsi="%s"><id>1</id><who xsi:nil="true"/></r>'),
+        ("POST", "<r><id>1</id></r>"),
+    ],
+)
+def test_an_xml_update_sends_a_nil_element(method, content):
+    step = mapping(
+        HOOK,
+        f"{{id: m, type: http.request, connection: api, method: {method}, path: /a,"
+        " headers: {Content-Type: application/xml}, layout: {record: r}}",
+    )
+    document = testing.make_document({"id": 1, "who": None, "_kind": None})
+    written = step.prepare(document, testing.make_context()).body["content"].decode()
+    expected = content.replace("%s", "http://www.w3.org/2001/XMLSchema-instance")
+    assert written.splitlines()[1] == expected
+
+
 async def test_only_an_ambiguous_field_that_is_sent_fails_a_request():
     assert "add `partial: true` to step row" in await sent(TO, PATCH, {"id": 1})
     assert "`owner`" in await sent(TO, PATCH + ", body: {issue: '${$}'}", {"id": 1})
@@ -103,6 +123,9 @@ async def test_a_partial_input_sets_only_the_fields_whose_keys_it_has(value, bod
     assert await sent(to, PATCH, value) == body
 
 
+FIELD = 'fields[name="a"].value'
+GUARDED_FIELD = f'$exists(fields[name="a"]) ? {FIELD}'
+OTHER_FIELD = {"fields": [{"name": "z", "value": 1}]}
 ITEMS = [{"id": 1, "a": None}, {"id": 2, "b": "new"}, {"id": 3, "o": None, "a": "x", "b": "y"}]
 
 
@@ -111,6 +134,32 @@ ITEMS = [{"id": 1, "a": None}, {"id": 2, "b": "new"}, {"id": 3, "o": None, "a": 
     [
         ('a ?? "none"', {}, {}),
         ("a ?? null", {}, {"f": None}),
+        ("a ? a : null", {}, {}),
+        ("a ? a : null", {"a": ""}, {"f": None}),
+        ('$lookup($, "b")', {}, {}),
+        ('$lookup(c, "b") & "!"', {"c": {}}, {}),
+        ('$lookup($, "b")', {"b": None}, {"f": None}),
+        ('$lookup({"x": 1}, b)', {"b": "y"}, {"f": None}),
+        ("($c := c; $c.email)", {"c": None}, {"f": None}),
+        (FIELD, {}, {}),
+        (FIELD, {"fields": [{"name": "z"}, {"name": "a", "value": 2}]}, {"f": 2}),
+        (FIELD, {"fields": [{"name": "a", "value": None}]}, {"f": None}),
+        (GUARDED_FIELD, OTHER_FIELD, {}),
+        (GUARDED_FIELD, {"fields": [{"name": "a", "value": None}]}, {"f": None}),
+        (GUARDED_FIELD, {"fields": [{"name": "z"}, {"name": "a", "value": 2}]}, {"f": 2}),
+        (f"$exists(fields) ? ({FIELD} ?? null)", OTHER_FIELD, {"f": None}),
+        (f"$exists(fields) ? ({FIELD} ?? null)", {}, {}),
+        (f"$count({FIELD})", OTHER_FIELD, {"f": 0}),
+        ("fields[1].value", OTHER_FIELD, {"f": None}),
+        ("a._", {}, {}),
+        ("a._", {"a": {}}, {"f": None}),
+        ("a.name._", {"a": {"_nil": "true"}}, {"f": None}),
+        ("$exists(b) ? $uppercase(b)", {}, {}),
+        ("$exists(b) ? $uppercase(b)", {"b": None}, {"f": None}),
+        ("$exists(b._) ? $uppercase(b._)", {"b": {}}, {"f": None}),
+        ('$exists(b) ? "closed"', {"b": None}, {}),
+        ("b != null ? a & b", {"a": "x", "b": None}, {}),
+        ("$type(b) ? a & b", {"a": "x", "b": None}, {"f": "x"}),
         ("a ?? b", {"a": 1}, {"f": 1}),
         ("a ? b : c", {"a": False, "c": 2}, {"f": 2}),
         ("$exists(b) ? a & b", {"a": "x"}, {}),
@@ -152,6 +201,32 @@ async def test_a_field_that_is_computed_from_sent_and_absent_keys_fails(expressi
     error = await sent(f"to: {{f: '{expression}'}}, partial: true", PATCH, {"a": 2})
     assert "lacks `b`" in error
     assert "`$exists(b) ?`" in error
+
+
+@pytest.mark.parametrize(
+    ("expression", "value", "advice"),
+    [
+        (FIELD, OTHER_FIELD, '`$exists(fields[name="a"]) ?`'),
+        (FIELD, {"fields": []}, "`$exists(fields) ? (... ?? null)`"),
+        (f'c.{FIELD} ?? "none"', {"c": OTHER_FIELD}, '`$exists(c.fields[name="a"]) ?`'),
+        ("($c := c; $c.email)", {"c": {"phone": 1}}, "`?? null`"),
+        ('($n := "a"; fields[name=$n].value)', OTHER_FIELD, "has no item"),
+        ("$lookup($, key)", {"key": "b"}, "`?? null`"),
+        ("*.email", {"c": {"phone": 1}}, "`?? null`"),
+        ("$exists(b) ? a & b", {"a": "x", "b": None}, "`$type(KEY)`"),
+    ],
+)
+async def test_a_partial_update_fails_if_it_could_erase_what_was_not_sent(
+    expression, value, advice
+):
+    assert advice in await sent(f"to: {{f: '{expression}'}}, partial: true", PATCH, value)
+
+
+async def test_a_sent_list_without_the_searched_item_is_ambiguous_but_an_empty_element_is_not():
+    to = f"to: {{f: '{FIELD}'}}"
+    assert "add `partial: true`" in await sent(to, PATCH, OTHER_FIELD)
+    assert await sent(f"{to}, partial: false", PATCH, OTHER_FIELD) == {"f": None}
+    assert await sent("to: {f: a._}", PATCH, {"a": {}}) == {"f": None}
 
 
 async def test_a_batch_of_partial_inputs_fails_only_the_incomplete_ones():
