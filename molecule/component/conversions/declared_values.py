@@ -51,7 +51,8 @@ def _number(value: Any) -> Any:
     return value if number is None else document_value(number, as_text=False)
 
 
-def _string(value: Any) -> Any:
+def quoted_number(value: Any) -> Any:
+    """Return a number as a string, and any other value as it is."""
     number = None if type(value) is str else _number_in(value)  # `ExactNumber` is a subclass.
     if number is None:
         return value
@@ -104,7 +105,7 @@ _READ: Final[Mapping[str, Callable[[Any], Any]]] = {
     "boolean": _boolean,
     "integer": _integer,
     "number": _number,
-    "string": _string,
+    "string": quoted_number,
 }
 _SENT: Final = {**_READ, "date": _date}
 
@@ -153,17 +154,17 @@ class DeclaredValues:
         return values
 
 
+def has_own_type(field: Mapping[str, Any]) -> bool:
+    """Return whether a profile gives a field a type, which wins over that of the value's source."""
+    return field.get("type", "any") not in ("any", "object", "array")
+
+
 class TypedDecimals:
     """Converts the values that their source declares as decimals. It is false without a `form`."""
 
     def __init__(self, form: str | None, fields: Mapping[str, Mapping[str, Any]]) -> None:
         self._convert = _SENT[form] if form else None
-        # The profile's own type of a field wins over that of its source.
-        self._declared = {
-            name
-            for name, field in fields.items()
-            if field.get("type", "any") not in ("any", "object", "array")
-        }
+        self._declared = {name for name, field in fields.items() if has_own_type(field)}
 
     def __bool__(self) -> bool:
         return self._convert is not None

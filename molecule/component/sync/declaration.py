@@ -15,6 +15,7 @@ from molecule.component.sync.sides import SyncSide
 from molecule.expression.expression import Expressions
 from molecule.expression.names import Names
 from molecule.model.sync.links import SIDES, SOURCE, TARGET, Values, WriteKind
+from molecule.model.types.exact_number import unspelled
 from molecule.model.types.field_types import NO_TYPES
 
 
@@ -33,6 +34,7 @@ class FieldDeclaration:
     required: tuple[frozenset[str], frozenset[str]]
     """The fields of each side from which the value comes, unless it has a default."""
     empty: tuple[Spelling | None, Spelling | None] = UNDECLARED
+    quotes_decimals: tuple[bool, bool] = (False, False)
 
     def bind(self, names: Names, sides: Sequence[SideDeclaration] = ()) -> FieldRule:
         """Return the field's rule. `sides` describe the record or line that has the field."""
@@ -48,9 +50,15 @@ class FieldDeclaration:
             inputs, result = value.inputs, bool(value.name) or (is_selected and not is_back)
             return value.bind(names, types, partial(nulls.wrap, inputs=inputs, has_result=result))
 
+        def id_reader(side: int) -> Reader:
+            read = reader(self.read[side], side)
+            return lambda record: unspelled(read(record))
+
         return FieldRule(
             self.name,
-            (reader(self.read[SOURCE], SOURCE), reader(self.read[TARGET], TARGET)),
+            (id_reader(SOURCE), id_reader(TARGET))
+            if self.ref
+            else (reader(self.read[SOURCE], SOURCE), reader(self.read[TARGET], TARGET)),
             self.written_as,
             owner=self.owner,
             back=reader(self.back, TARGET, is_back=True) if self.back else None,
@@ -59,6 +67,7 @@ class FieldDeclaration:
             is_normalized=self.is_normalized,
             empty=(source, target),
             traits=tuple(one.traits for one in sides) or (NO_TRAITS, NO_TRAITS),
+            quotes_decimals=self.quotes_decimals,
         )
 
 

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from types import MappingProxyType
 from typing import Any, Final
 
+from molecule.component.conversions.declared_values import quoted_number
 from molecule.model.sync.links import Values
 
 _WITHOUT_OFFSET: Final = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?")
@@ -29,6 +30,8 @@ class FieldTraits:
     """Whether the field stores an instant, and would read a time without an offset as local."""
     locks_with: bool | int | str | None = None
     """A value that locks the record, and that a create therefore sets with a second request."""
+    has_two_blanks: bool = False
+    """Whether the field stores both null and the empty string, and keeps them apart."""
 
 
 _UNKNOWN: Final = FieldTraits()
@@ -57,6 +60,8 @@ class FieldRule:
     """The value with which each side spells "nothing". `read` gives None for it."""
     traits: tuple[Mapping[str, FieldTraits], ...] = (NO_TRAITS, NO_TRAITS)
     """Each side's traits by field, which are filled in before its first record is read."""
+    quotes_decimals: tuple[bool, bool] = (False, False)
+    """Whether each side takes a decimal as a string, and declares no type for this field."""
 
     def traits_at(self, side: int) -> FieldTraits:
         """Return what a side knows about this field."""
@@ -66,6 +71,8 @@ class FieldRule:
         """Return a value in the form in which a side must receive it."""
         if value is None or value == "":
             return value if self.empty[side] is None else self.empty[side]
+        if self.quotes_decimals[side] and self.traits_at(1 - side).is_decimal:
+            return quoted_number(value)
         is_time = type(value) is str and self.traits_at(side).has_zone
         # A field that is `normalized` may rely on the side's own time zone.
         if is_time and not self.is_normalized and _WITHOUT_OFFSET.fullmatch(value):

@@ -11,7 +11,7 @@ from molecule.expression.expression import NOTHING, Expression, data_error, form
 from molecule.expression.field_paths import paths_read
 from molecule.expression.names import Names
 from molecule.model.sync.links import Values
-from molecule.model.types.exact_number import unspelled
+from molecule.model.types.exact_number import SpelledFloat, unspelled
 from molecule.model.types.field_types import NO_TYPES, FieldTypes
 
 
@@ -69,11 +69,32 @@ class ValueSource:
         name, expression = self.name, self.expression
         if expression is not None:
             evaluate = partial(expression.of, properties={}, names=names, types=types)
-            return lambda row: None if (one := evaluate(row)) is NOTHING else one
+            inputs = self.inputs
+
+            def read(row: Values) -> Any:
+                value = evaluate(row)
+                # Links compare a computed text, which must not depend on a number's trailing zeros.
+                if not name and isinstance(value, str | list | dict):
+                    value = evaluate(plain) if (plain := _without_zeros(row, inputs)) else value
+                return None if value is NOTHING else value
+
+            return read
         if "." not in name:
             return methodcaller("get", name)
         path = name.split(".")
         return lambda row: row[name] if name in row else _nested(row, path)
+
+
+def _without_zeros(row: Values, inputs: frozenset[str]) -> Values | None:
+    """Return the record with plain floats in these fields, or None if it needs no change."""
+    names = [name for name in inputs or row if _has_zeros(row.get(name))]
+    return {**row, **{name: unspelled(row[name]) for name in names}} if names else None
+
+
+def _has_zeros(value: Any) -> bool:
+    if isinstance(value, dict | list):
+        return any(map(_has_zeros, value.values() if isinstance(value, dict) else value))
+    return isinstance(value, SpelledFloat)
 
 
 def nested_value(values: Values, name: str) -> Any:

@@ -9,6 +9,7 @@ from typing import Any, Final, cast
 from molecule.component.config import Config
 from molecule.component.contract import CallContext, Operation, Reply, Request, StepContext
 from molecule.component.conversions import stored_rows
+from molecule.component.conversions.declared_values import has_own_type
 from molecule.component.data_flow import Extent
 from molecule.component.imported_api import RECORD, ApiOperation, Declared
 from molecule.component.registry import Component, profile_protocol
@@ -32,8 +33,9 @@ from molecule.connectors.odata.protocol import generic_operations
 from molecule.connectors.odata.resource import COMMON_FIELDS
 from molecule.connectors.odata.responses import read_result
 from molecule.connectors.odata.sync_side import ODataSide, read_service
+from molecule.connectors.odata.values import decimal_paths
 from molecule.expression.names import Names
-from molecule.expression.template import Template
+from molecule.expression.template import Template, tagged_value
 from molecule.model.document import Document
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import InvalidConfig, StepError
@@ -142,6 +144,8 @@ class _RecordStep:
             is_create=operation.binding["action"] == "create",
             assigned=(*self._key_names, self._changed),
         )
+        own = (name for name, one in declared.fields.items() if has_own_type(one))
+        self._typed_paths = {*known, *(name.replace(".", "/") for name in own)}
         self._select = values.get("select")
         self._has_records = operation.binding["action"] != "delete"
         self._match, since = (
@@ -161,6 +165,8 @@ class _RecordStep:
         body, conditions = request.body, []
         if "entity" in body:
             body["entity"] = self._record_fields.written(body["entity"])
+            if decimals := self._undeclared_decimals(document.summarized(), context.names):
+                body["decimals"] = decimals
         if self._since is not None:
             since = self._since.value(document, context.names)
             empty_filters.check_searched("since", since)
@@ -177,6 +183,15 @@ class _RecordStep:
             urls.format_filter(parts, self.resource.types, 4)  # Rejects values of the wrong type.
             body["filter"] = parts
         return request
+
+    def _undeclared_decimals(self: Any, document: Document, names: Names) -> list[str]:
+        """Return the paths of the decimals to send for which the profile has no type."""
+        paths = (
+            decimal_paths(tagged_value(self._body, document, names))
+            if self._body
+            else decimal_paths(document.value, declared=document.declared)
+        )
+        return sorted(set(paths) - self._typed_paths)
 
     def _filters_for(
         self: Any, document: Document, names: Names

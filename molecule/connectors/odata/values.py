@@ -4,7 +4,7 @@ Documents look the same for both versions: no envelopes, ISO 8601 dates, and the
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 from itertools import chain
 from typing import Any, Final, Protocol
@@ -14,8 +14,16 @@ from molecule.expression.expression import data_error, format_value
 from molecule.expression.template import format_scalar
 from molecule.model.codec import lossless_json
 from molecule.model.types.exact_number import SAFE_INTEGER_MAX, ExactNumber
-from molecule.model.types.field_types import CALCULATED, FieldTypes, nest
+from molecule.model.types.field_types import (
+    CALCULATED,
+    FieldTypes,
+    is_decimal,
+    item_type,
+    nest,
+    unnest,
+)
 from molecule.model.types.long_fractions import as_float, is_long_result
+from molecule.model.types.typed_values import unwrapped
 
 ETAG: Final = "_etag"
 NEXT_LINK: Final = "@odata.nextLink"
@@ -108,6 +116,20 @@ def to_wire(value: Any, types: Types, version: int, path: str = "") -> Any:
         offset = "+0000" if type_ == "DateTimeOffset" else ""
         return f"/Date({(instant - _EPOCH) // timedelta(milliseconds=1)}{offset})/"
     return value
+
+
+def decimal_paths(value: Any, path: str = "", declared: str = "") -> Iterator[str]:
+    """Yield the path of each value in a tagged entity that its source declares as a decimal."""
+    value, declared = unwrapped(value, declared)
+    if isinstance(value, dict):
+        types = unnest(declared)
+        for name, item in value.items():
+            yield from decimal_paths(item, _child(path, name), types.get(name, ""))
+    elif isinstance(value, list):
+        for item in value:
+            yield from decimal_paths(item, path, item_type(declared))
+    elif value is not None and is_decimal(declared):
+        yield path
 
 
 def has_long_number(value: Any) -> bool:

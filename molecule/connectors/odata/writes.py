@@ -103,6 +103,12 @@ class _EntityWrite:
         encode_entity(entity, self.resource.types, 4)  # Rejects values of the wrong type.
         return self.resource.prepare(self._verb, visible, context, entity=entity)
 
+    def _types_of(self, body: Mapping[str, Any]) -> Types:
+        """Return the declared types, and `Decimal` for the paths that a profile's step adds."""
+        if "decimals" not in body:
+            return self.resource.types
+        return {**dict.fromkeys(body["decimals"], "Decimal"), **self.resource.types}
+
     async def _post(self, client: OData, body: Mapping[str, Any], call: CallContext) -> Reply:
         path = self.resource.path({}, client.version)
         headers = {"Prefer": "return=representation", **body["headers"]}
@@ -113,7 +119,7 @@ class _EntityWrite:
             call,
             headers=headers,
             entity=body["entity"],
-            types=self.resource.types,
+            types=self._types_of(body),
         )
         return write_reply(client, "POST", path, response, self.resource.types)
 
@@ -130,7 +136,7 @@ class _EntityWrite:
             call,
             headers=headers,
             entity=body["entity"],
-            types=self.resource.types,
+            types=self._types_of(body),
         )
         return method, path, response
 
@@ -199,7 +205,7 @@ class ODataUpdate(_EntityWrite, Capabilities, standard=True):
         """Send the properties, and recognize an earlier attempt that changed the ETag."""
         method, path, response = await self._patch(client, request.body, call)
         if response.is_stale and call.may_repeat:
-            entity, types = request.body["entity"], self.resource.types
+            entity, types = request.body["entity"], self._types_of(request.body)
             if current := await read_if_updated(client, path, entity, types, call):
                 return Reply((current,), f"{method} {path}: already updated")
         return write_reply(client, method, path, response, self.resource.types)

@@ -34,6 +34,7 @@ class ExpandedSide:
     fields: Mapping[str, Mapping[str, Any]]
     lacks: frozenset[WriteKind]
     """The writes that the application does not offer."""
+    quotes_decimals: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,7 +92,8 @@ class ProfileReferences:
             settings = _without_item(settings, lacks)
         fields = profile_sections.declared_fields(record)
         node = _node(settings, side, reference)
-        return ExpandedSide(node, reference.text, fields, frozenset(lacks))
+        quotes_decimals = record.get("decimals") == "string"
+        return ExpandedSide(node, reference.text, fields, frozenset(lacks), quotes_decimals)
 
     def _look_up(
         self, node: YamlNode, key: str, where: str

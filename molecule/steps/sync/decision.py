@@ -150,7 +150,10 @@ def _merge(
         if name in relinked and not any(changed):
             changed = relinked[name]
         is_same = same_ids if field.ref else same
-        if not any(changed) or is_same(translated(field, SOURCE, values[0], parents), values[1]):
+        if not any(changed):
+            if not any(changed := _changed_blanks(field, link, values)):
+                continue
+        elif is_same(translated(field, SOURCE, values[0], parents), values[1]):
             continue
         if _may_be_another_record(field, link, changed, values):
             message = (
@@ -186,6 +189,15 @@ def _merge(
         )
         return Decision(agreed, writes, State.CONFLICT, message, tuple(conflicts), tuple(awaited))
     return waiting_for(Decision(agreed, writes), awaited) if awaited else Decision(agreed, writes)
+
+
+def _changed_blanks(field: FieldRule, link: Link, values: tuple[Any, Any]) -> list[bool]:
+    """Return the sides that have changed between null and "", if both can store the difference."""
+    is_split = values in ((None, ""), ("", None)) and not field.is_identifier
+    if not (is_split and all(field.traits_at(side).has_two_blanks for side in SIDES)):
+        return [False, False]
+    changed = [link.agreed[side][field.name] != values[side] for side in SIDES]
+    return [False, False] if all(changed) else changed
 
 
 def _update(

@@ -6,11 +6,13 @@ from urllib.parse import unquote
 import pytest
 
 from molecule.component.conversions.declared_values import DeclaredValues
+from molecule.component.sync.field_rules import FieldTraits
 from molecule.component.sync.sides import LineWrite, SyncWrite
+from molecule.expression.names import Names
 from molecule.model.sync.links import WriteKind
-from molecule.model.types.exact_number import ExactNumber
+from molecule.model.types.exact_number import ExactNumber, SpelledFloat
 from tests.connectors.profiles.desk import DESK, ERP, run
-from tests.connectors.profiles.test_profile_sides import build, requests_of
+from tests.connectors.profiles.test_profile_sides import build, record_of, requests_of
 
 FIELDS = "urgent: boolean\n      price: decimal\n      cost.net: decimal\n      hours: number"
 PLAIN = DESK.replace("urgent: boolean", FIELDS).replace(
@@ -271,3 +273,27 @@ async def test_a_side_reads_an_html_field_plain_and_a_replacement_keeps_its_esca
     built = build("{record: app.tickets, update: {method: PUT}}", profile=HTML)
     sent = await requests_of(built, change_another_field, {"ticket": stored}, {})
     assert sent[1][2] == {"ticket": stored | {"code": "b"}}
+
+
+def rule_for(fields, profile=DESK):
+    """Return the rule of the field `fee`, whose source has the decimal columns `fee` and `net`."""
+    record = record_of(build("{record: app.tickets}", fields=fields, profile=profile))
+    record.sides[0].learn(dict.fromkeys(("fee", "net"), FieldTraits(is_decimal=True)))
+    return next(one for one in record.fields if one.name == "fee").bind(Names(), record.sides)
+
+
+@pytest.mark.parametrize(
+    ("profile", "source", "sent"),
+    [(STRINGS, "fee", "19.90"), (STRINGS, "weight", 19.9), (NUMBERS, "fee", 19.9)],
+    ids=["string", "untyped", "number"],
+)
+def test_a_sync_sends_an_undeclared_decimal_in_the_form_of_the_profile(profile, source, sent):
+    assert rule_for(f"fee: {source}", profile).spelled(1, SpelledFloat("19.90")) == sent
+
+
+@pytest.mark.parametrize(
+    ("expression", "text"), [("net", "19.90"), ("net ?? 0", "19.90"), ('net & "$"', "19.9$")]
+)
+def test_a_sync_copies_trailing_zeros_but_keeps_them_out_of_text(expression, text):
+    read = rule_for(f"fee: '{expression}'").read[0]
+    assert str(read({"net": SpelledFloat("19.90")})) == text

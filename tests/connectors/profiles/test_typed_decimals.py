@@ -5,7 +5,7 @@ import json
 import pytest
 
 from molecule.definition.imported import catalog
-from tests.connectors.profiles.desk import DESK, serving
+from tests.connectors.profiles.desk import DESK, ERP, serving
 from tests.fakes.loads import Load
 
 ORDERS = """\
@@ -56,3 +56,21 @@ async def test_the_inputs_of_an_operation():
     profile = profile.replace("{ticket: {required: true}}", "{ticket: {required: true}, lines: {}}")
     body = await sent('type: app.close, ticket: 1, lines: "${lines}"', profile)
     assert [one["unit_price"] for one in body["a"]] == ["19.90", "5"]
+
+
+@pytest.mark.parametrize(("version", "price"), [("v2", "19.90"), ("v4", 19.9)])
+@pytest.mark.parametrize("values", ["", ', values: {Name: "${Name}", Price: "${Price}"}'])
+async def test_an_odata_step_sends_an_undeclared_decimal_as_its_version_requires(
+    version, price, values
+):
+    async with serving({"d": {}}) as server:
+        settings = {"base_url": server.url, "tls": "off", "version": version}
+        steps = (
+            "steps: [{id: read, type: split, format: csv, layout: {kinds: {Name: decimal, "
+            f"Price: decimal}}}}}}, {{id: it, connection: app, type: app.items.create{values}}}]"
+        )
+        connections, files = {"app": ("odata", json.dumps(settings))}, {"connectors/app.yaml": ERP}
+        await Load(steps, connections, "Name,Price\n1.5,19.90\n", files=files).outcome()
+    assert [one[2] for one in server.requests if one[0] == "POST"] == [
+        {"Name": "1.5", "Price": price}
+    ]

@@ -37,6 +37,7 @@ async def exercise(client, key):
 async def test_sql_server_locks_rows_and_stays_within_its_parameter_limit(server, client, key):
     columns = [["id", "int"], ["mail", "nvarchar(9)"], ["at", "datetime2(7)"]]
     server.script |= {
+        "default_object_id": [("rows", ["name", "default", "own", "null"], [["mail", None, 0, 1]])],
         "sys.columns": [("rows", ["name", "kind"], columns)],
         "sys.indexes": [("rows", ["index", "primary", "unique", "name"], [[1, 1, 1, "id"]])],
         "max(": [("rows", ["highest"], [[TIME]])],

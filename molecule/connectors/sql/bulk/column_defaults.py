@@ -161,6 +161,11 @@ async def _stored(
     return stored
 
 
+async def nullable_columns(writer: TableWriter) -> set[str]:
+    """Return the names of the columns that allow NULL."""
+    return {name for name, one in (await _read(writer)).items() if one.is_nullable}
+
+
 async def _read(writer: TableWriter) -> dict[str, _Default]:
     defaults = {}
     for name, expression, is_assigned, is_nullable in await _catalog_rows(writer):

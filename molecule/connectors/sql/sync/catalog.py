@@ -4,6 +4,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
+from molecule.connectors.sql.bulk.column_defaults import nullable_columns
 from molecule.connectors.sql.bulk.table_writer import TableWriter
 from molecule.connectors.sql.dialects.base import split_table_name
 from molecule.connectors.sql.dialects.mysql.values import MARIADB_JSON
@@ -70,6 +71,8 @@ class TableCatalog:
     leading_columns: dict[Any, str] = field(default_factory=dict)
     """The first column of each index."""
     case_insensitive: Collection[str] = ()
+    blank_columns: Collection[str] = ()
+    """The columns in which NULL is allowed, and differs from an empty string."""
     json_columns: Collection[str] = ()
     """On MariaDB, only a check constraint distinguishes JSON from text."""
 
@@ -108,6 +111,8 @@ async def read_catalog(writer: TableWriter) -> TableCatalog:
                 catalog.json_columns = {
                     column for column in writer.columns if (f"json_valid(`{column}`)",) in checks
                 }
+    if connection.dialect.name != "oracle":  # Oracle stores an empty string as NULL.
+        catalog.blank_columns = await nullable_columns(writer)
     catalog.case_insensitive = {
         column for column, collation in collations if "ci" in str(collation).lower().split("_")
     }

@@ -81,7 +81,9 @@ def kind_of(dialect: Dialect, declared: ColumnType) -> CellKind:
     return next(kinds, CellKind.OTHER)
 
 
-def traits_of(dialect: Dialect, kind: CellKind, declared: ColumnType) -> FieldTraits:
+def traits_of(
+    dialect: Dialect, kind: CellKind, declared: ColumnType, *, has_null: bool
+) -> FieldTraits:
     """Describe a column to the rules of a sync."""
     if isinstance(dialect, Postgresql):
         name, scale = declared.name, None
@@ -94,6 +96,7 @@ def traits_of(dialect: Dialect, kind: CellKind, declared: ColumnType) -> FieldTr
         scale = int(size[1] or 0) if size else None
     return FieldTraits(
         is_text=kind in TEXTS,
+        has_two_blanks=kind in TEXTS and has_null,
         is_boolean=kind is CellKind.BOOLEAN,
         is_decimal=_DECIMAL.match(name) is not None,
         scale=scale,
@@ -101,18 +104,24 @@ def traits_of(dialect: Dialect, kind: CellKind, declared: ColumnType) -> FieldTr
     )
 
 
-def to_values(dialect: Dialect, kind: CellKind, cells: Sequence[Any]) -> Sequence[Any]:
-    """Convert the cells that the driver has returned for one column."""
+def to_values(
+    dialect: Dialect, kind: CellKind, cells: Sequence[Any], *, keeps_zeros: bool = False
+) -> Sequence[Any]:
+    """Convert the cells that the driver has returned for one column.
+
+    Without `keeps_zeros`, a decimal has one spelling, as a key needs.
+    """
     if kind not in _ALWAYS_CONVERTED and _READ_AS_IS.issuperset(map(type, cells)):
         return cells
-    return [None if cell is None else _to_value(dialect, kind, cell) for cell in cells]
+    values = [None if cell is None else _to_value(dialect, kind, cell) for cell in cells]
+    return values if keeps_zeros else unspelled(values)
 
 
 def _to_value(dialect: Dialect, kind: CellKind, cell: Any) -> Any:
     if isinstance(cell, Decimal) and cell.is_finite():
         # As strings, 1.50 and the other side's 1.5 would be different values.
         digits = format(cell, "f") if "E" in (short := str(cell)) else short
-        return unspelled(exact_fraction(digits)) if "." in digits else exact_integer(digits)
+        return exact_fraction(digits) if "." in digits else exact_integer(digits)
     match kind:
         case CellKind.BOOLEAN if cell in (0, 1):
             return bool(cell)

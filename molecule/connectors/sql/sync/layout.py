@@ -52,7 +52,8 @@ class TableLayout:
             raise self.key_error("has no primary key")
         read = self.columns if fields.read is None else sorted(fields.read)
         joined = (name for child in fields.children for name in child.config.texts("references"))
-        used = (*self.key, *settings.parent, *joined, *fields.matched, *read)
+        keys = (*self.key, *settings.parent, *joined, *fields.matched)
+        self._keys, used = {*keys, settings.changed}, (*keys, *read)
         self.selected = tuple(dict.fromkeys((*used, *filter(None, [settings.changed]))))
         for child in fields.children:
             if child.name in (*self.key, *child.config.texts("references")):
@@ -65,7 +66,12 @@ class TableLayout:
     def traits(self) -> dict[str, FieldTraits]:
         """Return what each column's type says about its values."""
         traits = {
-            name: traits_of(self._dialect, self.kinds[name], declared)
+            name: traits_of(
+                self._dialect,
+                self.kinds[name],
+                declared,
+                has_null=name in self.catalog.blank_columns,
+            )
             for name, declared in self.columns.items()
         }
         return traits | {name: replace(traits[name], is_key=True) for name in self.key}
@@ -87,7 +93,7 @@ class TableLayout:
         if not rows:
             return []
         columns = [
-            to_values(self._dialect, self.kinds[name], cells)
+            to_values(self._dialect, self.kinds[name], cells, keeps_zeros=name not in self._keys)
             for name, cells in zip(self.selected, zip(*rows, strict=True), strict=True)
         ]
         for name, column in zip(self.key, columns, strict=False):

@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final, Self, cast
 
-from molecule.component.conversions.declared_values import DeclaredValues
+from molecule.component.conversions.declared_values import DeclaredValues, has_own_type
 from molecule.component.sync.converting_side import ConvertingSide
 from molecule.component.sync.declaration import FieldDeclaration, RecordDeclaration
 from molecule.component.sync.empty_values import Spelling
@@ -67,7 +67,7 @@ class ProfileSides:
     def with_spellings(
         self, fields: Sequence[FieldDeclaration], child: str = ""
     ) -> tuple[FieldDeclaration, ...]:
-        """Give each field the profile's spelling of "nothing", unless the process declares one."""
+        """Give each field the profile's spellings of decimals and, unless it has one, "nothing"."""
 
         def spelling(one: FieldDeclaration, side: int) -> Spelling | None:
             declared = self._declared(one, child, side)
@@ -77,7 +77,19 @@ class ProfileSides:
                 return Spelling(declared["empty"])
             return Spelling() if declared.get("type") == "boolean" else None
 
-        return tuple(replace(one, empty=(spelling(one, 0), spelling(one, 1))) for one in fields)
+        def quotes(one: FieldDeclaration, side: int) -> bool:
+            expanded = self.sides.get((child, side))
+            is_typed = bool(one.ref) or has_own_type(self._declared(one, child, side))
+            return expanded is not None and expanded.quotes_decimals and not is_typed
+
+        return tuple(
+            replace(
+                one,
+                empty=(spelling(one, 0), spelling(one, 1)),
+                quotes_decimals=(quotes(one, 0), quotes(one, 1)),
+            )
+            for one in fields
+        )
 
     def check_writes(
         self,
