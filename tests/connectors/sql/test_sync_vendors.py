@@ -36,16 +36,20 @@ async def exercise(client, key):
 @pytest.mark.parametrize("key", [(), ("id", "mail")])
 async def test_sql_server_locks_rows_and_stays_within_its_parameter_limit(server, client, key):
     columns = [["id", "int"], ["mail", "nvarchar(9)"], ["at", "datetime2(7)"]]
-    server.script |= {
-        "default_object_id": [("rows", ["name", "default", "own", "null"], [["mail", None, 0, 1]])],
-        "sys.columns": [("rows", ["name", "kind"], columns)],
-        "sys.indexes": [("rows", ["index", "primary", "unique", "name"], [[1, 1, 1, "id"]])],
-        "max(": [("rows", ["highest"], [[TIME]])],
-        **{verb: [("count", 1)] for verb in ("INSERT", "UPDATE", "DELETE")},
-        "FROM [t]": lambda: [
-            ("rows", ["id", "mail", "at"], [] if server.containing("DELETE") else ROWS)
-        ],
-    }
+    defaults = [("rows", ["name", "default", "own", "null"], [["mail", "", 0, 1]])]
+    server.script = (
+        {"default_object_id": defaults}
+        | server.script
+        | {
+            "sys.columns": [("rows", ["name", "kind"], columns)],
+            "sys.indexes": [("rows", ["index", "primary", "unique", "name"], [[1, 1, 1, "id"]])],
+            "max(": [("rows", ["highest"], [[TIME]])],
+            **{verb: [("count", 1)] for verb in ("INSERT", "UPDATE", "DELETE")},
+            "FROM [t]": lambda: [
+                ("rows", ["id", "mail", "at"], [] if server.containing("DELETE") else ROWS)
+            ],
+        }
+    )
     await exercise(client, key)
     assert len(server.containing("FROM [t] WITH (UPDLOCK) WHERE ( id > 0 ) AND")) == 2
     assert server.containing("UPDATE [t] SET [at]")[0][1][:2] == [TIME, 1]

@@ -2,7 +2,7 @@
 
 import base64
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from decimal import Decimal
 from enum import Enum, auto
@@ -58,6 +58,11 @@ _BY_TYPE_NAME: Final = {
 }
 _DECIMAL: Final = re.compile(r"(numeric|number|decimal)\b")
 _SIZE: Final = re.compile(r"(?:numeric|number|decimal) ?\([\d*]+(?:, ?(-?\d+))?\)")
+_WITH_ZONE: Final[Mapping[type[Dialect], str]] = {
+    Postgresql: "timestamptz",
+    Mysql: "timestamp",
+    SqlServer: "datetimeoffset",
+}
 _MODIFIER_OFFSET: Final = 4
 _READ_AS_IS: Final = frozenset({str, int, bool, type(None)})
 _ALWAYS_CONVERTED: Final = (CellKind.BOOLEAN, CellKind.JSON_TEXT, CellKind.PADDED_TEXT)
@@ -100,7 +105,7 @@ def traits_of(
         is_boolean=kind is CellKind.BOOLEAN,
         is_decimal=_DECIMAL.match(name) is not None,
         scale=scale,
-        has_zone=name == "timestamptz" and isinstance(dialect, Postgresql),
+        has_zone=name.startswith(_WITH_ZONE.get(type(dialect), ())),
     )
 
 
