@@ -225,11 +225,12 @@ class ValueChecks:
         elif value == '"null"' and None in own:
             yield f'{name} is null, which is not the string "null"', "remove the quotes"
         elif all_present(own, lambda one: isinstance(one, bool)):
-            if all_present(other, lambda one: is_number(one) or isinstance(one, str)):
+            is_unlike = all_present(other, lambda one: is_number(one) or isinstance(one, str))
+            if is_unlike and not any(map(_spells_boolean, other)):
                 yield f"{name} is a boolean, so it never equals {value}", "write true or false"
         elif all_present(other, lambda one: isinstance(one, bool)):
-            if all_present(own, is_flag):
-                hint = f'compare it with a string, such as "{value}"'
+            if all_present(own, is_flag) and not any(map(_spells_boolean, own)):
+                hint = 'compare it with a string, such as "Y" or "1"'
                 yield f"{name} is a string, so it never equals {value}", hint
             elif all_present(own, is_number):
                 yield f"{name} is a number, so it never equals {value}", "compare it with 1 or 0"
@@ -341,3 +342,7 @@ def quoted_fields(reader: Reader, is_field: Callable[[str], bool]) -> Iterator[M
             what = f'"{term.text}" is a string, but the input has a field of that name'
             hint = f"write {quoted_name(term.text)} to read the field"
             yield Mistake(WarningCode.LITERAL_EXPRESSION, what, hint)
+
+
+def _spells_boolean(value: Any) -> bool:
+    return isinstance(value, str) and value.lower() in ("true", "false")

@@ -39,6 +39,7 @@ ORDERS = [
     {
         "id": 2, "shop_no": "S2", "status": "open", "name": "Bo", "Order Date": "01.02.2026",
         "ship-to": "Köln", "qty": "10", "total": 7, "active": "true", "note": "call",
+        "vip": "Y",
         "created": 1767312000, "tags": ["vip"], "customer": {"email": "b@example.com"},
         "lines": [{"sku": "A", "price": 2}], "at": "2026-02-01T10:00:00Z", "day": "2026-02-01",
         "parts": [], "@ref": "r",
@@ -257,7 +258,7 @@ MISTAKES = {
         HABIT, TO, "buyer.name: name", "buyer: {name: name}", "buyer: {name"
     ),
     # Types and missing values
-    "string = boolean": Mistake(N8N_TYPES, IF, "active = true", 'active = "true"', '"true"'),
+    "string = boolean": Mistake(N8N_TYPES, IF, "vip = true", 'vip = "Y"', '"Y"'),
     "digits compared as text": Mistake(N8N_NUMBER, IF, 'qty > "9"', "qty > 9", "$number(qty)"),
     "digits sorted as text": Mistake(
         N8N_NUMBER, SORT, "qty", "{by: qty, as: number}", "as: number"

@@ -11,8 +11,8 @@ from tests.fakes.executions import a_process, documents
 
 STEPS = "steps: [{id: read, type: target.rows, of: rows}, {id: f, type: filter, if: qty = true}]"
 WARNING = (
-    'in step f, qty is a string, so it never equals true; compare it with a string, such as "true" '
-    "[misread_expression]"
+    'in step f, qty is a string, so it never equals true; compare it with a string, such as "Y" '
+    'or "1" [misread_expression]'
 )
 
 
@@ -37,6 +37,12 @@ def test_a_mistake_is_still_reported_when_clean_inputs_would_have_ended_the_insp
         assert field_counts.warnings(run(wrong, [{"qty": "1"}])[0]) == (WARNING,)
         assert field_counts.warnings(run(right, [{"qty": 1}])[0]) == ()
     assert right.definition.field_checks.inspected == {"read", "f"}
+
+
+@pytest.mark.parametrize(("condition", "qty"), [("= true", "FALSE"), ('= "true"', False)])
+def test_text_that_spells_a_boolean_is_no_mistake(condition, qty):
+    process = a_process(STEPS.replace("= true", condition))
+    assert field_counts.warnings(run(process, [{"qty": qty}])[0]) == ()
 
 
 def test_a_field_that_an_earlier_input_had_is_optional():
