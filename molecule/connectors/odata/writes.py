@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import replace
 from http import HTTPStatus
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
@@ -107,7 +107,8 @@ class _EntityWrite:
         """Return the declared types, and `Decimal` for the paths that a profile's step adds."""
         if "decimals" not in body:
             return self.resource.types
-        return {**dict.fromkeys(body["decimals"], "Decimal"), **self.resource.types}
+        declared = cast("Mapping[str, str]", self.resource.types)  # A profile lists its types.
+        return {**dict.fromkeys(body["decimals"], "Decimal"), **declared}
 
     async def _post(self, client: OData, body: Mapping[str, Any], call: CallContext) -> Reply:
         path = self.resource.path({}, client.version)
