@@ -230,6 +230,7 @@ class Interpreter:
     def _start(self, event: Started) -> None:
         run = self._run
         run.signals_known_ms, run.may_repeat = event.at_ms, event.may_repeat
+        run.taken_over_at_ms = event.at_ms if event.may_repeat else 0
         is_part = run.facts.part_of is not None
         unpack = child_executions.unpack_input if is_part else dead_letter_parents.restore
         run.inputs = unpack(run, event.documents)

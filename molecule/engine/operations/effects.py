@@ -653,6 +653,7 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
         proceed(run, frame)
         return
     failure = connection_errors.with_final_blame(run, frame.node, failure)
+    failure = resends.with_conflict_as_unknown(run, frame, failure)
     earlier, frame.failed = frame.failed, failure
     is_once = frame.needs_intent
     uses_try = not (event.is_rerouted or event.is_outage)
@@ -699,7 +700,7 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
         _on_batch_failed(run, frame, state, failure)
         return
     if delay_ms is None or in_doubt.is_past_deadline(run, frame, again_ms=run.now_ms + delay_ms):
-        _give_up(run, frame, failure)
+        _give_up(run, frame, resends.with_earlier_doubt(run, frame, failure, sent=event.sent))
         return
     frame.retries += 1
     is_answered = failure.error_class is not ErrorClass.TRANSIENT_UNKNOWN or frame.sequence.dropped

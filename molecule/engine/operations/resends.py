@@ -1,20 +1,91 @@
-"""Limit how often a `once` request is sent again after `verify` has found no effect.
+"""Judge the failure of a request that was sent again after an unknown outcome.
 
-Only the requests that failed count. A crash around a request says nothing about its record.
+A refusal concerns only the request that got it. The earlier one may have succeeded, or may still be
+running. A `once` request is sent again only so often after `verify` has found no effect.
 """
 
 from dataclasses import replace
+from typing import Final
 
-from molecule.engine.operations import outages
-from molecule.engine.protocol.failures import Failure
+from molecule.engine.operations import outages, request_deadlines
+from molecule.engine.protocol.failures import Failure, decode_response, is_refusal
 from molecule.engine.protocol.outage_waits import UnclearSends
 from molecule.engine.state.frames import Effects
 from molecule.engine.state.run_state import Run
-from molecule.model.effect import ErrorClass
+from molecule.model.effect import PARTIAL_CODES, Effect, ErrorClass
+
+_CONFLICT: Final = 409
+_CONFLICTS_VERIFIED_MAX: Final = 3
+_NOTE: Final = " (an earlier try of this request may have succeeded)"
+
+
+def with_conflict_as_unknown(run: Run, frame: Effects, failure: Failure) -> Failure:
+    """Return an unknown outcome for a 409 that the earlier request may cause while it runs."""
+    if not _is_conflict(failure):
+        return failure
+    timeout_ms = request_deadlines.timeout_ms(run, frame)
+    if frame.needs_intent:
+        sends = frame.unclear_sends.sends if frame.unclear_sends else 0
+        may_be_running = frame.is_known_not_done and sends < _CONFLICTS_VERIFIED_MAX
+    else:
+        is_recent = run.now_ms < run.taken_over_at_ms + timeout_ms and _is_deduplicated(frame)
+        may_be_running = _is_idempotent_write(frame) and (frame.may_be_done or is_recent)
+    if not may_be_running:
+        return failure
+    # The default retries together then outlast the earlier request's timeout.
+    after_ms = max(failure.after_ms, timeout_ms // max(run.limits.retry_default_max, 1))
+    return replace(_as_unknown(failure), after_ms=after_ms)
+
+
+def with_earlier_doubt(run: Run, frame: Effects, failure: Failure, *, sent: bool) -> Failure:
+    """Return the final failure of an idempotent write, which is no refusal if a try is unknown."""
+    if not (_is_idempotent_write(frame) and is_refusal(failure.error_class, failure.code)):
+        return failure
+    if failure.code in PARTIAL_CODES or _rules_out_earlier_try(frame, failure, sent=sent):
+        return failure
+    # A lost owner cannot have sent a request that depends on a result of this attempt.
+    is_restarted = run.process.definition.options.failover == "restart"
+    was_possible = run.taken_over_at_ms > 0 and (is_restarted or not frame.needs)
+    is_unknown = frame.may_be_done or (was_possible and _is_deduplicated(frame))
+    return _as_unknown(failure) if is_unknown else failure
+
+
+def _rules_out_earlier_try(frame: Effects, failure: Failure, *, sent: bool) -> bool:
+    """Return whether the values themselves were refused, which no earlier try can have caused."""
+    node = frame.node
+    if failure.error_class is not ErrorClass.DATA:
+        return False
+    # A database looks up the effect key in the transaction of the write.
+    is_repeatable = node.relies_on_effect_key or node.component.effect is not Effect.ONCE
+    return not sent or (is_repeatable and not node.is_over_http)
+
+
+def _is_idempotent_write(frame: Effects) -> bool:
+    # The cluster answers a repeated request to its own state with the first reply.
+    return frame.node.effect is Effect.IDEMPOTENT and not frame.node.spec.inside
+
+
+def _is_deduplicated(frame: Effects) -> bool:
+    """Return whether a repeat is harmless only because the target recognises it."""
+    return frame.node.relies_on_effect_key or frame.node.component.effect is Effect.ONCE
+
+
+def _is_conflict(failure: Failure) -> bool:
+    if failure.code in PARTIAL_CODES or not is_refusal(failure.error_class, failure.code):
+        return False
+    status = decode_response(failure.response).get("status") if failure.response else None
+    return status == _CONFLICT or failure.code == f"http_{_CONFLICT}"
+
+
+def _as_unknown(failure: Failure) -> Failure:
+    unknown = ErrorClass.TRANSIENT_UNKNOWN
+    # An error without its own code uses its class as the code.
+    code = unknown.value if failure.code == failure.error_class.value else failure.code
+    return replace(failure, error_class=unknown, code=code, message=failure.message + _NOTE)
 
 
 def on_failed(run: Run, frame: Effects) -> None:
-    """Count a request that has failed with an unknown outcome."""
+    """Count a request that has failed with an unknown outcome. A crash does not count."""
     earlier = frame.unclear_sends or UnclearSends()
     # Any error may pass, even HTTP 500, so each gets the time that an outage would.
     until_ms = earlier.outage_until_ms or outages.limit_ms(run)

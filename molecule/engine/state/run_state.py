@@ -223,6 +223,8 @@ class Run:
     """Whether the deadline has passed, so that `verify` no longer waits for an unavailable
     target.
     """
+    taken_over_at_ms = 0
+    """When this attempt started, if an earlier one may have sent requests after its checkpoint."""
     may_repeat = False
     """Whether an earlier owner may have sent requests after its last checkpoint."""
     parent_context = ParentContext()
