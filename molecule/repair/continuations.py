@@ -1,6 +1,7 @@
 """Plan a resume or a redrive: stored documents continue in the middle of a process."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Final
 
 from molecule.model.effect import Effect
@@ -45,11 +46,30 @@ def resume(case: Case, request: RepairRequest) -> Plan:
     return _plan(Way.RESUME, case, request, position.step, owed, objections)
 
 
-def redrive(case: Case, letter: DeadLetter, request: RepairRequest) -> Plan:
-    """Return the redrive of a dead letter, with all objections to it."""
-    start = request.start
+def redrives(case: Case, letter: DeadLetter, request: RepairRequest) -> Iterator[Plan]:
+    """Yield the redrives of a dead letter, the best one first, with all objections to them."""
+    steps, start = case.profile.steps, request.start
     if start is None:
         start = lookups.redrive_start(case.profile, letter.stood_at)
+        # A request that may have arrived must stay the same, and a lookup could undo an edit.
+        is_fixed = letter.may_be_done or letter.is_unreadable or request.is_corrected
+        fresh = "" if is_fixed else lookups.fresh_start(case, letter.stood_at)
+        if fresh and steps[fresh].index < steps[start].index:
+            held = steps[letter.stood_at]
+            done = (path for path in held.passed_writes if steps[path].index > steps[fresh].index)
+            without = replace(request, skipped=(*request.skipped, *done))
+            yield _redrive(case, letter, without, fresh, untouched=held.alternatives)
+    yield _redrive(case, letter, request, start)
+
+
+def _redrive(
+    case: Case,
+    letter: DeadLetter,
+    request: RepairRequest,
+    start: str,
+    *,
+    untouched: tuple[str, ...] = (),
+) -> Plan:
     problem, held = start_problem(case.profile, letter, request), case.profile.steps.get(start)
     if problem and held and not request.ways:
         block = _fitting_block(case.profile, start) if held.entry else start
@@ -71,7 +91,7 @@ def redrive(case: Case, letter: DeadLetter, request: RepairRequest) -> Plan:
         # An operator who names a step is assumed to have checked what ran before it.
         objections += _compensations(case, first) if request.start is None else ()
     if not letter.is_unsubmitted:
-        harmless = {*request.skipped, *(() if letter.needs_review else case.repeatable)}
+        harmless = {*request.skipped, *untouched, *(() if letter.needs_review else case.repeatable)}
         objections += _repeats(case, letter, [s for s in owed if s.path not in harmless])
     return _plan(Way.REDRIVE, case, request, start, owed, objections)
 

@@ -1,4 +1,4 @@
-"""Repeat the lookups that decided a write, because "not found" may be out of date."""
+"""Repeat the lookups on which a failed step depends, because "not found" may be out of date."""
 
 from collections.abc import Iterator, Sequence
 
@@ -22,6 +22,27 @@ def redrive_start(profile: RepairProfile, stood_at: str) -> str:
     lookups = (profile.steps[one.decided_by] for one in stale(profile, stood_at))
     usable = (one for one in lookups if one.index >= profile.steps[stood_at].rewinds_to)
     return next((one.path for one in usable if not one.entry), stood_at)
+
+
+def fresh_start(case: Case, stood_at: str) -> str:
+    """Return the earlier step from which a refused document may get other values, if any."""
+    steps, former = case.profile.steps, (case.former_profile or case.profile).steps
+    if stood_at not in steps or stood_at not in former:
+        return ""
+    held, is_remapped = steps[stood_at], steps[stood_at].mapping != former[stood_at].mapping
+    # The stored document has the form that the earlier version has given it.
+    fitting = (path for path in held.sources if path in former[stood_at].sources)
+    return next((path for path in fitting if is_remapped or steps[path].is_lookup), "")
+
+
+def needs_input(case: Case, failed: str) -> bool:
+    """Return whether only running the input again repeats the lookups of a failed step."""
+    if (step := case.profile.steps.get(failed)) is None:
+        return False
+    if case.letter is not None:
+        return step.has_lost_lookup and not case.letter.may_be_done
+    has_lookup = any(case.profile.steps[path].is_lookup for path in step.sources)
+    return case.has_bad_data and (has_lookup or step.has_lost_lookup)
 
 
 def check(case: Case, start: str, owed: Sequence[StepProfile]) -> Iterator[Objection]:

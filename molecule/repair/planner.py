@@ -250,7 +250,7 @@ def _candidates(case: Case, request: RepairRequest) -> Iterator[Plan]:
         if way is Way.RERUN:
             yield _rerun(case, request)
         elif case.letter is not None:
-            yield continuations.redrive(case, case.letter, request)
+            yield from continuations.redrives(case, case.letter, request)
         else:
             yield continuations.resume(case, request)
     yield from of_whole
@@ -284,8 +284,9 @@ def _prefers_rerun(case: Case) -> bool:
         # The stored document has the values that the earlier version has mapped.
         held = case.profile.steps.get(case.letter.stood_at)
         is_remapped = bool(case.version and held and held.rewinds_to) and not case.is_load
-        return case.is_part or is_remapped
-    if lookups.stale(case.profile, case.position.step):
+        return case.is_part or is_remapped or lookups.needs_input(case, case.letter.stood_at)
+    step = case.position.step
+    if lookups.stale(case.profile, step) or lookups.needs_input(case, step):
         return True
     return bool(case.version) or case.is_resumed or (case.has_bad_data and case.is_load)
 

@@ -7,7 +7,7 @@ from typing import Final
 from molecule.component.batches.contract import BatchOperation, JointOperation
 from molecule.component.contract import Table
 from molecule.definition.analysis import block_members, rereads, step_roles
-from molecule.definition.analysis.record_safety import decided_writes, own_source
+from molecule.definition.analysis.record_safety import decided_writes, own_source, repeatable_steps
 from molecule.definition.process import state_usage
 from molecule.definition.process.model import OutputMode, ProcessDefinition, StepNode
 from molecule.engine.control import start_at_step
@@ -88,6 +88,9 @@ class _Analysis:
         once_key, once_for_ms = self._once_key(node)
         members = list(filter(step_roles.delivers, step_roles.nested(node.members)))
         versioned = [node] if node.has_source_version else members
+        sources = repeatable_steps.find(self._top, node)
+        # A redrive can neither start inside such a block, nor know what its other paths have done.
+        is_whole = not places or bool(start_at_step.entry_of(places))
         return StepProfile(
             path=path,
             index=index,
@@ -147,6 +150,10 @@ class _Analysis:
             decided_by=decided_by,
             updates=updates,
             rewinds_to=self._rewinds_to(earlier),
+            is_lookup=repeatable_steps.is_lookup(node),
+            sources=() if is_whole else sources.repeatable,
+            passed_writes=sources.writes,
+            has_lost_lookup=sources.has_lost_lookup,
             entry=start_at_step.entry_of(places) if places else path.rpartition("/")[0],
             needs_list=tuple(self._needing_list_among(later, around)),
             compares_list=tuple(

@@ -89,6 +89,13 @@ class StepProfile:
     """The writes that this lookup selects for a record that it has found."""
     rewinds_to: int = 0
     """The index of the earliest step from which its document can safely run again."""
+    is_lookup: bool = False
+    sources: tuple[str, ...] = ()
+    """The steps that have set the fields which it reads, and at which its document can start."""
+    passed_writes: tuple[str, ...] = ()
+    """The earlier writes, which such a start must leave out."""
+    has_lost_lookup: bool = False
+    """Whether it also depends on a lookup at which its document cannot start."""
     entry: str = ""
     """The enclosing block at which an execution must start instead, if any."""
     needs_list: tuple[str, ...] = ()
