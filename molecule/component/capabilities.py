@@ -244,7 +244,7 @@ class CoreCapabilities(Capabilities):
     raises_error: bool = False
     """The step's purpose is to fail its documents."""
     offers_choice: bool = False
-    """A person chooses between several answers, and the document continues after any of them."""
+    """A person chooses between several answers. The attribute `rejecting` has the negative ones."""
     asks_once_per: "Expressions | None" = None
     """The fields of the record about which an approval asks once, whichever run brings it.
     The cluster keeps the decision for the step's attribute `keeps_decision_ms`.

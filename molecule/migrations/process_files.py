@@ -223,7 +223,17 @@ def _migrate_process(
                 _migrate_setting(editor, part, setting, old, urls)
         if cascades and part.type == "sql.replace" and "table_rules" not in part.node.items:
             editor.set(part, ("table_rules",), "cascade")
+    _keep_sending_rejections(editor, root)
     _migrate_accepted_warnings(editor, root)
+
+
+def _keep_sending_rejections(editor: _Editor, root: YamlNode) -> None:
+    """Let all documents pass the approvals before a step that accepted `ignored_decision`."""
+    parts = [*_steps(root.items.get("steps"), ("steps",), root, ""), Part("", "", (), root, root)]
+    accepting = [at for at, one in enumerate(parts) if "ignored_decision" in _accepted(one)]
+    for part in parts[: max(accepting, default=0)]:
+        if part.type == "approval" and not part.has("on_reject"):
+            editor.set(part, ("on_reject",), "continue")
 
 
 def _migrate_accepted_warnings(editor: _Editor, root: YamlNode) -> None:

@@ -1,4 +1,4 @@
-"""Warn about requests that hold up other records, are outdated or rejected, or have a bad key."""
+"""Warn about requests that hold up other records, are outdated, or have a bad key."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -105,12 +105,6 @@ def _of_request(
             WarningCode.STALE_RECORD,
             f"a row that is cancelled or corrected while {wait.path!r} waits is sent as first read",
             "read the row again after the wait and compare it, or mark it as taken before the wait",
-        )
-    if approval := record_risks.ignored_approval(definition, step):
-        yield (
-            WarningCode.IGNORED_DECISION,
-            f"no step checks the decision of {approval.path!r}, so a rejected document is sent too",
-            'add a `filter` after the approval, as in `if: decision.choice = "approve"`',
         )
 
 

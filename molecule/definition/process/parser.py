@@ -24,7 +24,7 @@ from molecule.definition.analysis import (
     rereads,
     row_reports,
 )
-from molecule.definition.analysis.record_safety import ordered_reads, write_order
+from molecule.definition.analysis.record_safety import ordered_reads, rejections, write_order
 from molecule.definition.process import (
     accepted_warnings,
     compensation,
@@ -157,6 +157,7 @@ def _with_checked_writes(definition: ProcessDefinition, findings: Findings) -> P
     paged_sources.require_whole_lists(definition)
     replacement_checks.check_blocks(definition, findings)
     source_version_checks.check(definition, findings)
+    rejections.check(definition, findings)
     return definition
 
 

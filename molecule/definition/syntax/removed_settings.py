@@ -58,6 +58,10 @@ _VALUES: Final = {
 """The removed value of each field that stays, with its upgrade step."""
 
 WARNING_CODES: Final = {
+    "ignored_decision": (
+        "delete the code, and set `on_reject: continue` on the approval if rejected documents "
+        "must still be sent"
+    ),
     "misread_date": "delete the code, because `$toMillis` now fails for a date that does not fit",
     "omitted_column": "delete the code, because a file now has a column for each mapped field",
     "uncleared_field": (

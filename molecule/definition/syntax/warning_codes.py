@@ -49,7 +49,6 @@ class WarningCode(StrEnum):
     UNSTABLE_VERSION = auto()
 
     # Wrong values
-    IGNORED_DECISION = auto()
     IGNORED_OUTPUT = auto()
     LITERAL_EXPRESSION = auto()
     LOST_SORT_ORDER = auto()

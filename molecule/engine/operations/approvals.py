@@ -10,7 +10,9 @@ import hashlib
 from typing import Any, Final
 
 from molecule.component.approval_pause import Question
+from molecule.data.lists.document_lists import DocumentList
 from molecule.data.record_journal.journal import Kind
+from molecule.definition.analysis.record_safety import rejections
 from molecule.engine.accounting import entries
 from molecule.engine.flow import step_contexts, step_outcomes
 from molecule.engine.protocol.events import StoredSignal
@@ -31,6 +33,7 @@ DECIDED_BY_TIMEOUT: Final = "timeout"
 """The value of a decision's `by` field when the approval timed out."""
 _SHOW_LIMIT: Final = "approval_show_bytes_max"
 _ALREADY_ASKED: Final = "already asked"
+_NOT_APPROVED: Final = "not approved"
 _DIGITS: Final = 16
 
 
@@ -64,14 +67,32 @@ def take_decision(run: Run, pending: Pending) -> StoredSignal | None:
 
 def leave_out(run: Run, frame: Paused, place: int, asked_by: str) -> None:
     """End a document whose record waits for its decision in another run."""
+    _end(run, frame, place, _ALREADY_ASKED)
+    frame.detail = f"left out, because execution {asked_by} waits for this record's decision"
+
+
+def stop_if_rejected(run: Run, frame: Paused, place: int, choice: str) -> bool:
+    """End a document that is not approved and return True, unless the process handles it."""
+    node = frame.node
+    if not (node.capabilities.offers_choice and choice in node.component.rejecting):
+        return False
+    if not rejections.stops(run.process.definition, node):
+        return False
+    _end(run, frame, place, _NOT_APPROVED)
+    frame.detail = frame.detail or "a document that was not approved has stopped here"
+    return True
+
+
+def _end(run: Run, frame: Paused, place: int, reason: str) -> None:
     document = frame.sequence.documents[place]
+    del frame.pending[place]
+    frame.outputs[place] = DocumentList()
     frame.sequence.left += 1
     if (flow := run.ledger.flow.steps.get(frame.node.path)) is not None:
         run.ledger.count(frame.node.path, "removed")
         if run.ledger.journal is not None:
-            entries.add(run, entries.heading(run, flow, Kind.FILTERED, _ALREADY_ASKED), [document])
+            entries.add(run, entries.heading(run, flow, Kind.FILTERED, reason), [document])
     step_outcomes.mark_lost(frame.sequence, document, is_wanted=True)
-    frame.detail = f"left out, because execution {asked_by} waits for this record's decision"
 
 
 def on_timed_out(run: Run, pending: Pending) -> None:

@@ -9,14 +9,15 @@ change of owner.
 """
 
 from collections.abc import Iterable
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
 from molecule.component.approval_pause import Question
 from molecule.component.contract import Pause
 from molecule.data.lists.document_lists import DocumentList
-from molecule.definition.analysis.record_safety import record_questions
-from molecule.definition.process.model import OutputMode
+from molecule.definition.analysis.record_safety import record_questions, rejections
+from molecule.definition.process.model import OnError, OutputMode, StepNode
 from molecule.engine.accounting import timeline
 from molecule.engine.flow import step_outcomes
 from molecule.engine.operations import (
@@ -115,7 +116,7 @@ def start(run: Run, frame: Running) -> None:
         elif isinstance(outcome, Failure):
             paused.failed = outcome.at(frame.node.path)
             outputs = step_outcomes.apply_on_error(
-                run, frame.sequence, frame.node, document, outcome
+                run, frame.sequence, _on_failure(run, paused), document, outcome
             )
             if outputs is None:
                 timeline.record(run, paused)
@@ -173,9 +174,10 @@ def resume(run: Run, frame: Paused) -> None:
                 return
             if pending.record and (asked_by := signal.value.get(approval_ids.ASKED_BY)):
                 approvals.leave_out(run, frame, place, asked_by)
-                del frame.pending[place]
-                frame.outputs[place] = DocumentList()
-            else:
+            elif not (
+                pending.question
+                and approvals.stop_if_rejected(run, frame, place, signal.value["choice"])
+            ):
                 _release(run, frame, place, _signal_values(frame, pending, signal))
         elif 0 < pending.due_ms <= run.now_ms and not _needs_signal_check(run, pending):
             _on_due(run, frame, place)
@@ -273,7 +275,7 @@ def _on_due(run: Run, frame: Paused, place: int) -> None:
         if pending.record and run.facts.keeps_decisions:
             # A person may have decided in another execution, so wait for the stored decision.
             pending.due_ms = run.now_ms + (frame.node.timeout_ms or 0)
-        else:
+        elif not approvals.stop_if_rejected(run, frame, place, question.on_timeout):
             _release(run, frame, place, (approvals.timeout_decision_value(question, pending),))
         return
     if pending.awaited is None or not pending.fails:
@@ -286,12 +288,23 @@ def _on_due(run: Run, frame: Paused, place: int) -> None:
     failure = Failure(ErrorClass.LIMIT, code, message, frame.node.path)
     del frame.pending[place]
     frame.failed = failure
-    outputs = step_outcomes.apply_on_error(run, frame.sequence, frame.node, document, failure)
+    outputs = step_outcomes.apply_on_error(
+        run, frame.sequence, _on_failure(run, frame), document, failure
+    )
     if outputs is None:
         timeline.record(run, frame)
         frame.sequence.inner = None
         return
     frame.outputs[place] = DocumentList(outputs)
+
+
+def _on_failure(run: Run, frame: Paused) -> StepNode:
+    """Return the step with an `on_error` that lets no undecided document pass as approved."""
+    node = frame.node
+    may_pass = node.on_error is OnError.CONTINUE and node.capabilities.offers_choice
+    if may_pass and rejections.stops(run.process.definition, node):
+        return replace(node, on_error=OnError.DROP)
+    return node
 
 
 def _signal_values(

@@ -8,6 +8,7 @@ from typing import Final
 COMPONENTS: Final[dict[str, int]] = {}
 
 FIELDS: Final[dict[tuple[str, str], int]] = {
+    ("approval", "on_reject"): 13,
     ("delta.write", "time_zone"): 13,
     ("hubspot.upsert", "partial"): 13,
     ("iceberg.write", "time_zone"): 13,

@@ -34,7 +34,7 @@ _SUBJECT_KINDS: Final = ("user", "group", "token", "certificate")
         title="Ask for approval",
         icon="user-check",
         search_terms=("review", "human"),
-        summary=("Pause documents until a user decides, and write the decision to a field."),
+        summary="Pause documents until a user decides, and stop those that are rejected.",
         fields={
             "question": Field.template(
                 "Question that the approver reads, such as `Refund order ${order}?`. "
@@ -63,6 +63,12 @@ _SUBJECT_KINDS: Final = ("user", "group", "token", "certificate")
                 "automatically.",
                 default=_FAIL,
             ),
+            "on_reject": Field.choice(
+                "Whether a document that is not approved ends here. By default it does, unless "
+                "every later write depends on the decision.",
+                ("stop", "continue"),
+                required=False,
+            ).added_in("0.9.0"),
             "from": Field.texts(
                 "Who may decide: `user:NAME`, `group:NAME`, `token:NAME` or `submitter`. A bare "
                 "name is a group. Default: every caller with the permission `approval.decide`.",
@@ -135,6 +141,11 @@ class Approval(CoreCapabilities, standard=True):
                 )
         self._choices = config.texts("choices") or _CHOICES
         self.offers_choice = len(self._choices) > 1
+        has_approve = "approve" in self._choices
+        self.rejecting = set(self._choices) - {"approve"} if has_approve else {"reject"}
+        self.rejecting.intersection_update(self._choices)
+        if config.optional_text("on_reject") == "stop" and not self.rejecting:
+            raise InvalidConfig("on_reject: `choices` must include `approve` or `reject`")
         on_timeout = config.text("on_timeout")
         self._on_timeout = "" if on_timeout == _FAIL else on_timeout
         self._notify = config.optional_text("notify") or ""

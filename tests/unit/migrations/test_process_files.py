@@ -325,3 +325,10 @@ def test_the_choice_to_keep_old_values_becomes_partial(old, new, flow_style):
     migrated = process_files.migrate_all({FILE: text})[FILE]
     assert yaml.safe_load(migrated) == {"molecule": 2, **new}
     assert migrated.startswith(text[:11])
+
+
+def test_the_choice_to_send_rejected_documents_becomes_on_reject():
+    ask, accepts = {"id": "a", "type": "approval"}, {"accept_warnings": ["ignored_decision"]}
+    text = json.dumps({"molecule": 2, "steps": [ask, SAVE | accepts, ask]})
+    migrated = yaml.safe_load(process_files.migrate_all({FILE: text})[FILE])
+    assert migrated["steps"] == [ask | {"on_reject": "continue"}, SAVE, ask]

@@ -142,9 +142,6 @@ class _Process:
                 "instead name it in `options.concurrency.by` and set `overlap: replace`."
             )
             yield GuaranteeLine("unprotected", text, fix)
-        if approval := record_risks.ignored_approval(definition, step):
-            text = f"A document that is rejected at `{approval.path}` is sent too."
-            yield GuaranteeLine("unprotected", text, "Check the decision with a `filter`.")
 
     def of_bad_records(self) -> _Lines:
         """Yield the steps, other than requests, at which one record can hold up the others."""

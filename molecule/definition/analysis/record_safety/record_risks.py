@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from molecule.definition.analysis import step_roles
-from molecule.definition.analysis.lineage import Lineage
 from molecule.definition.analysis.record_safety import own_source, record_questions
 from molecule.definition.process.model import OnError, OutputMode, ProcessDefinition, StepNode
 from molecule.definition.process.replication import expression_facts
@@ -236,33 +235,6 @@ def _between(definition: ProcessDefinition, first: str, last: StepNode) -> list[
     """Return the steps after `first` and before `last`, or None if `first` is not before it."""
     earlier = list(step_roles.before(definition.steps, last.path))
     return next((earlier[at + 1 :] for at, one in enumerate(earlier) if one.path == first), None)
-
-
-def ignored_approval(definition: ProcessDefinition, step: StepNode) -> StepNode | None:
-    """Return an approval whose rejection does not keep a document from this request."""
-    if not is_request(step) or step.capabilities.notifies_people:
-        return None
-    earlier = list(step_roles.before(definition.steps, step.path))
-    approvals = [one for one in earlier if one.capabilities.offers_choice]
-    lineage = Lineage(definition) if approvals else None
-    for approval in approvals:
-        # A later write that only records the decision comes too late.
-        readers = (
-            one
-            for one in step_roles.after(definition.steps, approval.path)
-            if not one.capabilities.only_logs
-            if one is step or one in earlier or not step_roles.delivers(one)
-        )
-        if lineage and not any(_reads_result(lineage, one, approval) for one in readers):
-            return approval
-    return None
-
-
-def _reads_result(lineage: Lineage, step: StepNode, earlier: StepNode) -> bool:
-    origin = lineage.of_setting(step, (step.when, step.config)) | lineage.of_condition(step)
-    if not step.names_its_inputs and not step_roles.delivers(step):
-        origin |= lineage.of_result(step)  # A plug-in may check the decision in its code.
-    return earlier.path in origin.reads
 
 
 def has_unstable_key(step: StepNode) -> bool:

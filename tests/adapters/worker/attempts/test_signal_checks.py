@@ -50,7 +50,7 @@ async def test_an_approval_is_open_while_another_path_runs_and_its_decision_is_p
 
 async def test_a_wait_times_out_while_another_path_runs():
     owners, attempt = start(
-        "{id: ok, type: approval, show: {n: 1}, timeout: 20ms, on_timeout: reject}"
+        "{id: ok, type: approval, show: {n: 1}, timeout: 20ms, on_timeout: approve}"
     )
     await until(lambda: "p/after" in owners.target.step_counts())
     assert owners.node.approvals == []

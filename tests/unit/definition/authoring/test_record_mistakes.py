@@ -19,7 +19,6 @@ AGAIN = (
 )
 LOOK_UP = "{id: rate, type: http.request, connection: desk, path: /rate, output: {into: rate}}"
 TAKE = "{id: take, type: sql.upsert, connection: db, table: invoices, match: id, values: {id: id}}"
-RECORD = TAKE.replace("{id: id}", "{id: id, by: decision.by}")
 SIGNAL = "{id: go, type: await, signal: go, output: keep}"
 PUT = "{id: put, type: http.request, connection: desk, method: PUT, path: '/${id}', %s}"
 SAVE = (
@@ -29,7 +28,6 @@ SAVE = (
 PHRASES = {
     "blocking_record": "always refuses",
     "stale_record": "as first read",
-    "ignored_decision": "is rejected at",
     "unstable_key": "The key uses the clock",
     "constant_key": "have the same key",
     "unstable_version": "The source version uses the clock",
@@ -70,11 +68,7 @@ def lines(trigger, *steps):
         (HOURLY, [READ, "{id: pace, type: wait, for: 1s}", PAY], None),
         (HOURLY, [SIGNAL, READ, PAY], None),
         (HOURLY, [READ, PAY, SIGNAL], None),
-        (MANUAL, [ASK, BARE], "ignored_decision"),
-        (MANUAL, [ASK, "{id: big, type: filter, if: n > 1}", BARE], "ignored_decision"),
-        (MANUAL, [ASK, "{id: note, type: log, message: '${decision}'}", BARE], "ignored_decision"),
-        (MANUAL, [ASK, BARE, RECORD], "ignored_decision"),
-        (MANUAL, [ASK[:-1] + ", into: answer}", ALLOWED, BARE], "ignored_decision"),
+        (MANUAL, [ASK, BARE], None),
         (MANUAL, [ASK, ALLOWED, BARE], None),
         (MANUAL, [ASK, keyed("id", "when: decision.choice = 'approve'")], None),
         (MANUAL, [ASK, "{id: ok, type: assert, that: decision.choice = 'approve'}", BARE], None),
