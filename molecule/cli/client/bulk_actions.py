@@ -8,13 +8,13 @@ import contextlib
 import secrets
 import sys
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 from cyclopts import Parameter
 
-from molecule.cli.client import output
+from molecule.cli.client import output, repair_results
 from molecule.cli.client.api_client import ClusterClient
 from molecule.cli.client.failures import ExitCode, Failure
 from molecule.cli.client.options import CommonOptions, checked_filters, confirm, parse_time_ms
@@ -124,7 +124,7 @@ def run_bulk_action(
     reason: str = "",
     options: Mapping[str, Any] | None = None,
 ) -> int:
-    """Plan, confirm, start and follow a bulk action. Return 1 if any item was rejected."""
+    """Plan, confirm, start and follow a bulk action. Return the exit code of `report`."""
     body: dict[str, Any] = {"action": action, "filter": dict(filters), "rate": bulk_options.rate}
     body |= {"reason": reason, "options": dict(options or {})}
     if bulk_options.max:
@@ -158,14 +158,28 @@ def run_bulk_action(
         # since.
         body["max"] = planned["items"]
         progress = _start(cluster, body, waits=bulk_options.wait)
+        names = [progress.get("id", "")]
         if total != planned["items"]:
-            progress = _run_remaining(cluster, body, progress, total or sys.maxsize)
+            progress = _run_remaining(cluster, body, progress, total or sys.maxsize, names)
         elif total != bulk_options.max and planned.get("matching", 0) > planned["items"]:
             output.print_status("more items match: repeat the command when this action has ended")
-    output.show(progress, form=shared.output)
+        is_followed = action == REPAIR and bulk_options.wait
+        return report(cluster, progress, names if is_followed else (), shared)
+
+
+def report(
+    cluster: ClusterClient, progress: "BulkShape", repairs: Sequence[str], shared: CommonOptions
+) -> int:
+    """Print a bulk action with the results of `repairs`. Return 1 if an item was rejected."""
+    with polling_accepted_work(f"molecule bulk items {progress.get('id')}"):
+        results = repair_results.follow(cluster, repairs)
+    shown: Mapping[str, Any] = {**progress, **results}
+    if repairs and shared.output == "table":
+        shown = {name: value for name, value in shown.items() if name != "done"}
+    output.show(shown, form=shared.output)
     if progress["refused"]:
         output.print_status(f"for the reasons, see: molecule bulk items {progress['id']}")
-    return ExitCode.FAILED if progress["refused"] else ExitCode.DONE
+    return ExitCode.FAILED if progress["refused"] else repair_results.exit_code(results)
 
 
 def _total(action: str, planned: "BulkShape", options: BulkOptions) -> int | None:
@@ -193,11 +207,16 @@ def _start(cluster: ClusterClient, body: Mapping[str, Any], *, waits: bool) -> "
 
 
 def _run_remaining(
-    cluster: ClusterClient, body: Mapping[str, Any], first: "BulkShape", total: int
+    cluster: ClusterClient,
+    body: Mapping[str, Any],
+    first: "BulkShape",
+    total: int,
+    names: list[str],
 ) -> "BulkShape":
     """Run actions for the dead letters after the first action's; return the last, with totals.
 
     A rejected dead letter stays open, so each action includes those that the previous one rejected.
+    The ID of each action is added to `names`.
     """
     # A redriven row that fails again is a new dead letter, which must not be redriven in turn.
     until = min(first["begun_at_ms"], int(body["filter"].get("until", sys.maxsize)))
@@ -214,6 +233,7 @@ def _run_remaining(
                 raise
             break
         done += last["done"]
+        names.append(last.get("id", ""))
     return {**last, "items": last["items"] - last["done"] + done, "done": done}
 
 
@@ -248,9 +268,10 @@ def follow_until_done(cluster: ClusterClient, name: str) -> "BulkShape":
         if progress["state"] != "running":
             return progress
         if progress["open"] != last_remaining:
-            last_remaining = progress["open"]
+            last_remaining, is_repair = progress["open"], progress.get("action") == REPAIR
             output.print_status(
-                f"{progress['done']} done, {progress['refused']} rejected, "
+                f"{progress['done']} {'started' if is_repair else 'done'}, "
+                f"{progress['refused']} rejected, "
                 f"{last_remaining} remaining"
             )
         pause(_POLL_INTERVAL_S)

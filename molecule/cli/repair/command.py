@@ -67,8 +67,8 @@ def repair(
 ) -> int:
     """Deliver what failed executions and dead letters still owe.
 
-    Shows a plan and asks before it starts. Running it twice is safe. Exits with 1 if a person must
-    decide about a failure.
+    Shows a plan and asks before it starts. Running it twice is safe. Exits with 1 if a record
+    has failed again or a person must decide about it, and with 3 if one is still waiting.
     """
     options = decisions.options() | non_empty(version=version)
     if corrections is not None:

@@ -87,10 +87,15 @@ class BulkPage(Combined):
 
 
 class BulkItem(FromSite):
-    """One item of a bulk action. `outcome` is `done`, `open` or the code of its rejection."""
+    """One item of a bulk action. `outcome` is `done`, `open` or the code of its rejection.
+
+    For a retry, a redrive or a repair, `done` means only that the item was accepted. Its `result`
+    is then `arrived`, `failed_again`, `error_caught`, `closed`, `running` or `waiting`.
+    """
 
     item: Metadata[str]
     outcome: Metadata[str]
+    result: NotRequired[Metadata[str]]
     execution: Metadata[str]
     detail: ErrorText[str]
     record: NotRequired[BusinessKey[str]]

@@ -1,5 +1,6 @@
 """Define the bulk actions and the execution states that each applies to."""
 
+from enum import StrEnum
 from typing import Final
 
 from molecule.model.runtime.execution_states import ACTIVE, PARKED, ExecutionState
@@ -26,6 +27,8 @@ listed selects all its states in `EXECUTION_ACTIONS`.
 """
 
 DEAD_LETTER_ACTIONS: Final = ("redrive", "discard")
+REPAIRING_ACTIONS: Final = ("retry", "redrive", REPAIR)
+"""The actions that start executions."""
 
 ACTIONS: Final = (*EXECUTION_ACTIONS, *DEAD_LETTER_ACTIONS)
 NONE: Final = "-"
@@ -39,3 +42,16 @@ RESENDING: Final = (
 )
 ITEMS_MAX: Final = 10_000
 """The maximum number of items in one bulk action. Further items need a follow-up action."""
+
+
+class RepairResult(StrEnum):
+    """What has become of an item that one of the `REPAIRING_ACTIONS` has accepted."""
+
+    ARRIVED = "arrived"
+    FAILED_AGAIN = "failed_again"
+    ERROR_CAUGHT = "error_caught"
+    """Its execution has completed, but a `catch` or an `on_error` has handled an error."""
+    CLOSED = "closed"
+    """It has started nothing, because it owes nothing or another execution has its records."""
+    RUNNING = "running"
+    WAITING = "waiting"

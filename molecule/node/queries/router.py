@@ -150,6 +150,7 @@ class QueryRouter:
             QueueQueries(state=state, page_size_max=page_size_max),
             OperatorControlQueries(
                 record_name=self.record_names.of_item,
+                execution=self.executions.get,
                 state=state,
                 locator=self.locator,
                 processes=deployments.with_trigger,

@@ -6,10 +6,12 @@ from typing import Final
 from molecule.access import policy
 from molecule.access.grants import Resource
 from molecule.cluster.lifecycle.deadline_breaches import schedule_group_id
+from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.records.operator_controls import BulkAction, ChangeRecord
 from molecule.cluster.views import override_views
 from molecule.model.errors import InvalidInput, NotFound
+from molecule.model.naming.ids import ExecutionId
 from molecule.model.operations.administration.cluster import LIST_CHANGES
 from molecule.model.operations.dead_letters import (
     GET_BULK_ACTION,
@@ -17,6 +19,8 @@ from molecule.model.operations.dead_letters import (
     LIST_BULK_ITEMS,
 )
 from molecule.model.operations.tables_queues_triggers import GET_TRIGGER, LIST_TRIGGERS
+from molecule.model.runtime.bulk_actions import DONE, REPAIRING_ACTIONS, RepairResult
+from molecule.model.runtime.execution_states import ExecutionState
 from molecule.node.access import visibility
 from molecule.node.access.payloads.declared_queues import UNDECLARED, DeclaredNames
 from molecule.node.access.payloads.payload_guard import READ_PAYLOADS
@@ -48,12 +52,14 @@ class OperatorControlQueries:
         locator: ResourceLocator,
         processes: Read,
         record_name: Callable[[str], Awaitable[str]],
+        execution: Callable[[str, Mapping[str, str]], Awaitable[View]],
         page_size_max: int,
     ) -> None:
         self._state = state
         self._locator = locator
         self._processes = processes
         self._record_name = record_name
+        self._execution = execution
         self._page_size_max = page_size_max
 
     @handles_read(LIST_TRIGGERS)
@@ -110,10 +116,32 @@ class OperatorControlQueries:
         limit = execution_search.page_size(query, default=100, maximum=self._page_size_max)
         page, following = override_views.list_bulk_items(bulk, after=after, limit=limit)
         for item in page:
-            is_refused = item["detail"] and item["outcome"] != "done"
-            if is_refused and (record := await self._record_name(item["item"])):
+            is_owed = item["detail"] and item["outcome"] != DONE
+            is_repair = item["outcome"] == DONE and bulk.action in REPAIRING_ACTIONS
+            if is_repair and (result := await self._result(item["execution"])):
+                item["result"] = result.value
+                is_owed = result in (RepairResult.FAILED_AGAIN, RepairResult.WAITING)
+            if is_owed and (record := await self._record_name(item["item"])):
                 item["record"] = record
         return {"items": page, "next": following}
+
+    async def _result(self, name: str) -> RepairResult | None:
+        """Return what an item's execution has achieved, or None if it was purged."""
+        if not name:
+            return RepairResult.CLOSED
+        state = self._state()
+        if (live := state.executions.get(ExecutionId(name))) is not None:
+            is_paused = run_queues.is_paused(state, live.environment, live.process)
+            is_ready = live.state is ExecutionState.PENDING and live.ready_serial and not is_paused
+            is_running = is_ready or live.state is ExecutionState.ASSIGNED
+            return RepairResult.RUNNING if is_running else RepairResult.WAITING
+        try:
+            view = await self._execution(name, {})
+        except NotFound:
+            return None
+        if view["state"] != ExecutionState.COMPLETED or view["dead_letters"]:
+            return RepairResult.FAILED_AGAIN
+        return RepairResult.ERROR_CAUGHT if view.get("caught_errors") else RepairResult.ARRIVED
 
     @handles_read(LIST_CHANGES)
     async def _changes(self, _name: str, query: Mapping[str, str]) -> View:

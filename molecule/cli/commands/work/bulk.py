@@ -4,17 +4,17 @@ from typing import Annotated, Final
 
 from cyclopts import App, Parameter
 
-from molecule.cli.client import bulk_actions, output
-from molecule.cli.client.failures import ExitCode
+from molecule.cli.client import bulk_actions
 from molecule.cli.client.options import PAGE, SHARED, CommonOptions, PageOptions, non_empty
 from molecule.client import routes
+from molecule.model.runtime.bulk_actions import REPAIR
 
 app = App(name="bulk", help="Monitor and stop bulk actions.")
 
 _COLUMNS: Final = (
     *("id", "action", "state", "items", "done", "refused", "open", "actor", "begun_at_ms"),
 )
-_ITEM_COLUMNS: Final = ("item", "outcome", "execution", "record", "detail")
+_ITEM_COLUMNS: Final = ("item", "outcome", "result", "execution", "record", "detail")
 _BulkId = Annotated[str, Parameter(help="Bulk action ID from `molecule bulk list`.")]
 
 
@@ -42,12 +42,12 @@ def items(bulk: _BulkId, *, page: PageOptions = PAGE, shared: CommonOptions = SH
 def follow(bulk: _BulkId, *, shared: CommonOptions = SHARED) -> int:
     """Print a bulk action's progress until it finishes.
 
-    Exits with 1 if any item was rejected.
+    Exits with 1 if any item was rejected, or if a repair has failed again.
     """
     with shared.cluster() as cluster:
         result = bulk_actions.follow_until_done(cluster, bulk)
-    output.show(result, form=shared.output)
-    return ExitCode.FAILED if result["refused"] else ExitCode.DONE
+        repairs = [bulk] if result["action"] == REPAIR else []
+        return bulk_actions.report(cluster, result, repairs, shared)
 
 
 @app.command

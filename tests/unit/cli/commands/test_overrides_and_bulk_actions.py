@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from molecule.cli.client import bulk_actions
+from molecule.cli.client import bulk_actions, repair_results
 from tests.fakes.gateway_service import FakeGatewayService
 from tests.unit.cli.conftest import Shell
 
@@ -56,6 +56,31 @@ def test_no_more_are_done_than_the_person_was_asked_about(
     shell.run("execution", "cancel", "--process", "echo", "--yes", "--no-wait")
     (_, _, plan), (_, _, begun) = sent_actions(service)
     assert (plan.get("max"), begun["max"]) == (None, 2)
+
+
+@pytest.mark.parametrize(("result", "code"), [("closed", 0), ("failed_again", 1), ("waiting", 3)])
+def test_a_repair_reports_whether_each_record_has_arrived(
+    shell: Shell,
+    service: FakeGatewayService,
+    monkeypatch: pytest.MonkeyPatch,
+    result: str,
+    code: int,
+) -> None:
+    first = {"item": "7.1", "execution": "e1", "result": "arrived"}
+    second = {"item": "7.2", "execution": "e2", "result": "running", "record": "order 17"}
+    service.resources["bulk_items/repair-7-aa"] = {"items": [first, second], "next": None}
+    done = bulk("done", done=2, open=0) | {"action": "repair", "id": "repair-7-aa"}
+    service.resources["bulk/repair-7-aa"] = done
+    service.resources["begin_bulk/"] = {**PLAN, **done}
+    monkeypatch.setattr(repair_results, "pause", lambda _: second.update(result=result))
+    monkeypatch.setattr(repair_results, "_PATIENCE_S", 0)
+    monkeypatch.setattr("molecule.cli.client.bulk_actions.secrets.token_hex", lambda _: "aa")
+    monkeypatch.setattr("molecule.cli.client.bulk_actions.time.time_ns", lambda: 7_000_000)
+    shown = shell.run("repair", "--process", "echo", "--yes", "-o", "json")
+    counts = json.loads(shown.stdout)
+    assert (shown.code, counts["arrived"], counts[result]) == (code, 1, 1)
+    assert ("order 17 " in shown.stderr and "molecule why e2" in shown.stderr) is bool(code)
+    assert shell.run("bulk", "follow", "repair-7-aa").code == code
 
 
 def test_bulk_follow_prints_a_readable_summary(shell: Shell, service: FakeGatewayService) -> None:

@@ -58,6 +58,20 @@ async def test_a_repair_repeats_the_lookup_and_no_write(billing, shape):
     assert await billing.open_failures() == 0
 
 
+async def test_each_item_reports_whether_its_record_has_arrived(billing):
+    await billing.deploy(CURSOR, with_(PAY_ONCE, SET_ASIDE))
+    await billing.run(refused=[2, 3])
+    billing.refused = [3]
+    name = await billing.node.begin_bulk("repair")
+    await billing.node.tick_bulks()
+    started = (await billing.node.read("bulk_items", name))["items"]
+    assert {one["result"] for one in started} <= {"running", "waiting"}
+    await billing.node.settle()
+    items = (await billing.node.read("bulk_items", name))["items"]
+    results = [(one["result"], one.get("record")) for one in items]
+    assert results == [("arrived", None), ("failed_again", "payment 3")]
+
+
 @pytest.mark.parametrize("on_error", ["dead_letter", "fail"])
 async def test_the_input_runs_again_if_the_stored_document_lacks_the_lookups_key(billing, on_error):
     rename = "{id: rename, type: map, to: {number: id, found: product}}"
