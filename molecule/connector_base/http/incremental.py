@@ -8,9 +8,10 @@ import contextlib
 import datetime as dt
 import time
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from decimal import Decimal
 from email.utils import parsedate_to_datetime
+from functools import lru_cache
 from typing import Any, Final
 
 from molecule.component.config import Config
@@ -18,6 +19,7 @@ from molecule.component.contract import CallContext
 from molecule.component.spec import Field
 from molecule.connector_base.support import saved_cursors
 from molecule.connector_base.support.cursor_values import NUMBER, TIME, is_future
+from molecule.connector_base.support.overlap import NULL, Overlap, digests
 from molecule.connector_base.support.saved_cursors import (
     CursorSettings,
     SavedCursor,
@@ -42,6 +44,10 @@ FIELDS: Final = {
 }
 _MISSING: Final = object()
 _NAMES_SHOWN: Final = 30
+_OVERLAP_MAX: Final = 10_000
+"""Lower than for a query, because the digests are checkpointed with every page."""
+_SHORT_LOAD_MAX: Final = 500
+"""A load remembers all of so many items, in case the cursor has to stay behind them."""
 _EPOCH: Final = dt.datetime.fromtimestamp(0, dt.UTC)
 
 
@@ -66,6 +72,11 @@ class Progress:
     has_field: bool = False
     field_names: str = ""
     note: str = ""
+    items: int = 0
+    trimmed_values: int = 0
+    earlier: dict[str, str] = field(default_factory=dict)
+    """The overlap of the previous load, without the items that this one has met."""
+    delivered: dict[str, str] = field(default_factory=dict)
 
 
 class ApiCursor(CursorSettings):
@@ -81,13 +92,14 @@ class ApiCursor(CursorSettings):
         """Read the saved cursor, which applies only to the same `source`, and set the bound."""
         state = await SavedCursor(load.step, load.request_digest, call).read()
         load.source, load.started_s, load.bound = source, time.time(), self.since
-        if (value := state.get("value")) is None:
-            return
-        if state["settings"] != [*self._settings, source]:
+        value = state.get("value")
+        if state.get("settings") == [*self._settings, source]:
+            load.earlier = state.get("delivered", {})
+            if value is not None:
+                load.saved, load.highest_of_last_load = value, state["highest"]
+                load.bound = self.minus_lookback(value)
+        elif value is not None:
             load.note = f"the saved cursor {value} was discarded, because its settings have changed"
-            return
-        load.saved, load.highest_of_last_load = value, state["highest"]
-        load.bound = self.minus_lookback(value)
 
     @staticmethod
     def requested(bound: str) -> str:
@@ -106,25 +118,58 @@ class ApiCursor(CursorSettings):
         expected = self._rank(self.requested(load.bound)) if load.bound else None
         kept = []
         for item in items:
-            rank = self._observe(load, item)
+            value = self._observe(load, item)
+            rank = self._rank_or_none(value)
             if rank is None or lowest is None or rank >= lowest:
-                kept.append(item)
+                kept.append((value, rank, item))
             load.older_items += rank is not None and expected is not None and rank < expected
         if not load.filled_pages:
             load.highest_of_first_page = load.highest
         load.filled_pages += bool(items)
-        return kept
+        return self._without_repeats(load, kept)
 
-    def _observe(self, load: Progress, item: Any) -> Decimal | None:
-        """Note an item's value, and return its rank, or None if it has none."""
+    def _without_repeats(
+        self, load: Progress, page: list[tuple[str, Decimal | None, Any]]
+    ) -> list[Any]:
+        """Return the new and changed items, and remember those that the next load reads again."""
+        overlap = Overlap(_OVERLAP_MAX, load.earlier, load.delivered)
+        load.items += len(page)
+        floor = self._overlap_floor(load)
+        again = [one for one in page if one[1] is None or floor is None or one[1] >= floor]
+        overlap.add((value for value, _, _ in again), (item for _, _, item in again))
+        # Ranking all values is slow, so it waits until their number may have doubled.
+        has_grown = floor is not None and len(overlap.current) > 2 * load.trimmed_values
+        if overlap.needs_trim or has_grown:
+            overlap.trim(self._rank_or_none, floor)
+            load.trimmed_values = len(overlap.current)
+        new = [
+            item
+            for value, _, item in page
+            if value not in overlap.earlier or overlap.is_new(value, *digests([item]))
+        ]
+        load.earlier, load.delivered = overlap.unmatched(), overlap.current
+        return new
+
+    def _overlap_floor(self, load: Progress) -> Decimal | None:
+        """Return the rank from which the next load reads items again, or None if it may be any."""
+        value = self._max(self._safe_value(load), load.saved, self.since)
+        if value is None or load.items <= _SHORT_LOAD_MAX or (self.parameter and load.older_items):
+            return None
+        return self._rank(self.requested(self.minus_lookback(value)))
+
+    def _rank_or_none(self, value: str) -> Decimal | None:
+        return None if value == NULL else self._rank(value)
+
+    def _observe(self, load: Progress, item: Any) -> str:
+        """Note an item's value, and return it, or `NULL` if it has none."""
         value = _field(item, self.column)
         if value is _MISSING:
             if isinstance(item, dict) and not load.field_names:
                 load.field_names = ", ".join(list(item)[:_NAMES_SHOWN])
-            return None
+            return NULL
         load.has_field = True
         if value is None or value == "":
-            return None
+            return NULL
         text = cursor_text(value)
         rank, other = self._rank(text), load.highest or load.bound or text
         if bool(NUMBER.fullmatch(text)) != bool(NUMBER.fullmatch(other)):
@@ -138,17 +183,11 @@ class ApiCursor(CursorSettings):
             load.future_items += 1
         else:
             load.highest = text
-        return rank
+        return text
 
     def _rank(self, text: str) -> Decimal:
-        """Return a number as it is, and a time in seconds, so that offsets may differ."""
-        if NUMBER.fullmatch(text):
-            return Decimal(text)
-        with contextlib.suppress(ValueError):
-            if TIME.fullmatch(text):
-                instant = dt.datetime.fromisoformat(text)
-                elapsed = instant.replace(tzinfo=instant.tzinfo or dt.UTC) - _EPOCH
-                return Decimal(elapsed // dt.timedelta(microseconds=1)).scaleb(-6)
+        if (rank := _rank(text)) is not None:
+            return rank
         raise _error(
             f"cursor: {self.column} must hold numbers or ISO 8601 times such as "
             f"2026-03-01T09:30:00Z, but it holds {text[:40]!r}; choose another field, or use `diff`"
@@ -165,10 +204,13 @@ class ApiCursor(CursorSettings):
         value = self._max(safe, load.saved, self.since)
         if value is not None:
             self.minus_lookback(value)  # Fails now instead of in the next load.
+        overlap = Overlap(_OVERLAP_MAX, {}, load.delivered)
+        overlap.trim(self._rank_or_none, self._overlap_floor(load))
         state = {
             "settings": [*self._settings, load.source],
             "value": value,
             "highest": load.highest,
+            "delivered": overlap.current,
         }
         await SavedCursor(load.step, load.request_digest, call).submit(state)
         notes = [
@@ -184,7 +226,7 @@ class ApiCursor(CursorSettings):
                 f"warning: the API returned {load.older_items} older items, so check that it has "
                 f"the parameter {self.parameter}"
             )
-        return "; ".join(filter(None, notes))
+        return "; ".join(filter(None, (*notes, overlap.warning())))
 
     def _safe_value(self, load: Progress) -> str | None:
         """Return the highest value below which the load cannot have missed a change."""
@@ -205,6 +247,19 @@ class ApiCursor(CursorSettings):
 
     def _max(self, *values: str | None) -> str | None:
         return max(filter(None, values), key=self._rank, default=None)
+
+
+@lru_cache(maxsize=8)  # Each item is compared with the highest one.
+def _rank(text: str) -> Decimal | None:
+    """Return a number as it is, and a time in seconds, so that offsets may differ."""
+    if NUMBER.fullmatch(text):
+        return Decimal(text)
+    with contextlib.suppress(ValueError):
+        if TIME.fullmatch(text):
+            instant = dt.datetime.fromisoformat(text)
+            elapsed = instant.replace(tzinfo=instant.tzinfo or dt.UTC) - _EPOCH
+            return Decimal(elapsed // dt.timedelta(microseconds=1)).scaleb(-6)
+    return None
 
 
 def _field(item: Any, path: str) -> Any:

@@ -1,8 +1,9 @@
 """Read the changes of an entity set page by page, by delta links or by a timestamp property."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
+from functools import partial
 from http import HTTPStatus
 from typing import Any, Final, Protocol
 from urllib.parse import unquote
@@ -10,6 +11,7 @@ from urllib.parse import unquote
 from molecule.connector_base.http.json_api import standalone_call
 from molecule.connector_base.http.messages import sanitize_path
 from molecule.connector_base.http.paginate import relative_path
+from molecule.connector_base.support.null_watermarks import Found, NullWatermarks
 from molecule.connectors.odata.client import OData
 from molecule.connectors.odata.next_links import KeyedPages, LinkFollower
 from molecule.connectors.odata.responses import read_page
@@ -26,6 +28,7 @@ from molecule.model.errors import StepError
 
 Position = dict[str, Any]
 _DATAVERSE_LINK_EXPIRED: Final = "0x80044352"
+_REFUSED: Final = (HTTPStatus.BAD_REQUEST, HTTPStatus.NOT_IMPLEMENTED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +50,7 @@ class ChangePage:
     changes: Sequence[Change]
     position: Position
     has_more: bool
+    warning: str = ""
 
 
 class ChangeSource(Protocol):
@@ -120,15 +124,49 @@ class TimestampSource:
 
     def start(self, now: datetime, /, *, from_end: bool) -> Position:
         """Return a position before all entities, or at the current time."""
-        return {"after": [format_instant(now)] if from_end else []}
+        return {"after": [format_instant(now)], "skip": True} if from_end else {"after": []}
 
     async def read(self, client: OData, position: Position, now: datetime, /) -> ChangePage:
-        """Read the next page of the changes after the position that are older than the margin."""
-        until = position.get("until") or format_instant(
-            now - timedelta(milliseconds=self.margin_ms)
+        """Read the next page of changes. The last includes the entities without a timestamp."""
+        nulls, read = NullWatermarks(position), partial(self._without_timestamp, client)
+        if position.get("skip"):
+            await nulls.skip_existing(read)
+        own = {name: one for name, one in position.items() if name not in ("nulls", "skip")}
+        page = await self._read_window(client, own, now)
+        found = [] if page.has_more else await nulls.poll(read, self.page_size)
+        changes = [replace(change, identity=name) for change, name in found]
+        await _complete(changes, client, self.types, sanitize_path(f"/{self.entity_set}"))
+        return ChangePage(
+            [*page.changes, *changes],
+            {**page.position, **nulls.position_after(name for _, name in found)},
+            page.has_more or len(found) == self.page_size,
+            nulls.warning(self.order[0]),
         )
-        path = self._path(position, until, client.version)
-        search = KeyedPages(self.page_size)
+
+    async def _without_timestamp(self, client: OData, key: Any, limit: int) -> list[Found[Change]]:
+        timestamp, *keys = self.order
+        found: list[Found[Change]] = []
+        while len(found) < limit:
+            after = sorts_after(keys, key or (), self.types, client.version)
+            try:
+                changes, has_more, _ = await self._read_page(client, f"{timestamp} eq null", after)
+            except StepError as error:
+                # A service may refuse to compare a property with null if it is never null.
+                if key is None and error.facts.get("status") in _REFUSED:
+                    break
+                raise
+            changes = [one for one in changes if one.entity.get(timestamp) is None]
+            found += (Found(self._values(one)[1:], one.entity, one) for one in changes)
+            if not (has_more and changes):
+                break
+            if key == found[-1].key:
+                raise self._no_progress()
+            key = found[-1].key
+        return found[:limit]
+
+    async def _read_page(self, client: OData, *conditions: str) -> tuple[list[Change], bool, str]:
+        """Return the first matching entities by key, whether more follow, and the page's path."""
+        path, search = self._path(conditions), KeyedPages(self.page_size)
         while True:
             body, _ = await client.read(path, standalone_call())
             page = read_page(body, client.version)
@@ -136,6 +174,20 @@ class TimestampSource:
                 break
             path = relative_path(client.base_url, path, page.next_link)
         changes = [read_change(entry, client.version, self.types, "") for entry in page.entities]
+        return changes, search.has_more(len(changes), page.next_link, page.total), path
+
+    async def _read_window(self, client: OData, position: Position, now: datetime) -> ChangePage:
+        """Read the next page of the changes after the position that are older than the margin."""
+        until = position.get("until") or format_instant(
+            now - timedelta(milliseconds=self.margin_ms)
+        )
+        timestamp, *keys = self.order
+        changes, has_more, path = await self._read_page(
+            client,
+            comparison(timestamp, "le", until, self.types, client.version),
+            sorts_after(self.order, position["after"], self.types, client.version),
+            sorts_after(keys, position.get("key", ()), self.types, client.version),
+        )
         if not changes and "latest" not in position:
             return ChangePage((), position, has_more=False)
         if any(None in self._values(change) for change in changes):
@@ -143,7 +195,6 @@ class TimestampSource:
         seen = [*map(self._timestamp, changes)]
         if "latest" in position:
             seen.append(parse_instant(position["latest"], self.order[0]))
-        has_more = search.has_more(len(changes), page.next_link, page.total)
         if has_more:
             key, latest = self._values(changes[-1])[1:], format_instant(max(seen))
             following = {"after": position["after"], "until": until, "key": key, "latest": latest}
@@ -157,18 +208,12 @@ class TimestampSource:
         await _complete(changes, client, self.types, path)
         return ChangePage(sorted(changes, key=self._timestamp), following, has_more)
 
-    def _path(self, position: Position, until: str, version: int) -> str:
-        timestamp, *keys = self.order
-        conditions = [
-            self.options.get("$filter", ""),
-            comparison(timestamp, "le", until, self.types, version),
-            sorts_after(self.order, position["after"], self.types, version),
-            sorts_after(keys, position.get("key", ()), self.types, version),
-        ]
+    def _path(self, conditions: Sequence[str]) -> str:
+        conditions = [self.options.get("$filter", ""), *conditions]
         options = {
             **self.options,
             "$filter": " and ".join(f"({condition})" for condition in conditions if condition),
-            "$orderby": ",".join(keys),
+            "$orderby": ",".join(self.order[1:]),
             "$top": str(self.page_size),
         }
         if "$select" in options:

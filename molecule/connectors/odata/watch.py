@@ -132,6 +132,7 @@ class ODataWatch(Capabilities, standard=True):
                 _now(context), from_end=store.starts_at_end(default=self._from_end)
             )
             await store.commit(position)
+        warning = ""
         while True:
             try:
                 page = await self._source.read(context.client, position, _now(context))
@@ -154,7 +155,9 @@ class ODataWatch(Capabilities, standard=True):
                     to_dead_letters=self._dead_letters,
                     per_commit=_SUBMISSIONS_PER_COMMIT,
                 )
-            position = page.position
+            if page.warning and not warning:
+                context.report_warning(page.warning)
+            position, warning = page.position, page.warning
             await context.wait(0 if page.has_more else self._every_s)
 
     def _submission(self, context: TriggerContext, change: Change) -> TriggerSubmission:

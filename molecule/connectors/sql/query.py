@@ -4,6 +4,7 @@ import asyncio
 import time
 from collections.abc import Mapping
 from functools import partial
+from itertools import compress
 from typing import Any, Final
 
 from molecule.component import structure
@@ -174,11 +175,12 @@ class SqlQuery(CoreCapabilities, standard=True):
             types = call.list_builder.types
         else:
             rows = await _read_in_memory(client, statement, values, call)
-            output, count = shape_output(list(rows), self._rows), len(rows)
-            types = rows.shared_types()
+            kept, count, types = list(rows), len(rows), rows.shared_types()
             if rows:
-                await asyncio.to_thread(lambda: load.observe(Rows.of_values(rows).columns or {}))
-        return Reply(output, f"{count} rows, {await load.finish()}", types=types)
+                mask = await asyncio.to_thread(lambda: load.observe(Rows.of_values(rows).fields()))
+                kept = kept if mask is None else list(compress(kept, mask))
+            output = shape_output(kept, self._rows)
+        return Reply(output, f"{count - load.repeats} rows, {await load.finish()}", types=types)
 
 
 async def _read_in_memory(

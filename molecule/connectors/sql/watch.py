@@ -166,6 +166,7 @@ class SqlWatch(CoreCapabilities, standard=True):
         rows = await self._row_source(context.client, from_end=from_end)
         if await rows.start(position):
             await store.commit(rows.position_after(()))
+        warning = ""
         while True:
             batch, waiting, extent = await self._poll(context, rows, store)
             if batch:
@@ -178,6 +179,9 @@ class SqlWatch(CoreCapabilities, standard=True):
                     to_dead_letters=self._dead_letters,
                 )
                 await rows.acknowledge(batch)
+            if rows.warning and not warning:
+                context.report_warning(rows.warning)
+            warning = rows.warning
             context.report_lag(max(0, waiting - len(batch)))
             await context.wait(0 if len(batch) == self._rows_max else self._every_s)
 

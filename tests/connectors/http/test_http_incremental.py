@@ -6,6 +6,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
+from molecule.connector_base.http import incremental
 from tests.components.faults import faults_of
 from tests.fakes.loads import Load
 
@@ -22,14 +23,14 @@ class Api:
     def __init__(self):
         self.items = {number: at(number) for number in (1, 2, 3)}
         self.order, self.broken_page, self.changes_after_first_page = "id", 0, {}
-        self.asked, self.baselines, self.store = [], {}, {}
+        self.asked, self.baselines, self.store, self.names = [], {}, {}, {}
 
     async def answer(self, request):
         sent = await request.json() if request.method == "POST" else request.query
         page, after = int(sent["page"]), sent.get("after")
         self.asked.append(after)
         rows = [
-            {"id": id_, "at": value}
+            {"id": id_, "at": value, "name": self.names.get(id_, "")}
             for id_, value in self.items.items()
             if not after or value > after
         ]
@@ -67,11 +68,34 @@ async def api():
 async def test_later_loads_read_changes_and_ties(api, settings, asked):
     assert await api.ids(settings) == [1, 2, 3]
     api.items |= {4: at(3), 5: at(5)}
-    assert await api.ids(settings) == [3, 4, 5]
+    assert await api.ids(settings) == [4, 5]
     assert set(api.asked) == {asked}
-    assert await api.ids(settings) == [5]
-    assert await api.ids(f"{settings}, lookback: 2h") == [3, 4, 5]
-    assert await api.ids(f"{settings}, since: '{at(2)}'") == [2, 3, 4, 5]
+    assert await api.ids(settings) == []
+    api.items[6] = at(4)
+    assert 6 in await api.ids(f"{settings}, lookback: 2h")
+    assert await api.ids(f"{settings}, lookback: 2h") == []
+    assert await api.ids(f"{settings}, since: '{at(2)}'") == [2, 3, 4, 5, 6]
+
+
+@pytest.mark.parametrize("value", [at(3), None])
+async def test_an_item_comes_again_only_if_it_has_changed(api, value):
+    api.items = dict.fromkeys((1, 2, 3), value)
+    await api.ids("cursor: at")
+    for name in ("new", ""):
+        assert await api.ids("cursor: at") == []
+        api.names[3] = name
+        assert await api.ids("cursor: at") == [3]
+
+
+@pytest.mark.parametrize("order", ["id", "at"])
+@pytest.mark.parametrize("lookback", [0, 4])
+async def test_a_long_list_keeps_its_whole_overlap(api, monkeypatch, order, lookback):
+    monkeypatch.setattr(incremental, "_SHORT_LOAD_MAX", 1)
+    api.items, api.order = {number: 1 + number * 5 % 13 for number in range(13)}, order
+    settings = f"{ASKS}, method: POST, lookback: {lookback}"
+    assert await api.ids(settings) == list(range(13))
+    for _ in range(2):
+        assert await api.ids(settings) == []
 
 
 @pytest.mark.parametrize(
@@ -89,7 +113,7 @@ async def test_a_failure_leaves_the_cursor(api, broken_page, settings, then, sta
     await api.ids(settings, then)
     assert api.outcome.state == state
     api.broken_page = 0
-    assert await api.ids() == [3, 4, 5]
+    assert await api.ids() == [4, 5]
 
 
 async def test_a_load_continues_after_a_failover(api):
@@ -97,9 +121,9 @@ async def test_a_load_continues_after_a_failover(api):
     api.items |= {4: at(4), 5: at(5)}
     load, deaths = api.load(), iter([True, True])
     load.die_at(lambda _: bool(api.asked) and next(deaths, False))
-    assert await api.finish(load) == [3, 4, 5]
+    assert await api.finish(load) == [4, 5]
     assert not list(deaths)
-    assert await api.ids() == [5]
+    assert await api.ids() == []
 
 
 @pytest.mark.parametrize(("order", "missed"), [("id", 1), ("at", 3)])
@@ -109,7 +133,7 @@ async def test_a_change_between_pages_loses_nothing(api, order, missed):
     api.items |= {4: at(4), 5: at(5)}
     api.order, api.changes_after_first_page = order, {1: soon, 4: later}
     await api.ids()
-    assert {"id": missed, "at": api.items[missed]} not in api.outcome.values
+    assert {"id": missed, "at": api.items[missed], "name": ""} not in api.outcome.values
     assert missed in await api.ids()
 
 
@@ -117,13 +141,14 @@ async def test_a_version_number_that_changes_between_pages_loses_nothing(api):
     api.items, api.changes_after_first_page = {1: 9, 2: 5, 3: 7}, {1: 10, 3: 20}
     settings = f"{ASKS}, method: POST"
     await api.ids(settings)
-    assert (await api.ids(settings), api.asked[0]) == ([1, 3], 8)
+    assert (await api.ids(settings), api.asked[0]) == ([1], 8)
 
 
 async def test_offsets_nulls_and_future_times(api):
     api.items = {1: "2020-03-01T09:00:00+08:00", 2: at(2), 3: None, 4: "2999-01-01T00:00:00Z"}
     await api.ids("cursor: at")
-    assert await api.ids("cursor: at") == [2, 3, 4]
+    api.items |= {5: at(2), 6: None, 7: at(1)}
+    assert await api.ids("cursor: at") == [5, 6]
 
 
 async def test_mistakes_are_reported(api):
@@ -132,8 +157,8 @@ async def test_mistakes_are_reported(api):
         "no item has the field changed; choose one of the items' fields: id, at"
         in api.outcome.error
     )
-    for _ in range(2):
-        assert await api.ids("cursor: at, cursor_parameter: typo") == [1, 2, 3]
+    for expected in ([1, 2, 3], []):
+        assert await api.ids("cursor: at, cursor_parameter: typo") == expected
     assert "check that it has the parameter typo" in api.warnings
     api.items[1] = "01.03.2020"
     await api.ids()

@@ -29,10 +29,13 @@ async def service(monkeypatch):
         for word, symbol in OPERATORS.items():
             condition = condition.replace(word, symbol)
         rows = [{"No": key, "At": at} for key, at in self.rows.items()]
-        rows = [row for row in rows if eval(condition, {}, row)]
+        rows = [row for row in rows if (row["At"] is None) == ("null" in condition)]
+        rows = [row for row in rows if eval(condition, {"null": None}, row)]
         rows.sort(key=lambda row: [row[name] for name in request.query["$orderby"].split(",")])
         start_ms = int(START.timestamp() * 1000)
-        results = [row | {"At": f"/Date({start_ms + self.cut(row['At'] * 1000)})/"} for row in rows]
+        results = rows
+        if "null" not in condition:
+            results = [x | {"At": f"/Date({start_ms + self.cut(x['At'] * 1000)})/"} for x in rows]
         return web.json_response({"d": {"results": results[: int(request.query["$top"])]}})
 
     monkeypatch.setattr(Fake, "handle", handle)
@@ -50,6 +53,16 @@ async def poll(service, position, now_s):
         position = page.position
         if not page.has_more:
             return keys, position
+
+
+async def test_entities_without_a_timestamp_are_read_once(service):
+    service.rows = dict.fromkeys(range(5)) | {5: 1}
+    keys, position = await poll(service, {"after": []}, 60)
+    assert sorted(keys) == list(range(6))
+    assert await poll(service, position, 90) == ([], position)
+    service.rows[5] = None
+    assert (await poll(service, position, 90))[0] == [5]
+    assert (await poll(service, {"after": [], "skip": True}, 90))[0] == []
 
 
 @pytest.mark.parametrize("cut", [int, round, lambda ms: int(ms) // 1000 * 1000])
@@ -82,7 +95,7 @@ async def test_a_position_of_an_earlier_release_continues(service):
 
 async def test_a_service_that_ignores_the_filter_is_reported():
     async with fake_service() as fake:
-        for _ in range(2):
+        for _ in range(3):
             fake.respond({"value": [{"No": 1, "At": "2030-01-01T00:00:00Z"}]})
         _, position = await poll(fake, {"after": []}, 60)
         with pytest.raises(sdk.StepError, match="cannot be paged by At, No"):
@@ -106,5 +119,6 @@ async def test_neither_an_empty_nor_a_capped_page_ends_a_window():
         fake.respond({"d": {"results": [{"No": 1, "At": at}], "__count": "2"}})
         fake.respond({"d": {"results": [], "__next": "Items?p=2"}})
         fake.respond({"d": {"results": [{"No": 2, "At": at}]}})
+        fake.respond({"error": {"message": "At is never null"}}, status=400)
         keys, _ = await poll(fake, {"after": ["2029-01-01T00:00:00Z"]}, 60)
     assert keys == [1, 2]

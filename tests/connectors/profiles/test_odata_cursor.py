@@ -46,7 +46,7 @@ async def test_the_next_execution_asks_for_the_changes_after_all_pages(run):
     assert run.filter is None
 
     # This service ignores the filter.
-    assert await run({"value": [item(1, 3), item(2, 5), item(3, 6)]}) == [2, 3]
+    assert await run({"value": [item(1, 3), item(2, 5), item(3, 6)]}) == [3]
     assert run.filter == "Modified ge 2020-03-01T04:59:59Z"
 
     assert await run({"value": []}) == []

@@ -220,8 +220,8 @@ async def test_a_cursor_names_its_column_as_stored(monkeypatch, cursor, selected
     client, database = await a_database(monkeypatch, rows)
     await client.close()
     source = Source(('{url: "oracle://u@h/d"}', None))
-    for _ in range(2):
-        assert await source.ids(f"SELECT {selected} FROM s", cursor=cursor) == [1]
+    for expected in ([1], []):
+        assert await source.ids(f"SELECT {selected} FROM s", cursor=cursor) == expected
     assert f'changed."{stored}" >=' in database.sent_with_prefix("SELECT * FROM (")[0]
 
 

@@ -168,8 +168,8 @@ async def test_a_rowversion_is_a_cursor(server):
     server.script["GROUP BY"] = [("rows", ["cursor_value", "cursor_rows"], [[versions[0], 1]])]
     server.script["[t]"] = [("rows", ["id", "rv"], list(enumerate(versions)))]
     source = Source((server.settings, None))
-    for _ in range(2):
-        assert await source.ids("SELECT * FROM [t]", cursor="rv") == [0, 1]
+    for expected in ([0, 1], []):
+        assert await source.ids("SELECT * FROM [t]", cursor="rv") == expected
     assert server.containing("[t]")[-1][1] == [versions[1]]
 
 

@@ -129,8 +129,8 @@ async def test_a_cursor_fits_datetime_and_a_query_with_a_cte_and_an_order(server
     server.script["GROUP BY"] = [("rows", ["cursor_value", "cursor_rows"], [])]
     server.script["[t]"] = [("rows", ["id", "at"], [[1, dt.datetime.fromisoformat(at)]])]
     source, cte = Source((server.settings, None)), "WITH c AS (SELECT * FROM [t])"
-    for _ in range(2):
-        assert await source.ids(f"{cte} SELECT id, at FROM c ORDER BY c.at OPTION (FAST 1);") == [1]
+    for ids in ([1], []):
+        assert await source.ids(f"{cte} SELECT id, at FROM c ORDER BY c.at OPTION (FAST 1);") == ids
     _, (counting, _), (sql, values) = server.containing("[t]")
     assert "ORDER BY" not in counting
     assert values == [at]

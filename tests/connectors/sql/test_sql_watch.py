@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 import pytest_asyncio
 
+from molecule.connector_base.support import null_watermarks
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.polling import watched_rows as row_sources
 from molecule.model.errors import StepError
@@ -436,6 +437,38 @@ async def test_many_future_rows_hide_nothing_until_they_fail_the_trigger(
     monkeypatch.setattr(row_sources, "_FUTURE_ROWS_MAX", 2)
     with pytest.raises(StepError, match="more than 2 rows are in the future"):
         await looks(trigger, client, cluster, 1)
+
+
+@pytest.mark.parametrize("start", ["beginning", "end"])
+async def test_each_change_of_a_row_without_a_watermark_is_submitted_once(client, database, start):
+    await database.write("A", 1)
+    await database.write("B", "NULL")
+    cluster, trigger = Cluster(), a_trigger("sql.watch", **PLANES, **{"from": start})
+    await looks(trigger, client, cluster, 13)
+    expected = ["A", "B"] if start == "beginning" else []
+    for change in ("at = NULL", "seats = 1", "seats = NULL"):
+        assert tails(cluster) == expected
+        await database.run(f"UPDATE planes SET {change} WHERE tail = 'A'")
+        await looks(trigger, client, cluster, 2)
+        expected.append("A")
+    assert tails(cluster) == expected
+    cluster.executions.clear()
+    await looks(trigger, client, cluster, 2)
+    assert tails(cluster) == []
+
+
+async def test_too_many_rows_without_a_watermark_are_submitted_once(client, database, monkeypatch):
+    monkeypatch.setattr(null_watermarks, "_FOLLOWED_MAX", 2)
+    for tail in "ABCDE":
+        await database.write(tail, "NULL")
+    cluster, trigger = Cluster(), a_trigger("sql.watch", **PLANES, rows_max=2)
+    context = await looks(trigger, client, cluster, 5)
+    assert tails(cluster) == list("ABCDE")
+    assert "at is null in more than 2 records" in str(context.warnings)
+    cluster.executions.clear()
+    await database.run("UPDATE planes SET seats = 1 WHERE tail = 'E'")
+    await looks(trigger, client, cluster, 2)
+    assert tails(cluster) == ["E"]
 
 
 async def test_the_columns_may_have_any_name(client, database):

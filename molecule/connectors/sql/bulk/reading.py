@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from molecule.component.contract import CallContext
 from molecule.connector_base.sql.statement import Statement
-from molecule.connectors.sql.bulk.result_sink import ResultSink
+from molecule.connectors.sql.bulk.result_sink import Observer, ResultSink
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.first_rows import SINK_OPTION
 from molecule.connectors.sql.dialects.mysql.dialect import Mysql
@@ -45,11 +45,11 @@ async def read_all(
     call: CallContext,
     *,
     builder: ListBuilder,
-    observe: Callable[[Mapping[str, Column]], None] | None = None,
+    observe: Observer | None = None,
     transform: Callable[[Mapping[str, Column]], Mapping[str, Column]] | None = None,
     names: list[str] | None = None,
 ) -> tuple[tuple[Any, ...], int]:
-    """Return the values for the reply and the number of rows.
+    """Return the values for the reply and the number of rows that were read.
 
     `observe` sees every page, and `names` receives the name of each column.
     """

@@ -8,6 +8,7 @@ from typing import Any, Final
 from molecule.data.lists.list_builder import ListBuilder
 from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Column
+from molecule.data.rows.row_batches import Rows
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
 
@@ -16,6 +17,9 @@ PAGE_ROWS: Final = 2_048
 
 Page = tuple[Mapping[str, Column], int]
 """The columns of consecutive rows, and the number of rows."""
+
+type Observer = Callable[[Mapping[str, Column]], list[bool] | None]
+"""Sees a page, and returns which of its rows to keep, or None for all."""
 
 _UNCHANGED_TYPES: Final = frozenset({str, bool, bytes, type(None)})
 
@@ -42,7 +46,7 @@ class ResultSink:
         *,
         rows_max: int | None,
         on_page: Callable[[], None],
-        observe: Callable[[Mapping[str, Column]], None] | None,
+        observe: Observer | None,
         transform: Callable[[Mapping[str, Column]], Mapping[str, Column]] | None = None,
     ) -> None:
         self._builder = builder
@@ -111,8 +115,11 @@ class ResultSink:
         self.count += count
         if self._rows_max is not None and self.count > self._rows_max:
             raise too_many_rows(self._rows_max)
-        if self._observe is not None:
-            self._observe(columns)
+        if self._observe is not None and (mask := self._observe(columns)) is not None:
+            kept = Rows(count, columns).where(mask)
+            columns, count = kept.fields(), len(kept)
+            if not count:
+                return
         if self._transform is not None:
             columns = self._transform(columns)
         size_bytes = sum(column.size_bytes for column in columns.values())

@@ -2,15 +2,18 @@
 
 The cursor is stored with the number of rows for each of the highest values. A row that appears
 among those later was committed late, or follows an outlier, and the next load starts at that row.
+The rows that a load reads again are left out unless they have changed.
 
 Invariant: the cursor that an execution submits never exceeds the rows that its query returned.
 """
 
 import base64
 import time
+from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
 from decimal import Decimal
+from itertools import accumulate
 from typing import Any, Final
 
 from molecule.component.config import Config
@@ -19,10 +22,12 @@ from molecule.component.spec import Field
 from molecule.connector_base.sql.statement import Statement
 from molecule.connector_base.support import saved_cursors
 from molecule.connector_base.support.cursor_values import NOT_FINITE, NUMBER, TIME, is_future
+from molecule.connector_base.support.overlap import NULL
 from molecule.connector_base.support.saved_cursors import CursorSettings, SavedCursor, cursor_text
 from molecule.connectors.sql.dialects.base import Dialect, check_column_name, statement_error
+from molecule.connectors.sql.polling.delivered_rows import DeliveredRows, Page, rank
 from molecule.connectors.sql.time_rules import CURSOR_PARAMETERS
-from molecule.data.rows.columns import Column
+from molecule.data.rows.columns import Column, Kind
 from molecule.migrations import sql_cursors
 from molecule.model.errors import InvalidConfig
 from molecule.model.types.exact_number import exact_fraction, exact_integer
@@ -31,9 +36,8 @@ from molecule.model.types.field_types import is_binary
 FIELDS: Final = {
     "cursor": Field.text(
         "Result column for an incremental load: a timestamp, date, number or `rowversion` that "
-        "grows with every change. "
-        "Only rows at or after its highest value in the last completed execution are read, "
-        "as well as rows in which it is null and rows that were committed late.",
+        "grows with every change. The step then outputs only the rows that are new or have "
+        "changed since the last completed execution.",
         required=False,
     ),
     **saved_cursors.FIELDS,
@@ -43,6 +47,8 @@ _BOUND, _FLOOR = CURSOR_PARAMETERS
 _ROWVERSION_BYTES: Final = 8
 _RECENT_VALUES_MAX: Final = 2_000
 _RECENT_ROWS_MAX: Final = 100_000
+_NEWEST_ROWS: Final = 500
+"""So many rows are recognised even before the lookback, in case a late row ties with them."""
 _RESET_VALUES_MIN: Final = 100
 """If at least this many of the highest values all disappear, the source counts as reset."""
 
@@ -69,12 +75,20 @@ class Cursor(CursorSettings):
 
 
 class IncrementalLoad:
-    """The cursor of one call. Each combination of parameter values has its own."""
+    """The cursor of one call. Each combination of parameter values has its own.
+
+    If `target` differs from that of the previous load, the rows that are read again are output.
+    """
 
     def __init__(
-        self, cursor: Cursor, step: str, values: Mapping[str, Any], call: CallContext
+        self,
+        cursor: Cursor,
+        step: str,
+        values: Mapping[str, Any],
+        call: CallContext,
+        target: str = "",
     ) -> None:
-        self._cursor, self._values = cursor, values
+        self._cursor, self._values, self._target = cursor, values, target
         self._saved = SavedCursor(step, values, call)
         self._settings = [cursor.column, cursor.since]
         self._column = cursor.column
@@ -82,8 +96,11 @@ class IncrementalLoad:
         self._lower_bound: str | None = None
         self._highest: str | None = None
         self._floor = cursor.since
-        self._recent: Counter[str] = Counter()
-        """The number of rows that have been read for each value from `_floor` on."""
+        self._recent: dict[str, int] = {}
+        """The number of rows that have been read for each value from `_floor` on, highest first."""
+        self._settled: frozenset[str] = frozenset()
+        """The values before the lookback that have no new rows, and are not counted again."""
+        self._delivered = DeliveredRows({}, self._settled)
         self._saved_values = self._future_rows = 0
         self._is_rowversion = False
         self._notes: list[str] = []
@@ -109,6 +126,10 @@ class IncrementalLoad:
             self._floor, self._saved_values = state["floor"], len(state["recent"])
             bound = cursor.minus_lookback(state["value"])
             bound = await self._include_late_rows(dialect, read, bound, state["recent"])
+        elif state.get("value") is not None or state.get("settings") != self._settings:
+            state = {}
+        earlier = state["delivered"] if state.get("target") == self._target else {}
+        self._delivered = DeliveredRows(earlier, self._settled)
         self._lower_bound = bound
         if bound is None:
             return cursor.statement, self._values
@@ -153,23 +174,24 @@ class IncrementalLoad:
             values[_FLOOR] = self._parameter(self._floor, dialect)
         counted = f"{column} AS cursor_value, COUNT(*) AS cursor_rows"
         statement = self._select(dialect, counted, f"{where} GROUP BY {column}", is_ordered=False)
-        rows = await read(statement, values, 2 * _RECENT_VALUES_MAX)
+        rows = await read(statement, values, _RECENT_ROWS_MAX)
         counts: Counter[str] = Counter()
         for value, count in map(dict.values, rows or ()):
             counts[self._text(value)] += int(count)
         start = self._floor if rows is None else bound
-        for value in self._in_order(counts):
+        for value in reversed(self._in_order(counts)):
             if counts[value] > known.get(value, 0):
                 start = value
-                break
-            self._recent[value] = counts[value]
+            else:
+                self._recent[value] = counts[value]
+        self._settled = frozenset(self._recent)
         if start != bound:
             self._notes.append(f"new rows appeared before the saved cursor {self._highest}")
             self._highest = start
         return start
 
-    def observe(self, columns: Mapping[str, Column]) -> None:
-        """Advance the cursor over a page of the result."""
+    def observe(self, columns: Mapping[str, Column]) -> list[bool] | None:
+        """Advance the cursor over a page, and return which rows to output, or None for all."""
         if self._column not in columns:
             alike = [name for name in columns if name.casefold() == self._column.casefold()]
             if len(alike) != 1:
@@ -179,23 +201,48 @@ class IncrementalLoad:
             self._column = alike[0]
         column = columns[self._column]
         self._is_rowversion |= is_binary(column.declared)
-        text_of = self._text if self._is_rowversion else cursor_text
-        counts = Counter(text_of(cell) for cell in column.values if cell is not None)
+        values = self._texts(column)
+        counts = Counter(values)
+        has_null = counts.pop(NULL, 0) > 0
         if column.declared.startswith(("text", "character")) and not all(
             TIME.fullmatch(text) or NOT_FINITE.fullmatch(text) for text in counts
         ):
             raise statement_error(
                 f"cursor: {self._column} is text; cast it to a number or a timestamp"
             )
-        counts.update(self._recent)
+        # The next load finds a row that has appeared among the settled ones since their count.
+        for value in self._settled.intersection(counts):
+            del counts[value]
         if self._highest is not None:
             counts.setdefault(self._highest, 0)
         ordered = self._in_order(counts)
         while ordered and is_future(ordered[-1], self._now_ms):
             self._future_rows += counts[ordered.pop()]
+        always_read = {NULL} if has_null else set()
+        if len(ordered) < len(counts):
+            always_read |= counts.keys() - set(ordered)
         if ordered:
-            self._highest = ordered[-1]
             self._keep_recent(ordered, counts)
+        # The last value may only stand for an earlier page.
+        own = ordered if not ordered or counts[ordered[-1]] else ordered[:-1]
+        self._delivered.add(Page(values, columns, own, always_read), self._overlap_floor())
+        return self._delivered.new_rows(values, columns)
+
+    @property
+    def repeats(self) -> int:
+        """The number of unchanged rows that were left out."""
+        return self._delivered.repeats
+
+    def _overlap_floor(self) -> str | None:
+        """Return the lowest value whose rows the next load has to recognise."""
+        if self._highest is None:
+            return None
+        newest = list(self._recent)[:_NEWEST_ROWS]
+        fitting = bisect_right(
+            list(accumulate(map(self._recent.__getitem__, newest))), _NEWEST_ROWS
+        )
+        lowest = newest[fitting - 1] if fitting else self._highest
+        return min(lowest, self._cursor.minus_lookback(self._highest), key=rank)
 
     def _in_order(self, texts: Counter[str]) -> list[str]:
         """Return the finite values in ascending order. Raises `StepError` for other strings."""
@@ -212,21 +259,29 @@ class IncrementalLoad:
 
     def _keep_recent(self, ordered: list[str], counts: Counter[str]) -> None:
         """Keep the counts of the highest values, and raise the floor if they are too many."""
-        self._recent, rows = Counter(), 0
-        for value in reversed(ordered):
-            self._recent[value], rows = counts[value], rows + counts[value]
-            is_full = len(self._recent) >= _RECENT_VALUES_MAX or rows >= _RECENT_ROWS_MAX
-            if is_full or value == self._floor:
-                self._floor = value
-                return
+        key = None if TIME.fullmatch(ordered[-1]) else Decimal
+        added = ordered[-_RECENT_VALUES_MAX:]
+        if self._floor is not None and self._floor in self._recent:
+            added = added[bisect_left(added, rank(self._floor), key=rank) :]
+        merged = {**self._recent, **dict(zip(added, map(counts.__getitem__, added), strict=True))}
+        for value in self._recent.keys() & added:
+            merged[value] += self._recent[value]
+        values = sorted(merged, key=key, reverse=True)[:_RECENT_VALUES_MAX]
+        totals = list(accumulate(map(merged.__getitem__, values)))
+        del values[bisect_left(totals, _RECENT_ROWS_MAX) + 1 :]
+        if self._floor in values:
+            del values[values.index(self._floor) + 1 :]
+        elif len(values) == _RECENT_VALUES_MAX or totals[-1] >= _RECENT_ROWS_MAX:
+            self._floor = values[-1]
+        self._highest = values[0]
+        self._recent = dict(zip(values, map(merged.__getitem__, values), strict=True))
 
     async def finish(self) -> str:
         """Submit the new cursor, and return a description for the timeline."""
         if self._future_rows:
             self._notes.append(f"{self._future_rows} rows in the future did not move the cursor")
-        if self._highest is not None:
-            self._cursor.minus_lookback(self._highest)  # Fails now instead of in the next load.
-        if self._highest is not None and self._floor is not None and not self._recent.total():
+        delivered, warning = self._delivered.finish()
+        if self._highest is not None and self._floor is not None and not any(self._recent.values()):
             advice = "if it was reset, change `since` to read it again"
             if self._saved_values >= _RESET_VALUES_MIN:
                 self._highest, advice = None, "the next load reads all rows"
@@ -238,13 +293,22 @@ class IncrementalLoad:
             "statement": self._cursor.statement.fingerprint(),
             "floor": self._floor,
             "recent": dict(self._recent),
+            "delivered": delivered,
+            "target": self._target,
         }
         if self._is_rowversion:
             state["rowversion"] = True
         await self._saved.submit(state)
         start = self._lower_bound or "the start"
         summary = f"{self._column} from {start}, new cursor {self._highest or 'none'}"
-        return "; ".join((summary, *self._notes))
+        return "; ".join(filter(None, (summary, *self._notes, warning)))
+
+    def _texts(self, column: Column) -> list[str]:
+        """Return a column's values as the cursor stores them, with `NULL` for null."""
+        cells = column.values
+        if column.kind is not Kind.ANY and not self._is_rowversion and None not in cells:
+            return cells if column.kind is Kind.TEXT else list(map(str, cells))
+        return [NULL if cell is None else self._text(cell) for cell in cells]
 
     def _text(self, cell: Any) -> str:
         """Return a value as the cursor stores it. A rowversion becomes its number."""

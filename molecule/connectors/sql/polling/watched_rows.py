@@ -16,10 +16,12 @@ from collections import deque
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from molecule.component.contract import CallContext
 from molecule.connector_base.support.cursor_values import is_future
+from molecule.connector_base.support.null_watermarks import Found, NullWatermarks
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects.base import ColumnType
 from molecule.connectors.sql.rows import table_clause
@@ -62,6 +64,8 @@ class Row:
     """The exact watermark and the key, if the row advances a position by watermark."""
     types: FieldTypes = field(default_factory=dict, compare=False)
     key_type: str = ""
+    change: str = ""
+    """The name that `NullWatermarks` has given to a row without a watermark."""
 
 
 class RowSource(Protocol):
@@ -70,6 +74,8 @@ class RowSource(Protocol):
     rows_max: int
     whole_rows_max: int
     """The largest number of rows that can be submitted and acknowledged together."""
+    warning: str
+    """What an operator should know after the last poll."""
 
     async def has_only(self, count: int) -> bool:
         """Return whether the source is known to have no more records than this."""
@@ -107,6 +113,7 @@ class WatermarkSource:
     """
 
     whole_rows_max = 10_000
+    warning = ""
 
     def __init__(
         self,
@@ -129,6 +136,7 @@ class WatermarkSource:
         self._floor: list[Any] | None = None
         self._recent: set[str] = set()
         """The fingerprints of the submitted rows after `_floor`."""
+        self._nulls = NullWatermarks({})
 
     async def start(self, position: Any) -> bool:
         """Resume from the stored position if there is one; otherwise start as `from` specifies."""
@@ -136,9 +144,11 @@ class WatermarkSource:
             self._after = position["after"]
             self._floor = position.get("floor", self._after)
             self._recent = set(position.get("recent", ()))
+            self._nulls = NullWatermarks(position)
             return False
         if self._from_end:
             async with _open_view(self._client, self._table, self._order) as view:
+                await self._nulls.skip_existing(partial(self._null_rows, view))
                 self._after = await self._last(view)
                 if self._after is not None:
                     due = [*self._rows_after(view, None), *view.up_to(self._order, self._after)]
@@ -158,29 +168,45 @@ class WatermarkSource:
             until = self._safe_position.until(now_ms)
             new = self._rows_after(view, self._after)
             waiting = await view.count(new) if last is not None else 0
-            if until is None or not waiting:
+            if waiting and until is None:
                 return (), waiting
-            due = [*new, *view.up_to(self._order, until)]
-            values = await view.rows(due, self._order, self.rows_max, exact=self._order[0])
-        return list(map(self._row, values, values.row_types())), waiting
+            rows: list[Row] = []
+            if waiting and until is not None:
+                due = [*new, *view.up_to(self._order, until)]
+                values = await view.rows(due, self._order, self.rows_max, exact=self._order[0])
+                rows = list(map(self._row, values, values.row_types()))
+            if len(rows) == self.rows_max:
+                return rows, waiting
+            read = partial(self._null_rows, view)
+            nulls = await self._nulls.poll(read, self.rows_max - len(rows))
+        self.warning = self._nulls.warning(self._order[0])
+        rows += (replace(row, name=change.encode(), change=change) for row, change in nulls)
+        return rows, waiting + len(nulls)
 
     def position_after(self, taken: Sequence[Row]) -> Any:
         """Return the position after the last of the rows."""
-        recent = sorted(self._recent.union(map(_fingerprint, taken)))
-        return {"after": self._last_position(taken), "floor": self._floor, "recent": recent}
+        recent = sorted(self._recent.union(_fingerprint(row) for row in taken if not row.change))
+        after = next((row.position for row in reversed(taken) if row.position), self._after)
+        nulls = self._nulls.position_after(row.change for row in taken if row.change)
+        return {"after": after, "floor": self._floor, "recent": recent, **nulls}
 
     async def acknowledge(self, taken: Sequence[Row]) -> None:
         """Advance the position. The database needs no update, because the cluster stores it."""
-        self._after = self._last_position(taken)
-        self._recent.update(map(_fingerprint, taken))
+        await self.start(self.position_after(taken))
 
     async def has_only(self, count: int) -> bool:
         """Return whether the table has no more rows than this."""
         async with _open_view(self._client, self._table, ()) as view:
             return await view.count((), count + 1) <= count
 
-    def _last_position(self, taken: Sequence[Row]) -> list[Any] | None:
-        return (taken[-1].position if taken else None) or self._after
+    async def _null_rows(self, view: "_TableView", floor: Any, limit: int) -> list[Found[Row]]:
+        watermark, key = self._order
+        where = [view.table.c[watermark].is_(None)]
+        if floor is not None:
+            where.append(view.table.c[key] > view.value(key, floor))
+        values = await view.rows(where, (key,), limit)
+        rows = (replace(row, position=None) for row in map(self._row, values, values.row_types()))
+        return [Found(row.key, row.value, row) for row in rows]
 
     def _rows_after(
         self, view: "_TableView", position: list[Any] | None
@@ -271,6 +297,7 @@ class ChangeTableSource:
     """
 
     whole_rows_max = _KEYS_MAX
+    warning = ""
 
     def __init__(
         self, client: Sql, table: str, key: str, mark: str | None, *, rows_max: int, per_batch: bool
@@ -426,19 +453,19 @@ class _TableView:
         """
         first, second = (self.table.c[name] for name in order)
         if position[1] is None:
-            return [first >= self._value(order[0], position[0])]
-        at, key = (self._value(name, value) for name, value in zip(order, position, strict=True))
+            return [first >= self.value(order[0], position[0])]
+        at, key = (self.value(name, value) for name, value in zip(order, position, strict=True))
         return [first >= at, (first > at) | (second > key)]
 
     def up_to(self, order: tuple[str, str], position: Sequence[Any]) -> "list[ColumnElement[bool]]":
         """Return conditions for the rows up to and including `position`."""
         first, second = (self.table.c[name] for name in order)
-        at, key = (self._value(name, value) for name, value in zip(order, position, strict=True))
+        at, key = (self.value(name, value) for name, value in zip(order, position, strict=True))
         return [first <= at, (first < at) | (second <= key)]
 
     def one_of(self, name: str, values: Sequence[Any]) -> "ColumnElement[bool]":
         """Return a condition for the rows whose column has one of `values`."""
-        return self.table.c[name].in_([self._value(name, value) for value in values])
+        return self.table.c[name].in_([self.value(name, value) for value in values])
 
     async def rows(
         self,
@@ -480,7 +507,8 @@ class _TableView:
         counted = select(func.count()).select_from(matching.limit(limit).subquery())
         return int((await self.connection.execute(counted)).scalar_one())
 
-    def _value(self, name: str, value: Any) -> Any:
+    def value(self, name: str, value: Any) -> Any:
+        """Return a document value as a parameter for the column."""
         return self.client.dialect.value(name, value, self.declared[name])
 
 

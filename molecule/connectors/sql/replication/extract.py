@@ -1,8 +1,6 @@
 """The `sql.extract` operation, which outputs the rows that `sql.replicate` asks for."""
 
 import asyncio
-import hashlib
-import uuid
 from collections.abc import Mapping
 from typing import Any, Final
 
@@ -23,12 +21,10 @@ from molecule.connectors.sql.replication.hashing import Hasher
 from molecule.connectors.sql.replication.reading import select, within
 from molecule.connectors.sql.replication.row_output import RowOutput
 from molecule.data.lists.list_builder import ListBuilder
-from molecule.data.rows import json_nulls
 from molecule.data.rows.columns import Column
 from molecule.model.codec.payload import encode_value
 from molecule.model.document import Document
 from molecule.model.effect import Effect
-from molecule.model.naming.ids import EffectKey
 from molecule.model.runtime.replicated_tables import SQL_EXTRACT, TableState
 from molecule.model.types.field_types import nest, not_null
 
@@ -136,23 +132,19 @@ async def _load(
         statement = within(client.dialect, statement, scope)
     is_snapshot = order["number"] == table.load
     is_full = is_snapshot or "scope" in order
-    # A load or an unsuccessful execution may have changed the target since the last digest.
-    digest = hashlib.sha256(encode_value([table.load, table.unsuccessful]))
     rows = RowOutput(builder, order["rows"]) if "rows" in order else None
 
     def transform(columns: Mapping[str, Column]) -> Mapping[str, Column]:
         columns = hasher.hash_columns(table.hashed, columns) if hasher else columns
-        for column in () if is_full else columns.values():
-            digest.update(column.json)
-            if json_nulls.may_be_in(column):
-                digest.update(encode_value(column.value_types()))
         if rows is not None and rows.has_steps and not is_full:
             rows.remove(columns)
         return columns
 
     if "cursor" in order:
         cursor = Cursor(Config(order["cursor"]), statement)
-        load = IncrementalLoad(cursor, order["state"], values, call)
+        # A load or an unsuccessful execution may have changed the target since the last digests.
+        target = f"{table.load} {table.unsuccessful}"
+        load = IncrementalLoad(cursor, order["state"], values, call, target)
         if not is_full:
             statement, values = await load.start(
                 client.dialect,
@@ -162,18 +154,11 @@ async def _load(
     output, count = await read_all(
         client, statement, values, call, builder=builder, observe=observe, transform=transform
     )
+    count -= load.repeats if load else 0
     detail = f"{count} rows, {await load.finish()}" if load else f"{count} rows"
-    if not is_full and await _is_repeat(order["state"], digest.hexdigest(), call):
-        return Reply((), f"{detail}; the last execution read the same rows")
+    if not (is_full or count):
+        return Reply((), detail)
     if rows is not None:
         await asyncio.to_thread(rows.take_read, "snapshot" if is_snapshot else "update", output)
         return await asyncio.to_thread(rows.reply, detail, is_load=is_full)
     return Reply(([],) if is_full and not count else output, detail, types=builder.types)
-
-
-async def _is_repeat(state: str, digest: str, call: CallContext) -> bool:
-    """Return whether a result is unchanged. Every read includes the rows at the cursor again."""
-    if call.exchange_baseline is None:
-        return False
-    content, key = encode_value(digest), EffectKey(f"{call.effect_key}@{uuid.uuid4().hex}")
-    return await call.exchange_baseline(f"{state}@rows", content, key) == content

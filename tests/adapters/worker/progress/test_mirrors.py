@@ -109,7 +109,8 @@ async def test_a_new_step_with_another_source_removes_nothing(shop):
 async def test_a_moved_query_keeps_its_cursor(shop):
     query = READ[:-1] + ", cursor: id}"
     await shop.run(query)
-    assert (await shop.run(wrapped(query))).result.values == [{"id": 6, "n": 6}]
+    shop.sql("INSERT INTO orders VALUES (7, 7)")
+    assert (await shop.run(wrapped(query))).result.values == [{"id": 7, "n": 7}]
 
 
 @pytest.mark.parametrize(

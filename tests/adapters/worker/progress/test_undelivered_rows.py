@@ -66,7 +66,7 @@ async def test_rows_come_again_after_a_handled_outage(shop, source, shape):
 async def test_the_cursor_passes_rows_that_were_delivered_or_handled(shop, rest):
     shop.sql("UPDATE orders SET n = -1 WHERE id = 3")
     assert not is_held(await shop.run(CURSOR, rest))
-    assert (await shop.run(CURSOR)).result.values == [{"id": 6, "n": 6}]
+    assert (await shop.run(CURSOR)).result.values == []
 
 
 async def test_only_the_skipped_row_loses_its_claim(shop):
