@@ -253,7 +253,7 @@ async def test_a_pull_reads_once_with_consent_and_keeps_its_cursor(shop):
     assert [(one["step"], one["after"]) for one in changes] == [("store", "0")]
     shop.sql("DELETE FROM orders")
     await shop.run({})
-    assert shop.sql("SELECT id FROM orders") == [(1199,), (5000,)]  # From the last real run on.
+    assert shop.sql("SELECT id FROM orders") == [(5000,)]  # From the last real run on.
 
 
 CALLS = """\
