@@ -15,6 +15,7 @@ from molecule.design import tasks
 from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.errors import Overlap
+from molecule.model.records.write_claims import BUSY
 from molecule.node.documents.package_cache import PackageCache, StoredPackages
 from molecule.node.leader import assignment_messages
 from molecule.node.workers.connection_gates import ConnectionGates
@@ -88,6 +89,8 @@ class WorkingNode:
         """Awaited with the last order of each execution that has finished."""
         self.was_performed = None
         """Answers, by its key, whether an effect in doubt has reached its target."""
+        self.skips_locks = True
+        """Whether a refused claim moves the clock past the timeouts of interrupted requests."""
         self.started = []
         """The orders of all attempts."""
         self.checkpointed = set()
@@ -178,6 +181,10 @@ class WorkingNode:
         handle = getattr(self._handler, _HANDLERS.get(kind, kind))
         answer = await handle(getattr(message, kind))
         answer.done = True
+        if self.skips_locks and any(one.answer == BUSY for one in answer.outcomes):
+            logs = self.node.state.write_logs.values()
+            ends = [one.until_ms for log in logs for one in log.interrupted]
+            self.node.at_ms = max([self.node.at_ms, *ends])
         self.checkpointed.update(one.record_checkpoint.execution for one in message.word.commands)
         return answer
 

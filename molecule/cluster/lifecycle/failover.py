@@ -12,6 +12,7 @@ from molecule.cluster.lifecycle import failover_hold, transitions, unrecorded_re
 from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import key_sets
 from molecule.cluster.rules.scheduling import run_queues
+from molecule.cluster.rules.write_order import interrupted_writes
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution, WorkerCrash, ensure_progress
@@ -40,6 +41,7 @@ def fail_over(
     changes.touch(execution)
     state.totals["moved"] += 1
     unrecorded_requests.mark_possibly_unrecorded(state, execution)
+    interrupted_writes.on_owner_lost(state, execution)
     version = run_queues.version_of(state, execution)
     progress = ensure_progress(execution)
     if crash is not None and _record_crash(execution, crash, budget=version.crash_budget):

@@ -21,7 +21,12 @@ from molecule.cluster.state.cluster_state import RULES_VERSION, ClusterState
 from molecule.model.settings import declared_components
 from molecule.wire.v1 import commands_pb2 as wire
 
-FIELDS: Final[dict[str, int]] = {**replay_table.FIELDS, "RecordKey.equal_request": 13}
+FIELDS: Final[dict[str, int]] = {
+    **replay_table.FIELDS,
+    "ClaimWrites.lands_within_ms_max": 13,
+    "RecordKey.equal_request": 13,
+    "WriteEntry.lands_within_ms": 13,
+}
 """The rules version that added each field to an existing protobuf message, keyed by
 `Message.field`. Add the fields that the last release lacks here. A test detects omissions.
 """

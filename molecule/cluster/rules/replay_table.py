@@ -167,6 +167,11 @@ PAUSE_RECORDS: Final = 12
 REQUEST_RERUNS: Final = 12
 """A failed request can be sent again, unless a successor or a `dispatch` rules that out."""
 
+# ---- Release 0.9.0
+
+INTERRUPTED_WRITES: Final = 13
+"""A record stays locked while a request that got no answer can still reach its target."""
+
 # ---- Values and fields of commands
 
 LISTENER_REPLIES: Final = {"empty": 12}

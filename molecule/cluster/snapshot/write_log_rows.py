@@ -20,6 +20,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
         failed_at_ms=log.failed_at_ms,
         unlisted_ms=log.unlisted[0],
         unlisted_serial=log.unlisted[1],
+        interrupted=log.interrupted,
     )
     for name, writer in sorted(log.writers.items()):
         row.writers.add(
@@ -44,6 +45,7 @@ def restore(state: ClusterState, key: str, value: bytes) -> None:
         row.open_failures,
         row.failed_at_ms,
         unlisted=(row.unlisted_ms, row.unlisted_serial),
+        interrupted=list(row.interrupted),
     )
     for one in row.writers:
         claims = {claim.number: claim for claim in one.claims}

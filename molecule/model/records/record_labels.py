@@ -63,3 +63,8 @@ def _text(value: Any, path: Sequence[str]) -> str:
         raise TypeError(path)
     # Equating too much only delays work. Unicode's case rules differ between Python versions.
     return _ZERO_DECIMALS.sub("", str(value).encode().lower().strip().decode()).lstrip("0")
+
+
+def may_share_records(first: str, second: str) -> bool:
+    """Return False only if two labels show that their executions write different records."""
+    return first == second or first[:SCHEME_LENGTH] != second[:SCHEME_LENGTH]

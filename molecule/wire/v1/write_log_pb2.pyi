@@ -58,6 +58,7 @@ class WriteEntry(_message.Message):
     RANK_FIELD_NUMBER: _builtins.int
     DUE_MS_FIELD_NUMBER: _builtins.int
     UNWRITTEN_VERSIONS_FIELD_NUMBER: _builtins.int
+    LANDS_WITHIN_MS_FIELD_NUMBER: _builtins.int
     number: _builtins.int
     """Increases within an attempt."""
     records: _builtins.bytes
@@ -82,6 +83,10 @@ class WriteEntry(_message.Message):
     """The time for which the data has scheduled the write. The state machine clears it unless it
     has become `at_ms`.
     """
+    lands_within_ms: _builtins.int
+    """In a claim: for how long its request can reach the target after its worker is gone. In a
+    report: for how long the request, which got no answer, can still do so.
+    """
     @_builtins.property
     def unwritten_versions(self) -> _containers.RepeatedScalarFieldContainer[_builtins.bytes]:
         """In the end of a claim: the records whose source versions it has certainly not written."""
@@ -104,14 +109,55 @@ class WriteEntry(_message.Message):
         rank: _builtins.int = ...,
         due_ms: _builtins.int = ...,
         unwritten_versions: _abc.Iterable[_builtins.bytes] | None = ...,
+        lands_within_ms: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["at_ms", b"at_ms", "details", b"details", "due_ms", b"due_ms", "follows_read", b"follows_read", "group", b"group", "is_newer", b"is_newer", "is_shared", b"is_shared", "number", b"number", "origin", b"origin", "outcome", b"outcome", "rank", b"rank", "records", b"records", "serial", b"serial", "token", b"token", "unwritten_versions", b"unwritten_versions"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["at_ms", b"at_ms", "details", b"details", "due_ms", b"due_ms", "follows_read", b"follows_read", "group", b"group", "is_newer", b"is_newer", "is_shared", b"is_shared", "lands_within_ms", b"lands_within_ms", "number", b"number", "origin", b"origin", "outcome", b"outcome", "rank", b"rank", "records", b"records", "serial", b"serial", "token", b"token", "unwritten_versions", b"unwritten_versions"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___WriteEntry: _TypeAlias = WriteEntry  # noqa: Y015
+
+@_typing.final
+class InterruptedWrite(_message.Message):
+    """A request that got no answer, and can still reach its target."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    EXECUTION_FIELD_NUMBER: _builtins.int
+    LABEL_FIELD_NUMBER: _builtins.int
+    RECORDS_FIELD_NUMBER: _builtins.int
+    DETAILS_DIGEST_FIELD_NUMBER: _builtins.int
+    AT_MS_FIELD_NUMBER: _builtins.int
+    UNTIL_MS_FIELD_NUMBER: _builtins.int
+    execution: _builtins.str
+    label: _builtins.str
+    """The record label of the execution."""
+    records: _builtins.bytes
+    """Empty if the records are unknown."""
+    details_digest: _builtins.bytes
+    """Identifies a resend of the same data."""
+    at_ms: _builtins.int
+    until_ms: _builtins.int
+    """0 until a worker has named the timeout of a lost exclusive attempt."""
+    def __init__(
+        self,
+        *,
+        execution: _builtins.str = ...,
+        label: _builtins.str = ...,
+        records: _builtins.bytes = ...,
+        details_digest: _builtins.bytes = ...,
+        at_ms: _builtins.int = ...,
+        until_ms: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["at_ms", b"at_ms", "details_digest", b"details_digest", "execution", b"execution", "label", b"label", "records", b"records", "until_ms", b"until_ms"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___InterruptedWrite: _TypeAlias = InterruptedWrite  # noqa: Y015
 
 @_typing.final
 class RecordVersion(_message.Message):
@@ -265,6 +311,7 @@ class ClaimWrites(_message.Message):
     TO_PAGE_FIELD_NUMBER: _builtins.int
     VERSIONS_FIELD_NUMBER: _builtins.int
     SKIPS_SEARCH_FIELD_NUMBER: _builtins.int
+    LANDS_WITHIN_MS_MAX_FIELD_NUMBER: _builtins.int
     execution: _builtins.str
     token: _builtins.int
     stays_exclusive: _builtins.bool
@@ -279,6 +326,8 @@ class ClaimWrites(_message.Message):
     """... to this one."""
     skips_search: _builtins.bool
     """The command only adds `versions` to a claim."""
+    lands_within_ms_max: _builtins.int
+    """The highest `lands_within_ms` of the process's steps."""
     @_builtins.property
     def report(self) -> Global___WriteReport: ...
     @_builtins.property
@@ -306,10 +355,11 @@ class ClaimWrites(_message.Message):
         to_page: _builtins.int = ...,
         versions: _abc.Iterable[Global___RecordVersion] | None = ...,
         skips_search: _builtins.bool = ...,
+        lands_within_ms_max: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["claim", b"claim", "report", b"report"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["claim", b"claim", "execution", b"execution", "from_page", b"from_page", "in_flight", b"in_flight", "report", b"report", "skips_search", b"skips_search", "stays_exclusive", b"stays_exclusive", "to_page", b"to_page", "token", b"token", "versions", b"versions", "wants_all", b"wants_all", "wants_own_input", b"wants_own_input"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["claim", b"claim", "execution", b"execution", "from_page", b"from_page", "in_flight", b"in_flight", "lands_within_ms_max", b"lands_within_ms_max", "report", b"report", "skips_search", b"skips_search", "stays_exclusive", b"stays_exclusive", "to_page", b"to_page", "token", b"token", "versions", b"versions", "wants_all", b"wants_all", "wants_own_input", b"wants_own_input"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -482,6 +532,7 @@ class WriteLogRow(_message.Message):
     WRITERS_FIELD_NUMBER: _builtins.int
     UNLISTED_MS_FIELD_NUMBER: _builtins.int
     UNLISTED_SERIAL_FIELD_NUMBER: _builtins.int
+    INTERRUPTED_FIELD_NUMBER: _builtins.int
     first_page: _builtins.int
     last_page: _builtins.int
     size_bytes: _builtins.int
@@ -493,6 +544,8 @@ class WriteLogRow(_message.Message):
     unlisted_serial: _builtins.int
     @_builtins.property
     def writers(self) -> _containers.RepeatedCompositeFieldContainer[Global___WriterRow]: ...
+    @_builtins.property
+    def interrupted(self) -> _containers.RepeatedCompositeFieldContainer[Global___InterruptedWrite]: ...
     def __init__(
         self,
         *,
@@ -506,10 +559,11 @@ class WriteLogRow(_message.Message):
         writers: _abc.Iterable[Global___WriterRow] | None = ...,
         unlisted_ms: _builtins.int = ...,
         unlisted_serial: _builtins.int = ...,
+        interrupted: _abc.Iterable[Global___InterruptedWrite] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["failed_at_ms", b"failed_at_ms", "first_page", b"first_page", "last_page", b"last_page", "newest_ms", b"newest_ms", "newest_serial", b"newest_serial", "open_failures", b"open_failures", "size_bytes", b"size_bytes", "unlisted_ms", b"unlisted_ms", "unlisted_serial", b"unlisted_serial", "writers", b"writers"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["failed_at_ms", b"failed_at_ms", "first_page", b"first_page", "interrupted", b"interrupted", "last_page", b"last_page", "newest_ms", b"newest_ms", "newest_serial", b"newest_serial", "open_failures", b"open_failures", "size_bytes", b"size_bytes", "unlisted_ms", b"unlisted_ms", "unlisted_serial", b"unlisted_serial", "writers", b"writers"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

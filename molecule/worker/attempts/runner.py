@@ -82,6 +82,7 @@ from molecule.worker.steps import component_calls
 from molecule.worker.steps.long_lists import LongLists
 from molecule.worker.steps.record_reader import RecordReader
 from molecule.worker.steps.step_executor import StepExecutor
+from molecule.worker.write_order import landing_times
 from molecule.worker.write_order.log_client import WriteLogClient
 from molecule.worker.write_order.write_guard import Send, WriteGuard
 
@@ -371,7 +372,10 @@ class ExecutionRunner:
         order, plans = self._order, opened.process.definition.write_order
         is_logged = plans.writes and self._is_durable
         if is_logged or order.writes_exclusively:
-            log = self._write_log = WriteLogClient(self._assignment, order, group)
+            within_ms = landing_times.of_process(plans, self._services.limits.step_timeout_ms)
+            log = self._write_log = WriteLogClient(
+                self._assignment, order, group, lands_within_ms_max=within_ms
+            )
             guard = WriteGuard(
                 self._send, log, plans, order, lists=self._long_lists, now_ms=self._now_ms
             )

@@ -48,9 +48,14 @@ class WriteLogClient:
     """Sends one command at a time, so that claims arrive in the order of their numbers."""
 
     def __init__(
-        self, assignment: AssignmentClient, order: w.RunExecution, group: asyncio.TaskGroup
+        self,
+        assignment: AssignmentClient,
+        order: w.RunExecution,
+        group: asyncio.TaskGroup,
+        *,
+        lands_within_ms_max: int,
     ) -> None:
-        self._group = group
+        self._group, self._lands_within_ms_max = group, lands_within_ms_max
         self._assignment, self._order, self._reports = assignment, order, assignment.writes
         self.is_exclusive = order.writes_exclusively
         self._number = self._claims = 0
@@ -89,10 +94,12 @@ class WriteLogClient:
         A refused request gives back its source versions, except those of the `written` records.
         """
         entry.outcome = outcome
+        if outcome != WriteEntry.UNKNOWN:
+            entry.lands_within_ms = 0
         self._answers.pop(entry.number, None)
         if self._unclaimed.pop(entry.number, None) is None:
             ended = self._reports.ended[entry.number] = WriteEntry(
-                number=entry.number, outcome=outcome
+                number=entry.number, outcome=outcome, lands_within_ms=entry.lands_within_ms
             )
             claimed = self._versions.pop(entry.number, None)
             if claimed and outcome == WriteEntry.REFUSED:
@@ -195,6 +202,7 @@ class WriteLogClient:
 
     async def _ask(self, command: ClaimWrites) -> w.WordOutcome:
         command.execution, command.token = self._order.execution, self._order.token
+        command.lands_within_ms_max = self._lands_within_ms_max
         if self.is_exclusive and not command.stays_exclusive:
             self.is_exclusive = False
             command.in_flight.extend(self._unclaimed.values())
@@ -235,6 +243,8 @@ class WriteLogClient:
         """Wait for a command in flight, which would be stale after the attempt's end."""
         self._is_closed = True
         self.release_held()
+        for entry in [one for one in self._unclaimed.values() if one.lands_within_ms]:
+            self.end(entry, WriteEntry.UNKNOWN)  # A drain has cancelled its request.
         if self._check is not None:
             await asyncio.wait([self._check])
         self.close()

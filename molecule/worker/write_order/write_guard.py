@@ -34,6 +34,7 @@ from molecule.worker.spilling.batch_store import BatchStore
 from molecule.worker.steps.long_lists import LongLists
 from molecule.worker.write_order import (
     decisions,
+    landing_times,
     record_versions,
     request_forms,
     spellings,
@@ -122,6 +123,10 @@ class WriteGuard:
         except StepError as error:
             self._has_failed = True
             return self._refused(item, opened, failures.from_error(error))
+        for part, entry in zip(form.parts, entries, strict=True):
+            entry.lands_within_ms = landing_times.of_request(
+                self._plans, part.plan, item.timeout_ms
+            )
         if self._needs_claim() or any(part.plan.stores_versions for part in form.parts):
             event = await self._claim_and_send(form, entries, facts, opened)
         else:
@@ -156,14 +161,16 @@ class WriteGuard:
     ) -> Event:
         due_ms = due_times.due_ms(facts.document.properties)
         entry = _entry(Part(plan, Records(), due_ms=due_ms), facts)
+        entry.lands_within_ms = landing_times.of_request(self._plans, plan, item.timeout_ms)
         self._log.start_unclaimed(entry)
         event = await self._send(item, opened)
+        entry.lands_within_ms = landing_times.remaining(entry.lands_within_ms, event)
         self._has_failed |= isinstance(event, RequestFailed)
         _when_final(item, event, lambda _: self._end_unlisted(item.step.path, entry))
         return event
 
     def _end_unlisted(self, path: str, entry: WriteEntry) -> None:
-        if path in self._unlisted:
+        if path in self._unlisted and not entry.lands_within_ms:
             self._log.discard(entry, WriteEntry.UNKNOWN)
         else:
             self._unlisted.add(path)
@@ -346,6 +353,7 @@ class WriteGuard:
         for part, written in zip(form.parts, each, strict=True) if is_partial else ():
             names.update(record_versions.names_of(part.records, written))
         for part, entry, written in zip(form.parts, entries, each, strict=False):
+            entry.lands_within_ms = landing_times.remaining(entry.lands_within_ms, event)
             if isinstance(event, RequestHeld) and not part.plan.is_reordered:
                 # The request comes again. An entry for each input of an outage would fill the log.
                 self._log.discard(entry, outcome)

@@ -4,13 +4,14 @@ import base64
 from typing import Final
 
 from molecule.cluster.rules.executions import fencing
-from molecule.cluster.rules.write_order import pages, stored_versions, writers
+from molecule.cluster.rules.write_order import interrupted_writes, pages, stored_versions, writers
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.command_outcome import Applied, Outcome
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
 from molecule.cluster.state.records.write_log import WriteLog
 from molecule.model.naming.ids import ExecutionId
+from molecule.model.records.record_labels import may_share_records
 from molecule.model.records.write_claims import (
     BUSY,
     DIGEST_BYTES,
@@ -33,6 +34,8 @@ def claim_writes(state: ClusterState, command: wire.ClaimWrites, changes: Change
         )
     writers.apply_report(state, execution, command.report, changes)
     log, writer = writers.writer_of(state, execution, changes)
+    if log.interrupted:
+        interrupted_writes.set_timeout(state, log, command.lands_within_ms_max)
     if command.stays_exclusive:
         is_alone = writers.is_uncontested(state, log, execution)
         return Applied(0, {"answer": GRANTED if is_alone else BUSY})
@@ -51,6 +54,8 @@ def claim_writes(state: ClusterState, command: wire.ClaimWrites, changes: Change
     if is_new:
         writer.last_claim = number
         log.add_claim(writer, number, writers.stamped(state, execution, command.claim))
+        if log.interrupted:
+            interrupted_writes.on_claimed(state, log, execution, command.claim)
     answer = wire.WritePage()
     if not command.skips_search:
         answer = _newer_entries(state, log, execution, command, writer.claims[number])
@@ -63,6 +68,8 @@ def claim_writes(state: ClusterState, command: wire.ClaimWrites, changes: Change
 def _is_locked(
     state: ClusterState, log: WriteLog, execution: Execution, claim: wire.WriteEntry
 ) -> bool:
+    if log.interrupted and interrupted_writes.blocks(state, log, execution, claim):
+        return True
     # While a backlog drains, every slot has a claim, typically of one record.
     if log.is_free(claim.records):
         return False
@@ -70,7 +77,9 @@ def _is_locked(
     for name, other in log.writers.items():
         if name == execution.id:
             continue
-        if other.is_exclusive and writers.may_share_records(execution, state.executions[name]):
+        if other.is_exclusive and may_share_records(
+            execution.record_label, state.executions[name].record_label
+        ):
             return True
         for held in other.claims.values():
             if held.is_shared and claim.is_shared:

@@ -3,12 +3,14 @@
 A claim stores its versions before its request is sent, because the request may arrive even if its
 worker is never heard from again.
 
-Invariant: while a claim lasts, no other execution gets the versions of its records.
+Invariant: while a claim lasts, or its request can land, no other execution gets the versions of its
+records.
 """
 
 from collections.abc import Iterable, Sequence
 from typing import Final
 
+from molecule.cluster.rules.write_order import interrupted_writes
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
 from molecule.model.naming.ids import ExecutionId, ProcessName
@@ -25,7 +27,8 @@ def claim(
 ) -> tuple[str, list[str]]:
     """Store each version that is not older. Return the answer, and the versions found before."""
     rows = [_get(state, execution, one.record) for one in wanted]
-    if any(_is_held_by_other(state, execution, row) for row in rows):
+    named = zip(wanted, rows, strict=True)
+    if any(_is_held_by_other(state, execution, one.record, row) for one, row in named):
         return BUSY, []
     if (new := sum(not row.version for row in rows)) and not state.keyed.has_room(new):
         return FULL, []
@@ -47,15 +50,22 @@ def take_back(
     """Restore the former versions of records that a claim has certainly not written."""
     for record in records:
         if _is_from(row := _get(state, execution, record), execution, number):
-            _put(state, execution, record, SourceVersionRow(version=row.previous))
+            former = SourceVersionRow(version=row.previous)
+            if state.write_logs[execution.environment, execution.process].interrupted:
+                former.process = row.process  # An earlier try can still land.
+            _put(state, execution, record, former)
 
 
 def _is_from(row: SourceVersionRow, execution: Execution, number: int) -> bool:
     return (row.execution, row.token, row.number) == (execution.id, execution.token, number)
 
 
-def _is_held_by_other(state: ClusterState, execution: Execution, row: SourceVersionRow) -> bool:
+def _is_held_by_other(
+    state: ClusterState, execution: Execution, record: bytes, row: SourceVersionRow
+) -> bool:
     log = state.write_logs.get((execution.environment, ProcessName(row.process)))
+    if log and log.interrupted and interrupted_writes.holds_version(state, log, execution, record):
+        return True
     writer = log.writers.get(ExecutionId(row.execution)) if log else None
     held = writer.claims.get(row.number) if writer else None
     return held is not None and held.token == row.token and row.execution != execution.id

@@ -10,7 +10,7 @@ from typing import Final
 
 from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.scheduling.list_queues import KEY_PREFIX
-from molecule.cluster.rules.write_order import pages, stored_versions
+from molecule.cluster.rules.write_order import interrupted_writes, pages, stored_versions
 from molecule.cluster.state.cluster_state import ClusterState, DeploymentName
 from molecule.cluster.state.entry_changes import Changes
 from molecule.cluster.state.execution import Execution
@@ -121,6 +121,8 @@ def is_uncontested(state: ClusterState, log: WriteLog, execution: Execution) -> 
     """Return whether no failure is open, and all work on the same records waits behind this one."""
     if log.open_failures and state.time_ms < log.failed_at_ms + pages.KEPT_MS:
         return False
+    if log.interrupted and interrupted_writes.pending(state, log):
+        return False
     rivals = unfinished = state.shares[execution.environment, execution.process].open
     if label := execution.record_label:
         rivals += log.labels[label] - log.labels[label[:SCHEME_LENGTH]]
@@ -135,12 +137,6 @@ def is_uncontested(state: ClusterState, log: WriteLog, execution: Execution) -> 
     return len(queue) == rivals <= _QUEUE_COMPARED_MAX and all(
         state.executions[one].record_label == label for one in queue
     )
-
-
-def may_share_records(one: Execution, other: Execution) -> bool:
-    """Return False only if the labels show that two executions write different records."""
-    first, second = one.record_label, other.record_label
-    return first == second or first[:SCHEME_LENGTH] != second[:SCHEME_LENGTH]
 
 
 def writer_of(
@@ -166,10 +162,12 @@ def apply_report(
     name = (execution.environment, execution.process)
     log, writer = writer_of(state, execution, changes)
     for entry in report.unclaimed:
+        interrupted_writes.add(state, log, execution, entry)
         pages.append(state, name, log, stamped(state, execution, entry))
     for ended in report.ended:
         if (claim := log.remove_claim(writer, ended.number)) is not None:
-            claim.outcome = ended.outcome
+            claim.outcome, claim.lands_within_ms = ended.outcome, ended.lands_within_ms
+            interrupted_writes.add(state, log, execution, claim)
             stored_versions.take_back(state, execution, ended.number, ended.unwritten_versions)
             pages.append(state, name, log, claim)
     if report.has_read:
@@ -213,7 +211,10 @@ def on_attempt_ended(state: ClusterState, execution: Execution, changes: Changes
     if log is not None and (writer := log.remove_writer(execution.id)) is not None:
         touch(name, changes)
         for number in sorted(writer.claims):
-            pages.append(state, name, log, writer.claims[number])
+            # A cancelled owner can still send the request while its lease lasts.
+            claim = writer.claims[number]
+            interrupted_writes.add(state, log, execution, claim, state.lease_hold_ms)
+            pages.append(state, name, log, claim)
 
 
 def on_finished(state: ClusterState, execution: Execution, changes: Changes) -> None:

@@ -5,7 +5,7 @@ from typing import Final, NamedTuple
 
 from molecule.model.naming.ids import ExecutionId
 from molecule.model.records.write_claims import DIGEST_BYTES
-from molecule.wire.v1.write_log_pb2 import WriteEntry
+from molecule.wire.v1.write_log_pb2 import InterruptedWrite, WriteEntry
 
 Position = tuple[int, int]
 """The cluster time and the serial at which data was accepted or read."""
@@ -57,6 +57,7 @@ class WriteLog:
     """The number of unfinished executions with each record label, and with each label scheme."""
     claimed: dict[bytes, int] = field(default_factory=dict)
     """The number of claims of each single record. Other claims and exclusive writers are `_ANY`."""
+    interrupted: list[InterruptedWrite] = field(default_factory=list)
 
     def add_writer(self, execution: ExecutionId, writer: Writer) -> None:
         """Register an attempt in place of an earlier one."""

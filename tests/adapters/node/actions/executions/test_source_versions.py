@@ -10,7 +10,9 @@ from aiohttp import web
 
 from molecule.config import Limits
 from molecule.model.errors import InvalidProcess
+from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.actions.executions.test_write_order import SCHEMA, SPLIT, Shop
+from tests.fakes.node_side import OwnerDied
 from tests.fakes.working_node import working_node
 from tests.generated.operator.targets import repository
 from tests.ports import free_port
@@ -34,6 +36,8 @@ class TwoWriters(Shop):
     """The processes `job` and `other`, and an API that stores its records in the same table."""
 
     arrived = release = None
+    interrupts = ""
+    """How the next request is cut off. The test lets it land later."""
 
     async def deploy(self, steps, others=None):
         own = [self._process | {"steps": steps}]
@@ -46,6 +50,11 @@ class TwoWriters(Shop):
 
     async def put(self, request):
         row = await request.json()
+        if (how := self.interrupts) in ("reset", "gateway"):
+            self.interrupts = ""
+            if how == "reset":
+                request.transport.abort()
+            return web.json_response({}, status=504)
         if (release := self.release) is not None:
             self.release = None
             self.arrived.set()
@@ -151,6 +160,62 @@ async def test_an_older_request_in_flight_holds_back_another_process(tmp_path):
             release.set()
         await shop.node.settle()
         assert list(shop.sql("SELECT n FROM seen")) == [(1,), (2,)]
+
+
+async def newer_write_waits(shop, run):
+    """Check that version 2 is held back until version 1 has had its time to land."""
+    node, claims = shop.node.node, []
+    shop.node.skips_locks = False
+
+    async def let_time_pass(commands):
+        claims.extend(one for one in commands if one.claim_writes.claim.records)
+        if len(claims) == 5:
+            assert shop.rows() == [(1, 1)]
+            shop.sql("REPLACE INTO t VALUES (1, 1, 'landed late')")
+            shop.node.before_commit = None
+            node.at_ms += Limits().step_timeout_ms + node.state.lease_hold_ms
+
+    shop.node.before_commit = let_time_pass
+    await run
+    assert (shop.rows(), len(claims)) == ([(1, 2)], 5)
+
+
+UNVERSIONED = {name: value for name, value in PUT.items() if name != "source_version"}
+
+
+@pytest.mark.parametrize("how", ["reset", "gateway", "crash"])
+@pytest.mark.parametrize(("write", "process"), [(PUT, "other"), (UNVERSIONED, "job")])
+async def test_a_record_waits_until_an_interrupted_request_cannot_land(
+    tmp_path, how, write, process
+):
+    async with writers(tmp_path, [write]) as shop:
+
+        async def crash_after_the_request(_commands):
+            if shop.rows():
+                shop.node.before_commit = None
+                raise OwnerDied
+
+        async def report_death(execution, token):
+            node = shop.node.node
+            death = c.ReportWorkerDeath(node="n1", incarnation=node.state.nodes["n1"].incarnation)
+            death.held.add(execution=execution, token=token)
+            await node.commit_command(report_worker_death=death)
+
+        shop.interrupts, shop.node.report_stopped = how, report_death
+        shop.node.before_commit = crash_after_the_request if how == "crash" else None
+        before_ms = shop.node.node.at_ms
+        await shop.send("job", order(1))
+        await shop.send(process, order(1, id_=2))
+        assert shop.rows() == [(1, 1), (2, 1)]
+        assert shop.node.node.at_ms < before_ms + 10_000, "a resend or another record has waited"
+        shop.sql("DELETE FROM t WHERE id = 2")
+        await newer_write_waits(shop, shop.send(process, order(2)))
+
+
+async def test_a_later_row_of_the_same_list_waits_too(tmp_path):
+    async with writers(tmp_path, [SPLIT, UNVERSIONED]) as shop:
+        shop.interrupts = "reset"
+        await newer_write_waits(shop, shop.send("job", {"rows": [order(1), order(2)]}))
 
 
 async def test_an_upsert_needs_no_further_commit(tmp_path):
