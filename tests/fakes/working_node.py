@@ -111,10 +111,10 @@ class WorkingNode:
         content = payload.encode_documents(documents(*values))
         return await self._submit(d.SubmitRequest(process=process), content)
 
-    async def post(self, value):
+    async def post(self, value, **more_facts):
         """Submit a request as the gateway does for the listener `POST /job`."""
         facts = {"name": "job", "method": "POST", "path": {}, "query": {}, "headers": {}}
-        document = Document("0", value, properties={TRIGGER_PROPERTY: facts})
+        document = Document("0", value, properties={TRIGGER_PROPERTY: facts | more_facts})
         request = d.SubmitRequest(environment="dev", process="job", listener="POST /job")
         return await self._submit(request, payload.encode_documents([document]))
 

@@ -25,6 +25,7 @@ FIELDS: Final[dict[str, int]] = {
     **replay_table.FIELDS,
     "ClaimWrites.lands_within_ms_max": 13,
     "RecordKey.equal_request": 13,
+    "RecordVersion.fields": 13,
     "WriteEntry.lands_within_ms": 13,
 }
 """The rules version that added each field to an existing protobuf message, keyed by

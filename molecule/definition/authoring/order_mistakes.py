@@ -6,7 +6,7 @@ from typing import Final
 
 from molecule.component.file_path_conflicts import WritesFiles
 from molecule.definition.analysis import block_members, step_roles
-from molecule.definition.analysis.record_safety import own_source, turns
+from molecule.definition.analysis.record_safety import own_source, turns, write_order
 from molecule.definition.process.model import ProcessDefinition, StepNode
 from molecule.definition.syntax.findings import Findings
 from molecule.definition.syntax.warning_codes import WarningCode
@@ -15,36 +15,20 @@ from molecule.model.effect import WriteKind
 
 _NAME_VERSION: Final = "name the record's version, as in `source_version: updated_at`"
 _TAKE_TURNS: Final = "set `options.concurrency.by` to the record's key"
-_LATE_EVENT: Final = "an old event that arrives late may replace what a newer one has written"
 _ACCEPT: Final = f"set `accept_warnings: [{WarningCode.MISSING_SOURCE_VERSION}]` on this step"
 _CHANGING: Final = (WriteKind.OVERWRITE, WriteKind.DELETE)
 
 
 def warn(definition: ProcessDefinition, findings: Findings) -> None:
-    """Add the warnings for the steps of a process's own file, including its calls."""
+    """Add the warnings for the steps of a process's own file."""
     if definition.row_shape or definition.trigger.capabilities.is_called:
         return
     every = block_members.in_place_of_blocks(step_roles.nested(definition.steps))
     writes = [one for one in every if step_roles.delivers(one) and not one.writes.is_private]
     for step in writes:
-        if step.has_source_version:
-            continue
-        if step.place.file == definition.file:
+        if not step.has_source_version and step.place.file == definition.file:
             for code, what, hint in _mistakes(definition, step, writes):
                 findings.risk(code, (step.place.line, step.place.column), step.path, what, hint)
-        elif _ignores_event_version(definition, step):
-            _warn_at_call(definition, step, findings)
-
-
-def _warn_at_call(definition: ProcessDefinition, step: StepNode, findings: Findings) -> None:
-    """Warn in the caller, because a called process does not know its caller's trigger."""
-    code = WarningCode.MISSING_SOURCE_VERSION
-    if code in step.accepted_warnings:
-        return
-    own = (one for one in step_roles.nested(definition.steps) if one.place.file == definition.file)
-    *_, call = (one for one in own if step_roles.is_inside(step.path, one))
-    what = f"{_LATE_EVENT} in the step {step.path!r} of {step.place.file}"
-    findings.risk(code, (call.place.line, call.place.column), call.path, what, _version_hint(step))
 
 
 def _mistakes(
@@ -52,10 +36,9 @@ def _mistakes(
 ) -> Iterator[tuple[WarningCode, str, str]]:
     versioned = (one for one in writes if one.has_source_version and _is_same_target(one, step))
     changes_records = step.writes.kind in _CHANGING and not _is_keyed_by_execution(step)
-    if changes_records and (other := next(versioned, None)):
+    is_covered = write_order.has_event_versions(definition)
+    if changes_records and not is_covered and (other := next(versioned, None)):
         yield WarningCode.MISSING_SOURCE_VERSION, *_describe_unversioned(definition, step, other)
-    elif _ignores_event_version(definition, step):
-        yield WarningCode.MISSING_SOURCE_VERSION, f"{_LATE_EVENT} here", _version_hint(step)
     elif _takes_returned_files(definition, step):
         what = "a failed file that is corrected and put back replaces the records of later files"
         hint = (
@@ -110,29 +93,6 @@ def _describe_unversioned(
 def _is_same_target(first: StepNode, second: StepNode) -> bool:
     """Return whether two steps may write parts of one record, such as an order and its lines."""
     return first.connection == second.connection and first.writes.kind in _CHANGING
-
-
-def _ignores_event_version(definition: ProcessDefinition, step: StepNode) -> bool:
-    trigger = definition.trigger
-    has_version = trigger.capabilities.serves_api and trigger.config.has("source_version")
-    # A `POST`, a message or an undeclared write may change a record too.
-    return has_version and step.writes.kind is not WriteKind.APPEND
-
-
-def _version_hint(step: StepNode) -> str:
-    declared, version = step.writes, "the event's version, which is `$trigger.record.version`"
-    if step.capabilities.hands_over or declared.ordering_key:
-        return f"pass on {version}, let the receiver compare it, and accept this warning"
-    if declared.is_tabular and declared.kind in _CHANGING:
-        return f"store {version}, in a column, and name that column in `source_version`"
-    if step.record_key or declared.records:
-        return f"give the step {version}, as its `source_version`"
-    if step.joins_rows or declared.is_tabular:
-        return f"use a step that compares {version}, such as `sql.upsert`, or accept this warning"
-    return (
-        f"name the record in `record_key`, and set `source_version` to {version}; if the step "
-        "changes no record or its target compares versions, accept this warning"
-    )
 
 
 def _takes_returned_files(definition: ProcessDefinition, step: StepNode) -> bool:

@@ -660,6 +660,12 @@ class OrderedWrite:
     """The case-folded column by which the target compares source versions."""
     stores_versions: bool = False
     """Whether the cluster keeps and compares the source versions of its records."""
+    event_scope: str | None = None
+    """Set if the version of the trigger's event applies. It is "" if the step writes the event's
+    own record, and otherwise the process within which the events of one record are compared.
+    """
+    is_refilled: bool = False
+    """Whether it deletes rows that a later step writes again with the same version."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

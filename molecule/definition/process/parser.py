@@ -34,6 +34,7 @@ from molecule.definition.process import (
 )
 from molecule.definition.process.checks import (
     batch_obstacles,
+    event_version_checks,
     not_found_checks,
     paged_sources,
     partial_replacements,
@@ -158,6 +159,7 @@ def _with_checked_writes(definition: ProcessDefinition, findings: Findings) -> P
     replacement_checks.check_blocks(definition, findings)
     source_version_checks.check(definition, findings)
     rejections.check(definition, findings)
+    event_version_checks.check(definition, findings)
     return definition
 
 

@@ -38,6 +38,8 @@ class TableWrite(NamedTuple):
     """For a replication's write, its patterns of source tables. `table` is then their prefix."""
     versioned_as: str = ""
     """The name of the `record_key` under which the transaction around it compares versions."""
+    has_event_version: bool = False
+    """Whether it shares the versions of its rows with the listeners of other processes."""
 
 
 def of_process(definition: ProcessDefinition, root: YamlNode) -> list[TableWrite]:
@@ -64,9 +66,10 @@ def of_process(definition: ProcessDefinition, root: YamlNode) -> list[TableWrite
                 sorted(columns.difference(map(str.casefold, declared.key))),
                 deletes,
                 step.has_source_version,
-                plan.stores_versions and block is None,
+                plan.stores_versions and block is None and plan.event_scope is None,
                 _CODE in accepted_warnings.codes_at(root, *place),
                 versioned_as=block.writes.targets[0] if block and block.source_version else "",
+                has_event_version=block is None and plan.event_scope == "",
             )
         )
     return writes
@@ -186,7 +189,8 @@ def _selects(patterns: Sequence[str], name: str) -> bool:
 def _two_of_each_kind(writers: Sequence[tuple[str, TableWrite]]) -> list[tuple[str, TableWrite]]:
     kinds: dict[object, dict[str, TableWrite]] = defaultdict(dict)
     for process, write in writers:
-        if len(own := kinds[tuple(write.columns), write.deletes, write.versioned_as]) < 2:
+        kind = (tuple(write.columns), write.deletes, write.versioned_as, write.has_event_version)
+        if len(own := kinds[kind]) < 2:
             own[process] = write
     return [one for own in kinds.values() for one in own.items()]
 
@@ -194,7 +198,8 @@ def _two_of_each_kind(writers: Sequence[tuple[str, TableWrite]]) -> list[tuple[s
 def _risk(write: TableWrite, process: str, other: TableWrite) -> tuple[str, str] | None:
     """Return what can go wrong at `write` because of another process's step, and the fix."""
     is_disjoint = write.columns and other.columns and set(write.columns).isdisjoint(other.columns)
-    if is_disjoint or (write.deletes and other.deletes):
+    shares_events = write.has_event_version and other.has_event_version
+    if is_disjoint or shares_events or (write.deletes and other.deletes):
         return None
     if write.versioned_as:
         what = f"the process {process} writes {write.table} without this transaction's version"

@@ -1,7 +1,10 @@
 """Describe a keyed write, so that the worker can place it among the other writes of its records."""
 
+from collections.abc import Mapping
 from dataclasses import replace
+from typing import Any
 
+from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.definition.analysis import step_roles
 from molecule.engine.flow import step_contexts
 from molecule.engine.flow.completeness import input_inspection
@@ -47,7 +50,14 @@ def describe(run: Run, frame: Effects, later: Document | None = None) -> WriteFa
         run.is_redrive,
         bool(run.dead_letter_count or run.caught_errors),
         bool(definition.write_order.scheduling_waits) or due_times.PROPERTY in document.properties,
+        _event(run, document),
     )
+
+
+def _event(run: Run, document: Document) -> Mapping[str, Any] | None:
+    trigger = (run.inputs[0] if run.inputs else document).properties.get(TRIGGER_PROPERTY)
+    event = trigger.get("record") if isinstance(trigger, Mapping) else None
+    return event if isinstance(event, Mapping) else None
 
 
 def after_wait(run: Run, frame: Paused, document: Document) -> Document:

@@ -305,6 +305,8 @@ class WriteFacts:
     """Whether an earlier document was set aside."""
     may_be_scheduled: bool = False
     """Whether a document of the request may have a due time."""
+    event: Mapping[str, Any] | None = None
+    """The `$trigger.record` of the execution's input."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,6 +12,8 @@ FIELD: Final = "source_version"
 CLAIMED_MAX: Final = 250
 """The number of records whose versions one command may look up."""
 KEPT_MS: Final = 400 * 86_400_000
+FIELD_GROUP: Final = ";"
+"""Precedes each group of fields in a stored version; see `field_versions`."""
 
 _NUMBER: Final = re.compile(r"-?[0-9]{1,40}(?:\.[0-9]{1,40})?")
 _TIME: Final = re.compile(
@@ -81,5 +83,11 @@ def are_equal(first: str, second: str) -> bool:
     return bool(first) and are_comparable(first, second) and _rank(first) == _rank(second)
 
 
-def _rank(version: str) -> tuple[Decimal, bool]:
+def newest_in(stored: str) -> str:
+    """Return a stored version without the versions of its fields."""
+    return stored.partition(FIELD_GROUP)[0]
+
+
+def _rank(stored: str) -> tuple[Decimal, bool]:
+    version = newest_in(stored)
     return Decimal(version[1:].removesuffix(_DELETED)), version.endswith(_DELETED)

@@ -49,11 +49,22 @@ class Logged(NamedTuple):
     values: Sequence[int]
     version: str | None
     """None if its step has no source version."""
+    source: str = ""
 
 
 History = dict[bytes, list[Logged]]
 Spellings = Mapping[tuple[bytes, str], str]
 """By digest and spelling, a name that is equal for the keys of one stored row."""
+
+
+def combined(by_arrival: dict[int, Verdict], by_version: dict[int, Verdict]) -> dict[int, Verdict]:
+    """Return the verdicts that leave out whatever either order finds outdated."""
+    result = by_arrival | by_version
+    for at in by_arrival.keys() & by_version.keys():
+        if by_version[at].action is Action.NARROW:
+            replaced = by_arrival[at].replaced | by_version[at].replaced
+            result[at] = by_arrival[at]._replace(replaced=replaced)
+    return result
 
 
 def history(entries: Iterable[WriteEntry], digests: Iterable[bytes]) -> History:
@@ -68,7 +79,7 @@ def history(entries: Iterable[WriteEntry], digests: Iterable[bytes]) -> History:
             if digest in wanted:
                 facts = (own.documents[at], own.fields[at], own.spellings[at], own.values[at])
                 version = own.versions[at] if own.versions else None
-                result[digest].append(Logged(entry, author, *facts, version))
+                result[digest].append(Logged(entry, author, *facts, version, own.source))
     return result
 
 
@@ -108,6 +119,8 @@ class LateWrite:
         """Return whether the source's versions cannot say which of two writes is newer."""
         if other.version is None:
             return self.plan.version_column not in (other.fields or ()) or other.fields == CHILD
+        if other.source != self.records.source:
+            return True
         return source_versions.are_equal(self.records.versions[at], other.version)
 
     def _has_key(self, at: int, other: Logged) -> bool:

@@ -146,13 +146,13 @@ class WriteLogClient:
         return self._versions.get(entry.number, {})
 
     async def claim(
-        self, entry: WriteEntry, versions: Mapping[bytes, str], *, wants_own_input: bool
+        self, entry: WriteEntry, versions: Sequence[RecordVersion], *, wants_own_input: bool
     ) -> NewerEntries | None:
         """Lock an entry's records, or return None if another request holds one.
 
         Raises `StepError` if the cluster cannot store the source versions.
         """
-        wanted = [RecordVersion(record=name, version=one) for name, one in versions.items()]
+        wanted = list(versions)
         async with self._turn:
             self._number = entry.number = self._number + 1
             is_few = 0 < len(entry.records) <= SEARCHED_MAX * DIGEST_BYTES

@@ -20,7 +20,9 @@ def parsed(plan: OrderedWrite, value: object) -> str:
     if not (version := source_versions.parse(value)) and plan.stores_versions:
         reason = source_versions.why_invalid(None if value is NOTHING else value)
         raise data_error(f"source_version: {reason}", field=source_versions.FIELD)
-    is_deletion = bool(version) and plan.step.writes.kind is WriteKind.DELETE
+    is_deletion = (
+        bool(version) and plan.step.writes.kind is WriteKind.DELETE and not plan.is_refilled
+    )
     return source_versions.of_deletion(version) if is_deletion else version
 
 
@@ -51,7 +53,8 @@ def evaluate(
 
 def names_of(records: Records, indexes: Iterable[int]) -> list[bytes]:
     """Return the names under which the cluster keeps the versions of these records."""
-    return [records.digests[at] + records.spellings[at].encode() for at in indexes]
+    source = f" {records.source}" if records.source else ""
+    return [records.digests[at] + (records.spellings[at] + source).encode() for at in indexes]
 
 
 def newest(each: Iterable[Records]) -> dict[bytes, str]:
@@ -96,4 +99,4 @@ def verdicts(
 
 
 def _names(records: Records) -> list[bytes]:
-    return names_of(records, range(len(records.digests)))
+    return names_of(records, range(len(records.versions)))

@@ -2,9 +2,9 @@
 
 import zlib
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from hashlib import blake2b, shake_128
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import orjson
 
@@ -47,11 +47,14 @@ class Records:
     """The index of each record's document in the request, and of its row in that document."""
     versions: list[str] = field(default_factory=list)
     """The source version of each record, or "" if it is unknown. Empty if the step has none."""
+    source: str = ""
+    """The digest of the source record that has these versions, if it is not the written one."""
 
     def take(self, indexes: Sequence[int]) -> Records:
         """Return some of the records."""
-        columns = (getattr(self, name) for name in self.__slots__)
-        return Records(*([column[at] for at in indexes] if column else [] for column in columns))
+        columns = (getattr(self, name) for name in self.__slots__ if name != "source")
+        taken: list[Any] = [[one[at] for at in indexes] if one else [] for one in columns]
+        return replace(Records(*taken), source=self.source)
 
     def add_keys(self, target: str, keys: list[tuple[object, ...]], *, is_loose: bool) -> None:
         """Extend the three lists that follow from the keys."""
@@ -112,6 +115,7 @@ def encode(author: Author, records: Records, only: Sequence[int] | None = None) 
             records.spellings if any(records.spellings) else 0,
             records.values if any(records.values) else 0,
             *([records.versions] if records.versions else ()),
+            *([records.source] if records.source else ()),
         ]
     )
     if len(details) >= _COMPRESSED_FROM:
@@ -127,4 +131,5 @@ def decode(entry: WriteEntry) -> tuple[Author, Records]:
     fields = [shapes[at] for at in numbers] if numbers else shapes * count
     records = Records([], documents, fields, spellings or [""] * count, values or [()] * count)
     records.versions = versions[0] if versions else []
+    records.source = "".join(versions[1:])
     return Author(*author), records

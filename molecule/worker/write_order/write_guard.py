@@ -28,12 +28,13 @@ from molecule.model.naming import part_ids
 from molecule.model.records import due_times
 from molecule.model.records.write_claims import OUTDATED
 from molecule.wire.v1 import worker_pb2 as w
-from molecule.wire.v1.write_log_pb2 import WriteEntry
+from molecule.wire.v1.write_log_pb2 import RecordVersion, WriteEntry
 from molecule.worker.runtime.opened_process import OpenedProcess
 from molecule.worker.spilling.batch_store import BatchStore
 from molecule.worker.steps.long_lists import LongLists
 from molecule.worker.write_order import (
     decisions,
+    event_versions,
     landing_times,
     record_versions,
     request_forms,
@@ -194,6 +195,8 @@ class WriteGuard:
         if facts.may_be_scheduled:
             form.divide_by_due_time()
         form.parts = [part for part in form.parts if part.records.digests]
+        for part in form.parts:
+            event_versions.assign(part.plan, part.records, facts.event or {})
         for part in form.parts if facts.iteration else ():
             part.records.documents = [one + facts.iteration for one in part.records.documents]
         return form, [_entry(part, facts) for part in form.parts]
@@ -202,13 +205,14 @@ class WriteGuard:
         self, form: RequestForm, entries: list[WriteEntry], facts: WriteFacts, opened: OpenedProcess
     ) -> Event:
         # The first claim has the versions of all parts, so that a refusal gives them back as one.
-        versions = record_versions.newest(x.records for x in form.parts if x.plan.stores_versions)
+        parts = [(part.plan, part.records) for part in form.parts]
+        versions = event_versions.to_claim(parts)
         if versions:  # The refused request may have had other versions.
             self._log.release_held()
         item, verdicts, held = form.item, [], self._log.reuse_claims(entries)
         for at, (part, entry) in enumerate(zip(form.parts, entries, strict=True)):
             try:
-                newer = held[at] if held else await self._claim(entry, {} if at else versions)
+                newer = held[at] if held else await self._claim(entry, [] if at else versions)
             except StepError as error:
                 del entries[at:]
                 return self._refused(item, opened, failures.from_error(error))
@@ -224,12 +228,15 @@ class WriteGuard:
                 return self._refused(item, opened, failures.from_error(error))
         self._waits = 0
         if versions:
-            parts = [(part.plan, part.records) for part in form.parts]
+            stored = self._log.stored_versions(entries[0])
             try:
-                older = record_versions.verdicts(parts, self._log.stored_versions(entries[0]))
+                older = record_versions.verdicts(parts, stored)
             except StepError as error:
                 return self._refused(item, opened, failures.from_error(error))
-            verdicts = [by_arrival | own for by_arrival, own in zip(verdicts, older, strict=True)]
+            verdicts = [
+                decisions.combined(by_arrival, event_versions.narrowed(*part, own, stored))
+                for part, by_arrival, own in zip(parts, verdicts, older, strict=True)
+            ]
             refused = self._after_lost_versions(form, verdicts)
             if refused and (failure := form.refusal(refused)):
                 return self._refused(item, opened, failure)
@@ -252,7 +259,7 @@ class WriteGuard:
             if at not in own
         }
 
-    async def _claim(self, entry: WriteEntry, versions: dict[bytes, str]) -> NewerEntries | None:
+    async def _claim(self, entry: WriteEntry, versions: list[RecordVersion]) -> NewerEntries | None:
         return await self._log.claim(entry, versions, wants_own_input=self._is_repeat)
 
     async def _decide(

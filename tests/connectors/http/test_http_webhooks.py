@@ -8,9 +8,7 @@ import pytest
 from molecule.component.http_response import Answer
 from molecule.component.listener_protocols import RawRequest
 from molecule.config import Limits
-from molecule.definition.authoring import order_mistakes
 from molecule.definition.process.parser import parse_process
-from molecule.definition.syntax.findings import Findings
 from molecule.model.errors import Unauthenticated
 from tests.fakes.loads import _registry
 
@@ -125,15 +123,3 @@ def test_only_a_request_without_credentials_is_a_ping():
 )
 def test_invalid_settings_are_rejected(settings, message):
     assert message in str(parse(settings).findings[0])
-
-
-def test_a_write_that_ignores_the_version_of_the_event_gets_a_warning():
-    def codes(settings, step):
-        definition = parse(settings, step).definition
-        findings = Findings("p.yaml", limit=9)
-        order_mistakes.warn(definition, findings)
-        return [one.code for one in findings.warnings_in_order()]
-
-    assert codes("source_version: at", PUT) == ["missing_source_version"]
-    assert codes("source_version: at", f"{PUT}, source_version: $trigger.record.version") == []
-    assert codes("auth: none", PUT) == []

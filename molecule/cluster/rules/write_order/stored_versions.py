@@ -14,7 +14,7 @@ from molecule.cluster.rules.write_order import interrupted_writes
 from molecule.cluster.state.cluster_state import ClusterState
 from molecule.cluster.state.execution import Execution
 from molecule.model.naming.ids import ExecutionId, ProcessName
-from molecule.model.records import source_versions
+from molecule.model.records import field_versions, source_versions
 from molecule.model.records.write_claims import BUSY, FULL, GRANTED
 from molecule.wire.v1.write_log_pb2 import RecordVersion, SourceVersionRow
 
@@ -37,8 +37,8 @@ def claim(
         # A repeated command must get the answer of the first.
         stored = row.previous if _is_from(row, execution, number) else row.version
         found.append(stored)
-        if source_versions.may_replace(stored, one.version):
-            held = SourceVersionRow(version=one.version, previous=stored, process=execution.process)
+        if version := field_versions.merged(stored, one.version, one.fields):
+            held = SourceVersionRow(version=version, previous=stored, process=execution.process)
             held.execution, held.token, held.number = execution.id, execution.token, number
             _put(state, execution, one.record, held)
     return GRANTED, found

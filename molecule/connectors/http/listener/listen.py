@@ -99,8 +99,9 @@ _DEFAULT_LIMITS: Final = Limits()
                 required=False,
             ).as_key(),
             "source_version": Field.expression(
-                "Expression for that record's [version](source-versions.md#webhooks). Steps read "
-                "it as `$trigger.record.version`.",
+                "Expression for that record's [version](source-versions.md#webhooks). No write of "
+                "an older event replaces that of a newer one. Steps read it as "
+                "`$trigger.record.version`.",
                 required=False,
             ),
             "schema": Field.schema(

@@ -177,6 +177,10 @@ class _Process:
             yield self._of_unnamed_overwrite(step)
 
     def _of_logged_write(self, write: OrderedWrite) -> _Lines:
+        if write.event_scope is not None:
+            text = "An older event never replaces what a newer event of its record has written."
+            yield GuaranteeLine("order", text)
+            return
         if self._definition.write_order.allows_overlap:
             text = "With `overlap: allow`, an older write of a record can replace a newer one."
             yield GuaranteeLine("unprotected", text, "Remove `options.overlap`.")

@@ -5,6 +5,7 @@ from dataclasses import replace
 from itertools import dropwhile
 
 from molecule.component.data_flow import Records
+from molecule.component.triggering import TRIGGER_PROPERTY
 from molecule.definition.analysis import block_members, origins, rereads, step_roles
 from molecule.definition.analysis.lineage import Lineage
 from molecule.definition.analysis.origins import Origin
@@ -22,6 +23,7 @@ from molecule.model.effect import Effect, WriteKind
 from molecule.model.records.record_labels import InputKey
 
 _REPLACING = (WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.REPLACE)
+_EVENT_KEY = (origins.PROPERTIES, TRIGGER_PROPERTY, "record", "key")
 
 
 def plan(definition: ProcessDefinition) -> WriteOrder:
@@ -33,6 +35,12 @@ def plan(definition: ProcessDefinition) -> WriteOrder:
     else:
         order = _Analysis(definition, every).plan()
     return replace(order, scheduling_waits=scheduling_waits.find(definition, order.writes))
+
+
+def has_event_versions(definition: ProcessDefinition) -> bool:
+    """Return whether the trigger names the source version of each event."""
+    trigger = definition.trigger
+    return trigger.capabilities.serves_api and trigger.config.has("source_version")
 
 
 def hands_over_input(definition: ProcessDefinition) -> bool:
@@ -98,6 +106,8 @@ class _Analysis:
     def plan(self) -> WriteOrder:
         ordered = [one for one in self._every if _names_records(one) or self._parent(one)]
         writes = {one.path: self._write(one) for one in ordered if not self._is_temporary(one)}
+        if has_event_versions(self._definition):
+            writes = {path: self._with_event(one, writes) for path, one in writes.items()}
         allows_overlap = self._definition.options.overlap == "allow"
         return WriteOrder(
             writes=writes,
@@ -147,6 +157,32 @@ class _Analysis:
             version_column=declared.version_column.casefold(),
             stores_versions=step.source_version is not None or self._remembers_deletes(step),
         )
+
+    def _with_event(self, write: OrderedWrite, writes: dict[str, OrderedWrite]) -> OrderedWrite:
+        """Apply the event's version, unless the write has newer data or cannot be left out."""
+        # A deletion and the rows that replace it are written or left out together.
+        head = self._parent(write.step) or write.step
+        together = [x for x in writes.values() if head in (x.step, self._parent(x.step))]
+        if any(x.is_opaque or x.follows_read or x.step.has_source_version for x in together):
+            return write
+        return replace(
+            write,
+            stores_versions=True,
+            event_scope="" if self._has_event_key(head) else self._definition.name,
+            is_refilled=any(
+                one.target == write.target
+                for one in map(writes.get, (x.path for x in step_roles.after(self._top, head.path)))
+                if one is not None
+            ),
+        )
+
+    def _has_event_key(self, step: StepNode) -> bool:
+        """Return whether a step's key contains that of the event, or the event has none."""
+        config = self._definition.trigger.config
+        if not config.has("record_key"):
+            return True
+        own = self._lineage.of_setting(self._top[0], config.expression("record_key")).source
+        return any(one.source and one.source in (own, _EVENT_KEY) for one in self._key(step))
 
     def _remembers_deletes(self, step: StepNode) -> bool:
         """Return whether the version of a row must outlive the row."""

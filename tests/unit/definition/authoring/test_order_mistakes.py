@@ -131,6 +131,7 @@ def test_the_hint_after_an_aggregate_does_not_assume_a_version():
 
 
 WEBHOOK = {"type": "http.listen", "path": "/a", "reply": "accepted", "source_version": "at"}
+WEBHOOK |= {"dedup": "at"}
 EVENT_VERSION = {"source_version": "$trigger.record.version"}
 NAMED = {"record_key": {"order": "id"}} | EVENT_VERSION
 SQL = {"id": "save", "connection": "db"}
@@ -142,7 +143,7 @@ CALL = {"id": "sub", "type": "call", "process": "other"}
 FILE = {"id": "save", "type": "file.write", "connection": "files", "path": "${id}.json"}
 
 
-def refused_steps(step, called=UPSERT):
+def refused_steps(step, called=POST):
     """Return the steps for which a strict environment refuses a webhook with a version."""
     trigger = {"type": "called" if step["type"] == "call" else "manual"}
     other = process(called, name="other", trigger=trigger)
@@ -153,27 +154,29 @@ def refused_steps(step, called=UPSERT):
     faults = lint(
         {path: text.encode() for path, text in files.items()}, discover(), Limits()
     ).faults
-    assert all(one.code for one in faults), faults
-    return [one.where for one in faults if one.code == "missing_source_version"]
+    assert all("arrives late" in one.what for one in faults), faults
+    return [one.where for one in faults]
 
 
 @pytest.mark.parametrize(
     ("step", "refused"),
     [
-        (UPSERT, ["save"]),
+        (UPSERT, []),
         (VERSIONED, []),
-        (UPSERT | {"type": "sql.delete"}, ["save"]),
-        (SQL | {"type": "sql.replace", "table": "t"}, ["save"]),
+        (UPSERT | {"type": "sql.delete"}, []),
+        (SQL | {"type": "sql.replace", "table": "t"}, []),
         (SQL | {"type": "sql.insert", "table": "t"}, []),
         (UPDATE, ["save"]),
         (UPDATE | NAMED, []),
         (POST, ["save"]),
         (POST | NAMED, []),
+        (POST | {"record_key": {"order": "id"}}, []),
+        (POST | {"once_per": {"order": "id"}}, []),
         (POST | {"method": "GET"}, []),
-        (POST | {"method": "PATCH"}, ["save"]),
+        (POST | {"method": "PATCH"}, []),
         (POST | {"accept_warnings": ["missing_source_version"]}, []),
-        (FILE | {"if_exists": "replace"}, ["save"]),
-        (BLOCK, ["whole/save"]),
+        (FILE | {"if_exists": "replace"}, []),
+        (BLOCK, []),
         (BLOCK | NAMED, []),
         ({"id": "note", "type": "log", "message": "m"}, []),
         (WAIT, []),
@@ -183,14 +186,19 @@ def refused_steps(step, called=UPSERT):
         (CALL | {"accept_warnings": ["missing_source_version"]}, []),
     ],
 )
-def test_a_strict_environment_refuses_each_write_that_ignores_the_version_of_an_event(
-    step, refused
-):
+def test_a_write_is_refused_if_the_version_of_an_event_cannot_cover_it(step, refused):
     assert refused_steps(step) == refused
 
 
 @pytest.mark.parametrize(
-    "write", [VERSIONED, POST | NAMED, UPSERT | {"accept_warnings": ["missing_source_version"]}]
+    "write", [UPSERT, POST | NAMED, POST | {"accept_warnings": ["missing_source_version"]}]
 )
 def test_a_called_process_can_use_the_version_of_an_event(write):
     assert refused_steps(CALL, write) == []
+
+
+def test_two_listeners_share_the_versions_of_their_records():
+    job = process(UPSERT, trigger=WEBHOOK | {"record_key": "id"})
+    other = job | {"process": "other", "trigger": job["trigger"] | {"path": "/b"}}
+    assert warned(job, other) == []
+    assert len(warned(job, process(UPSERT, name="other"))) == 2

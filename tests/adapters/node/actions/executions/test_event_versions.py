@@ -1,0 +1,94 @@
+"""The `source_version` of a listener covers each write of its execution."""
+
+import contextlib
+
+import pytest
+
+from tests.adapters.node.actions.executions.test_source_versions import (
+    DELETE,
+    UPSERT,
+    WRITES,
+    order,
+    writers,
+)
+from tests.adapters.node.actions.executions.test_write_order import Shop
+
+pytestmark = pytest.mark.slow
+
+LISTENER = {"type": "http.listen", "path": "/job", "reply": "accepted", "dedup": "$string($)"}
+LISTENER |= {"record_key": "id", "source_version": "n"}
+
+
+def plain(step, **more):
+    return {name: value for name, value in step.items() if name != "source_version"} | more
+
+
+@contextlib.asynccontextmanager
+async def listening(folder, *steps):
+    async with writers(folder, [UPSERT]) as shop:
+        shop._process = shop._process | {"trigger": LISTENER}
+
+        async def receive(*events):
+            for event in events:
+                await shop.node.post(event, record={"key": event["id"], "version": event["n"]})
+                await shop.node.settle()
+
+        await Shop.deploy(shop, *steps)
+        yield shop, receive
+
+
+@pytest.mark.parametrize("write", WRITES.values(), ids=WRITES)
+async def test_a_late_event_is_left_out(tmp_path, write):
+    async with listening(tmp_path, plain(write)) as (shop, receive):
+        await receive(order(9), order(10, "shipped"), order(9), order(2, id_=2))
+        assert shop.rows("id, n, s") == [(1, 10, "shipped"), (2, 2, "")]
+        assert not await shop.open_failures()
+
+
+async def test_a_late_event_sets_the_columns_that_no_newer_one_has_set(tmp_path):
+    state = plain(UPSERT, id="state", values={"id": "id", "n": "n"}, when="s = ''")
+    async with listening(tmp_path, state, plain(UPSERT, when="s != ''")) as (shop, receive):
+        await receive(order(5), order(3, "Paris"))
+        assert shop.rows("n, s") == [(5, "Paris")]
+        await receive(order(2, "Rome"))
+        assert shop.rows("n, s") == [(5, "Paris")]
+
+
+async def test_the_versions_of_different_source_records_are_not_compared(tmp_path):
+    latest = plain(UPSERT, values={"id": "7", "n": "n", "s": "s"})
+    async with listening(tmp_path, latest) as (shop, receive):
+        await receive(order(9, "a"), order(2, "b", id_=2))
+        assert shop.rows("id, s") == [(7, "b")]
+        await receive(order(8, "c"))
+        assert shop.rows("id, s") == [(7, "b")]
+
+
+async def test_a_late_event_neither_revives_a_record_nor_mixes_its_lines(tmp_path):
+    clear = plain(DELETE, match=["n"], values={"n": "id"})
+    lines = {"id": "lines", "type": "split", "path": "lines"}
+    add = {"id": "add", "type": "sql.insert", "connection": "db", "table": "t"}
+    add |= {"values": {"id": "line", "n": "$parent.id"}}
+    async with listening(tmp_path, clear, lines, add) as (shop, receive):
+        await receive(*(order(n) | {"lines": [{"line": x} for x in own]} for n, own in LINES))
+        assert shop.rows() == [(11, 1), (13, 1)]
+        await receive(order(7) | {"lines": []}, order(6) | {"lines": [{"line": 14}]})
+        assert (shop.rows(), await shop.open_failures()) == ([], [])
+
+
+LINES = ((1, [10]), (5, [11, 13]), (3, [11, 12]))
+
+
+async def test_a_repaired_newer_event_wins_although_it_arrived_first(tmp_path):
+    async with listening(tmp_path, plain(UPSERT)) as (shop, receive):
+        shop.sql("INSERT INTO bad VALUES (3)")
+        await receive(order(3), order(2))
+        shop.sql("DELETE FROM bad")
+        assert shop.rows() == [(1, 2)]
+        await shop.node.bulk("repair")
+        assert (shop.rows(), await shop.open_failures()) == ([(1, 3)], [])
+
+
+async def test_an_event_without_a_version_is_written(tmp_path):
+    async with listening(tmp_path, plain(UPSERT)) as (shop, receive):
+        await receive(order(3), order(None, "new"))
+        assert shop.rows("s") == [("new",)]
