@@ -122,6 +122,28 @@ def _without_lookups(source: str) -> str:
     return source
 
 
+def _through_variables(source: str) -> Iterator[str]:
+    """Yield `contact.email` for `($c := contact; $c.email)`."""
+    block, aliases = source_tree.parse(source), dict[str, str]()
+
+    def spelled(term: Term) -> str:
+        if is_operator(term, "."):
+            owner, field = spelled(term.operands[0]), term.operands[1]
+            return f"{owner}.`{field.text}`" if owner and field.form is Form.NAME else ""
+        return aliases.get(term.text, "") if term.form is Form.VARIABLE else ""
+
+    for statement in block.operands if block.form is Form.BLOCK else ():
+        yield from filter(None, map(spelled, source_tree.walk(statement)))
+        if is_operator(statement, ":="):
+            variable, value = statement.operands
+            is_path = all(
+                x.form is Form.NAME or is_operator(x, ".") for x in source_tree.walk(value)
+            )
+            aliases[variable.text] = (
+                source[value.position : value.end] if is_path else spelled(value)
+            )
+
+
 def _plan(source: str, context: str, inside: Plans) -> FieldPlan:
     is_conditional = _is_conditional(source_tree.parse(source))
     return FieldPlan(_paths(source, context), source, is_conditional, inside)
@@ -129,6 +151,8 @@ def _plan(source: str, context: str, inside: Plans) -> FieldPlan:
 
 def _paths(source: str, context: str) -> tuple[FieldPath, ...]:
     source = _without_lookups(source)
+    if ":=" in source and (aliased := ", ".join(_through_variables(source))):
+        source = f"[{source}\n, {aliased}]"
     # `paths_read` follows only fields, so the variables are spelled as fields.
     reads = paths_read(_DATA_VARIABLE.sub(r"`\1`", f"{context}({source}\n)"))
     every = dict.fromkeys(_from_root(path) for path, _ in reads)
