@@ -1,8 +1,11 @@
-"""The `molecule cluster backup` command, and `held` and `release` for use after a restore."""
+"""The `molecule cluster backup` command, and `held`, `release` and `reconcile` for after a restore."""
 
 import asyncio
+import csv
 import time
 from collections.abc import Callable
+from itertools import batched
+from pathlib import Path
 from typing import Annotated, Any, Final, Literal
 
 import httpx2
@@ -28,12 +31,15 @@ _IDLE_POLLS_MAX: Final = 60
 One poll is not enough, because each node reports only its own backup and several nodes may share
 one address.
 """
+_KEYS_PER_REQUEST: Final = 1_000
 _PROBE_TIMEOUT_S: Final = 5.0
 _COLUMNS: Final = ("environment", "process", "count", "trigger", "missed")
 UNKNOWN_KEYS: Final = (
-    "the keys of the data-loss window are lost, so a step with `once_per` and `verify` checks each "
-    "record that the cluster does not know; once no record of that window can arrive again, end "
-    "that with: molecule cluster release --all --assume verify --trust-keys"
+    "the keys of the data-loss window are lost, so a step with `once_per` verifies each record "
+    "that the cluster does not know, or leaves it IN_DOUBT; load the keys that the target has "
+    "with: molecule cluster reconcile NAME --environment ENVIRONMENT --file KEYS.csv; once no "
+    "record or source version of that window can arrive again, end all such checks with: molecule "
+    "cluster release --all --assume verify --trust-keys"
 )
 _RELEASED_COLUMNS: Final = ("environment", "process", "assume", "triggers", "released")
 
@@ -203,8 +209,8 @@ def release(
         bool,
         Parameter(
             help=(
-                "After the period of --verify-for, stop verifying the records whose `once_per` "
-                "keys the cluster does not have. Use it once no record that was sent in the "
+                "After the period of --verify-for, rely on missing record keys and source "
+                "versions again. Use it once no record that was sent in the "
                 "data-loss window can arrive again."
             )
         ),
@@ -254,6 +260,59 @@ def release(
         )
 
 
+def reconcile(
+    name: Annotated[str, Parameter(help="The name in `once_per`, such as payment.")],
+    /,
+    *,
+    file: Annotated[
+        Path,
+        Parameter(
+            help=(
+                "CSV file with a header line, and a line for each record that the target has got "
+                "in the data-loss window. It has a column for each field of the key."
+            )
+        ),
+    ],
+    environment: Annotated[str, Parameter(help="Environment of the steps with that name.")],
+    reason: Annotated[str, Parameter(help="Reason, recorded in the audit log.")] = "",
+    shared: CommonOptions = SHARED,
+) -> None:
+    """Load the keys that a target has after a restore, so that all other records are sent."""
+    keys = _read_keys(file)
+    parts = list(batched(keys, _KEYS_PER_REQUEST, strict=False)) or [()]
+    resolved = 0
+    with shared.cluster() as cluster:
+        for number, part in enumerate(parts, 1):
+            body = {"keys": part, "complete": number == len(parts), "reason": reason}
+            call = routes.RECONCILE_KEYS.request(f"reconcile {name}", environment, name, body=body)
+            view = cluster.request(call).value
+            resolved += view["resolved"]
+    output.show({**view, "keys": len(keys), "resolved": resolved}, form=shared.output)
+
+
+def _read_keys(file: Path) -> list[list[str]]:
+    try:
+        with file.open(encoding="utf-8-sig", newline="") as lines:
+            rows = [
+                [field.strip() for field in row] for row in csv.reader(lines, strict=True) if row
+            ]
+    except (OSError, ValueError, csv.Error) as error:
+        raise Failure(f"cannot read {file}", why=str(error), code=ExitCode.WRONG_USAGE) from error
+    if not rows:
+        hint = "if the target has no record, give the file only a header line"
+        raise Failure(f"{file} is empty", hint=hint, code=ExitCode.WRONG_USAGE)
+    # A key that is read wrongly would match no record, which would then be sent again.
+    header, *keys = rows
+    if any(mark in header[0] for mark in ";\t"):
+        raise Failure(f"{file} must separate its columns by commas", code=ExitCode.WRONG_USAGE)
+    for number, key in enumerate(keys, 2):
+        if len(key) != len(header) or not all(key):
+            message = f"row {number} of {file} needs a value in each of {len(header)} column(s)"
+            raise Failure(message, code=ExitCode.WRONG_USAGE)
+    output.print_status(f"read {len(keys)} keys under the header {','.join(header)}")
+    return keys
+
+
 def _report_verification(views: list[dict[str, Any]]) -> None:
     """Name the processes whose new input will wait for an operator, and until when."""
     for view in views:
@@ -264,8 +323,7 @@ def _report_verification(views: list[dict[str, Any]]) -> None:
             until += f", and for {format_duration(period_ms)} after its trigger's first input"
         output.print_status(
             f"warning: {view['environment']}/{view['process']} stops {until}: new input that may "
-            f"be a retry becomes IN_DOUBT at {', '.join(view['stops_at'])}, for lack of `verify`. "
-            "After that, a record of the data-loss window that arrives again is sent again"
+            f"be a retry becomes IN_DOUBT at {', '.join(view['stops_at'])}, for lack of `verify`"
         )
     if any(view.get("verifies_until_ms", 1) for view in views):
         output.print_status(

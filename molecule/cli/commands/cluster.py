@@ -130,6 +130,7 @@ app.command(postmortem)
 app.command(backup.backup)
 app.command(backup.held)
 app.command(backup.release)
+app.command(backup.reconcile)
 for _name, _place, _help in _LAZY_COMMANDS:
     app.command(_place, name=_name, help=_help)
 app.command(maintenance.changes)

@@ -171,6 +171,8 @@ REQUEST_RERUNS: Final = 12
 
 INTERRUPTED_WRITES: Final = 13
 """A record stays locked while a request that got no answer can still reach its target."""
+RECONCILED_KEYS: Final = 13
+"""Only an operator ends the doubt about lost keys, and may load those that a target has."""
 
 # ---- Values and fields of commands
 

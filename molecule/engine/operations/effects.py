@@ -269,7 +269,7 @@ def perform(run: Run, frame: Effects) -> None:
         if frame.may_be_done and frame.node.polls_outcome:
             _mark_in_doubt(run, frame, is_fresh=True)
             return
-        if run.facts.assume or (frame.record and restored_writes.may_have_lost_key(run, frame)):
+        if restored_writes.may_have_happened(run, frame):
             _resolve_after_restore(run, frame)
             return
     may_repeat = _may_repeat(run, frame)

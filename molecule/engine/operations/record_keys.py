@@ -1,6 +1,6 @@
 """Compute the key of the record that a request is for, and report what became of its effect."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any, Final
 
 from molecule.component.contract import NormalizesRequests, Reply, Request
@@ -60,8 +60,13 @@ def declared_key(declared: OncePer, value: Any) -> RecordKey:
     # JSONata leaves a missing field out of an array, which would merge different records.
     missing = [None] * (declared.length - len(parts))
     texts = map(declared.key.as_text, (*parts, *missing))
-    text = "".join(f"{len(part)}:{part}" for part in (declared.name, *texts))
-    return RecordKey(digest(text.encode(errors="surrogatepass")), declared.keep_ms)
+    return RecordKey(declared_digest(declared.name, texts), declared.keep_ms)
+
+
+def declared_digest(name: str, fields: Iterable[str]) -> bytes:
+    """Return the digest of a `once_per` key, given the text of each of its fields."""
+    text = "".join(f"{len(part)}:{part}" for part in (name, *fields))
+    return digest(text.encode(errors="surrogatepass"))
 
 
 def _with_request(key: RecordKey, body: Any, wrap: Callable[[Any], Any]) -> RecordKey:

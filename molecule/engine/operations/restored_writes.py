@@ -24,15 +24,27 @@ def guard(run: Run, frame: Effects) -> None:
         frame.is_guarded, frame.batching = True, None
 
 
+def may_have_happened(run: Run, frame: Effects) -> bool:
+    """Return whether a `once` request may have been sent in the data-loss window."""
+    if assume := run.facts.assume:
+        return assume == "done" or not _is_reconciled(run, frame)
+    return frame.record is not None and may_have_lost_key(run, frame)
+
+
+def _is_reconciled(run: Run, frame: Effects) -> bool:
+    declared = frame.node.once_per
+    return declared is not None and declared.name in run.facts.reconciled_keys
+
+
 def may_have_lost_key(run: Run, frame: Effects) -> bool:
     """Return whether the request may have been sent although the cluster grants its key."""
     key, facts = frame.record, run.facts
-    if key is None:
+    if key is None or _is_reconciled(run, frame):
         return False
     if facts.doubts_unknown_keys:
         return True
     # A key from `diff` covers one change, which the first complete run has settled.
-    if not facts.keys_lost_at_ms or frame.node.verify is None or key.version:
+    if not facts.keys_lost_at_ms or key.version:
         return False
     return run.now_ms < facts.keys_lost_at_ms + key.keep_ms
 

@@ -105,7 +105,9 @@ class ExecutionFacts:
     keys_lost_at_ms: int = field(default=0, kw_only=True)
     """The end of a data-loss window whose record keys the cluster lacks, or 0."""
     doubts_unknown_keys: bool = field(default=False, kw_only=True)
-    """Whether even a step without `verify` must not rely on the absence of a record's key."""
+    """Whether no missing record key is reliable, not even one from `diff`."""
+    reconciled_keys: frozenset[str] = field(default=frozenset(), kw_only=True)
+    """The `once_per` names for which an operator has loaded the keys that the target has."""
     skipped: frozenset[str] = field(default=frozenset(), kw_only=True)
     """The writes that a repair leaves out, each as `STEP` or `STEP DOCUMENT`."""
     batches: bool = False

@@ -78,6 +78,12 @@ def may_replace(stored: str, given: str) -> bool:
     return not stored or (are_comparable(stored, given) and _rank(stored) <= _rank(given))
 
 
+def is_time_after(version: str, at_ms: int) -> bool:
+    """Return whether a version is a time, and later than a Unix time."""
+    at = datetime.fromtimestamp(at_ms / 1_000, UTC).isoformat()
+    return version[:1] == "t" and not may_replace(version, parse(at))
+
+
 def are_equal(first: str, second: str) -> bool:
     """Return whether two versions are known and the same."""
     return bool(first) and are_comparable(first, second) and _rank(first) == _rank(second)

@@ -10,7 +10,7 @@ from typing import Final, Protocol
 from molecule.cluster.lifecycle import unrecorded_requests
 from molecule.cluster.rules import standby_protection, trigger_starts
 from molecule.cluster.rules.data.document_refs import signal_slot
-from molecule.cluster.rules.executions import child_executions, data_loss_window
+from molecule.cluster.rules.executions import child_executions, data_loss_window, lost_keys
 from molecule.cluster.rules.scheduling import run_queues
 from molecule.cluster.rules.write_order import writers
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, Node, TriggerAssignment
@@ -142,6 +142,9 @@ def run_message(
     if whole.progress:
         run.skipped.extend(whole.progress.skipped)
     run.keys_lost_at_ms, run.doubts_unknown_keys = data_loss_window.missing_keys(state, execution)
+    if state.generation.number:
+        lost_at_ms = run.keys_lost_at_ms
+        run.reconciled_keys.extend(lost_keys.reconciled_names(state, whole.environment, lost_at_ms))
     run.writes_exclusively = writers.is_exclusive(state, execution)
     if age := whole.data_age:
         run.may_overwrite, run.set_aside_from = age.may_overwrite, age.set_aside_from

@@ -33,6 +33,7 @@ from molecule.node.access.work_credentials import WorkCredentials
 from molecule.node.actions.administration.alerts import AlertActions
 from molecule.node.actions.administration.backup_restore import BackupRestoreActions
 from molecule.node.actions.administration.drain import DrainActions
+from molecule.node.actions.administration.key_reconciliation import KeyReconciliation
 from molecule.node.actions.administration.membership import Change, MembershipActions
 from molecule.node.actions.administration.upgrades import UpgradeActions
 from molecule.node.actions.deployments.apply_plan import ApplyPlanner
@@ -417,6 +418,7 @@ def _build_actions(
         _build_membership_actions(deps),
         _build_upgrade_actions(deps, deploy, sources),
         BackupRestoreActions(backups=deps.backups, forwarder=forwarder, state=state, limits=limits),
+        KeyReconciliation(repairs.sources, forwarder),
         AlertActions(forwarder=forwarder, state=state),
         _build_dead_letter_actions(deps, repairs),
         RecoveryActions(repairs),

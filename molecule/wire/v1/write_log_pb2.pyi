@@ -371,7 +371,9 @@ Global___ClaimWrites: _TypeAlias = ClaimWrites  # noqa: Y015
 
 @_typing.final
 class ImportRecords(_message.Message):
-    """What a replaced primary had recorded about single records. Repeating it changes no decision."""
+    """What a replaced primary had recorded about single records, or an operator has found at their
+    target. Repeating it changes no decision.
+    """
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -380,11 +382,14 @@ class ImportRecords(_message.Message):
     WRITES_FIELD_NUMBER: _builtins.int
     KEYS_FIELD_NUMBER: _builtins.int
     ERASURES_INDEX_FIELD_NUMBER: _builtins.int
+    RECONCILED_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     process: _builtins.str
     """The owner of `writes`."""
     erasures_index: _builtins.int
     """The erasures up to this log index have been applied."""
+    reconciled: _builtins.str
+    """The `once_per` name of which the cluster now has every used key."""
     @_builtins.property
     def writes(self) -> _containers.RepeatedCompositeFieldContainer[Global___WriteEntry]: ...
     @_builtins.property
@@ -397,10 +402,11 @@ class ImportRecords(_message.Message):
         writes: _abc.Iterable[Global___WriteEntry] | None = ...,
         keys: _abc.Iterable[Global___ImportedKey] | None = ...,
         erasures_index: _builtins.int = ...,
+        reconciled: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment", b"environment", "erasures_index", b"erasures_index", "keys", b"keys", "process", b"process", "writes", b"writes"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["environment", b"environment", "erasures_index", b"erasures_index", "keys", b"keys", "process", b"process", "reconciled", b"reconciled", "writes", b"writes"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

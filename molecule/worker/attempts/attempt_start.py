@@ -47,6 +47,7 @@ def execution_facts(
         has_new_keys=order.has_new_keys,
         keys_lost_at_ms=order.keys_lost_at_ms,
         doubts_unknown_keys=order.doubts_unknown_keys,
+        reconciled_keys=frozenset(order.reconciled_keys),
         waits_for_targets=order.waits_for_targets,
         batches=batches,
         batches_dead_letters=is_stored,

@@ -25,7 +25,7 @@ from molecule.model.document import count_documents
 from molecule.model.effect import ErrorClass, WriteKind
 from molecule.model.errors import StepError
 from molecule.model.naming import part_ids
-from molecule.model.records import due_times
+from molecule.model.records import due_times, source_versions
 from molecule.model.records.write_claims import OUTDATED
 from molecule.wire.v1 import worker_pb2 as w
 from molecule.wire.v1.write_log_pb2 import RecordVersion, WriteEntry
@@ -249,14 +249,19 @@ class WriteGuard:
     ) -> dict[int, Failure]:
         """Refuse the documents whose newer version a restore may have taken from the cluster."""
         order = self._order
-        if order.may_overwrite or (order.input_ms or order.submitted_at_ms) > order.keys_lost_at_ms:
+        if order.may_overwrite or not (lost_at_ms := order.keys_lost_at_ms):
             return {}
+        is_new_input = (order.input_ms or order.submitted_at_ms) > lost_at_ms
         return {
             document: _after_restore(part, at)
             for part, own in zip(form.parts, verdicts, strict=True)
             if part.plan.step.source_version and not part.plan.follows_read
             for at, (document, _) in enumerate(part.records.rows)
             if at not in own
+            if not (
+                is_new_input
+                and source_versions.is_time_after(part.records.versions[at], lost_at_ms)
+            )
         }
 
     async def _claim(self, entry: WriteEntry, versions: list[RecordVersion]) -> NewerEntries | None:
@@ -464,9 +469,10 @@ def _older(part: Part, at: int) -> Failure:
 def _after_restore(part: Part, at: int) -> Failure:
     record = " ".join(map(str, part.records.keys[at]))
     message = (
-        f"the record {record} was not written: its data is from before a restore, which may have "
-        "lost a newer source version. Check the record, then use `molecule repair` with "
-        "--overwrite to write it, or with --dismiss"
+        f"the record {record} was not written: its data may be from before a restore, which may "
+        "have lost a newer source version. Check the record, then use `molecule repair` with "
+        "--overwrite to write it, or with --dismiss. Once no older version can arrive, run "
+        "`molecule cluster release --all --assume verify --trust-keys`"
     )
     return Failure(ErrorClass.DATA, OUTDATED, message, part.plan.block or part.plan.step.path)
 

@@ -164,6 +164,7 @@ async def test_a_record_that_the_old_primary_paid_is_not_paid_again(both, has_er
     for _ in range(2):
         await both.import_all()
     both.new.node.at_ms += 86_400_000
+    await both.new.act("reconcile_keys", "dev/payment", keys=[], complete=True)
     for id_ in (1, 2):
         await both.new.submit(row(id_, 6))
     await both.new.settle()

@@ -100,11 +100,13 @@ def import_execution(
 
 
 def import_records(state: ClusterState, command: ImportRecords, changes: Changes) -> Outcome:
-    """Add the replaced primary's keys and writes, so that they are checked like local ones."""
+    """Add keys and writes that this cluster has lost, so that they are checked like local ones."""
     if _has_erasure_after(state, command.erasures_index):
         return Rejected("import_outdated")
     for key in command.keys:
         once_per_record.on_imported(state, command.environment, key)
+    if command.reconciled:
+        lost_keys.on_reconciled(state, command.environment, command.reconciled)
     name = (command.environment, ProcessName(command.process))
     if command.writes and name in state.deployments:
         log = state.write_logs.setdefault(name, WriteLog())

@@ -39,7 +39,7 @@ class Record:
     @classmethod
     def find(cls, state: ClusterState, environment: str, digest: bytes, step: str) -> Record:
         """Return the row of a key, which is empty if the key is free."""
-        return cls(state, environment, state.keyed.digest(f"{step}\0".encode() + digest))
+        return cls(state, environment, stored_name(state, digest, step))
 
     def is_held_by(self, execution: Execution, effect_key: str) -> bool:
         """Return whether this effect holds the key."""
@@ -104,6 +104,11 @@ class Record:
             expires_at_ms=held_until_ms if is_held else row.expires_at_ms,
             owner="" if row.last.result in (b"", NOT_KEPT) else _whole(row.last.execution),
         )
+
+
+def stored_name(state: ClusterState, digest: bytes, step: str = "") -> bytes:
+    """Return the name of a key's row. Only an inherited key has a step."""
+    return state.keyed.digest(f"{step}\0".encode() + digest)
 
 
 def look_up(state: ClusterState, execution: Execution, key: wire.RecordKey) -> Record:
@@ -266,7 +271,7 @@ def on_reopened(state: ClusterState, execution: Execution, intent: Intent) -> No
 
 
 def on_imported(state: ClusterState, environment: str, key: ImportedKey) -> None:
-    """Remember an effect of a replaced primary, unless this cluster knows at least as much."""
+    """Remember an effect from a data-loss window, unless this cluster knows at least as much."""
     record = Record(state, environment, key.name)
     row = record.row
     is_known = row.HasField("last") and (key.is_uncertain or not row.last.is_uncertain)

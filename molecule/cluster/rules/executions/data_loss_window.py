@@ -94,7 +94,11 @@ def may_repeat_lost_submission(state: ClusterState, command: wire.SubmitExecutio
     if deployment is None or deployment.repeats == state.generation.restored_at_ms:
         return False
     version = state.versions[process, VersionId(command.version) or deployment.version]
-    if not _is_verifying(state, deployment, version, is_trigger=command.trigger_token != 0):
+    is_verifying = _is_verifying(state, deployment, version, is_trigger=command.trigger_token != 0)
+    if not (
+        is_verifying
+        or (command.key_kept_ms and lost_keys.may_lack_listener_key(state, deployment, command))
+    ):
         return False
     # The restore also rolled back claims, baselines and cursors, whatever the key says.
     is_rolled_back = version_traits.SKIPS_SEEN_INPUT in version.traits
@@ -103,10 +107,9 @@ def may_repeat_lost_submission(state: ClusterState, command: wire.SubmitExecutio
 
 
 def missing_keys(state: ClusterState, execution: Execution) -> tuple[int, bool]:
-    """Return until when record keys may have been lost, or 0, and whether an operator is asked.
+    """Return until when record keys may have been lost, or 0, and whether all keys are doubted.
 
-    A step with `verify` checks each record whose key the cluster lacks. A step without it can only
-    ask an operator, so it does that only for input from the verification period.
+    The latter holds for input from the verification period, and includes the keys from `diff`.
     """
     if not state.generation.number:
         return 0, False

@@ -3,11 +3,12 @@
 A missing key then does not prove that a request was never sent. A cursor, a bookmark or a `diff`
 baseline is too old, so even a new run reads records that a lost run has sent.
 
-Invariant: keys count as incomplete until an operator trusts them, and a position until a run has
-delivered everything after it.
+Invariant: keys count as incomplete until an operator reconciles or trusts them, and a position
+until a run has delivered everything after it.
 """
 
 from dataclasses import replace
+from typing import Final
 
 from molecule.cluster.rules import replay_table
 from molecule.cluster.state.cluster_state import ClusterState, Deployment, DeploymentName, Version
@@ -18,6 +19,10 @@ from molecule.model.naming import part_ids
 from molecule.model.runtime.execution_states import ExecutionState
 from molecule.model.runtime.versions import version_traits
 from molecule.wire.v1 import commands_pb2 as wire
+
+_RECONCILED: Final = "once-reconciled"
+"""Holds the time at which an operator has completed the keys of each `once_per` name."""
+_RECONCILED_MAX: Final = 1_000
 
 
 def marked(state: ClusterState, deployment: Deployment, at_ms: int) -> Deployment:
@@ -39,6 +44,33 @@ def released(
     if may_repeat or (command.HasField("verify_for_ms") and not command.verify_for_ms):
         deployment = replace(deployment, first_run_until_ms=0)
     return deployment
+
+
+def can_reconcile(state: ClusterState) -> bool:
+    """Return whether every node would record a reconciliation."""
+    return state.rules_version >= replay_table.RECONCILED_KEYS
+
+
+def on_reconciled(state: ClusterState, environment: str, name: str) -> None:
+    """Note that the cluster has every key of a `once_per` name that its target has."""
+    state.keyed.put(_RECONCILED, f"{environment}/{name}".encode(), b"%d" % state.time_ms)
+
+
+def reconciled_names(state: ClusterState, environment: str, lost_at_ms: int) -> list[str]:
+    """Return the `once_per` names that were reconciled after the latest loss of keys."""
+    prefix, since_ms = f"{environment}/", max(lost_at_ms, state.generation.restored_at_ms)
+    entries = state.keyed.scan(_RECONCILED, prefix=prefix.encode(), limit=_RECONCILED_MAX)
+    return [key.decode().removeprefix(prefix) for key, one in entries if int(one.value) >= since_ms]
+
+
+def may_lack_listener_key(
+    state: ClusterState, deployment: Deployment, command: wire.SubmitExecution
+) -> bool:
+    """Return whether a lost key would still have identified this request as a resend."""
+    period, lost_at_ms = deployment.verify_period, deployment.keys_lost_at_ms
+    # With `--verify-for 0s`, an operator has declared that no sender can still retry.
+    is_doubted = can_reconcile(state) and (period is None or period.duration_ms > 0)
+    return is_doubted and lost_at_ms > 0 and state.time_ms < lost_at_ms + command.key_kept_ms
 
 
 def lost_at_activation(state: ClusterState, environment: str, current: Deployment | None) -> int:

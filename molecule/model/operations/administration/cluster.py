@@ -1,6 +1,6 @@
 """Operations on the cluster: status, maintenance, retention, backups and upgrades."""
 
-from typing import Annotated, Literal, NotRequired, Required, TypedDict
+from typing import Annotated, Final, Literal, NotRequired, Required, TypedDict
 
 from pydantic import Field
 
@@ -32,7 +32,13 @@ from molecule.model.responses.bulk_actions import ChangePage
 from molecule.model.responses.sensitivity import (
     Metadata,
 )
-from molecule.model.schemas.cluster.backups import BackupShape, HeldShape, LetGoBody, LetGoShape
+from molecule.model.schemas.cluster.backups import (
+    BackupShape,
+    HeldShape,
+    LetGoBody,
+    LetGoShape,
+    ReconciledShape,
+)
 from molecule.model.schemas.cluster.retention import PurgeAnswer, RetentionShape, ScrubShape
 from molecule.model.schemas.cluster.upgrades import (
     FinalizeBody,
@@ -96,6 +102,27 @@ class ReleaseProcessArguments(ProcessArguments):
     triggers: NotRequired[bool]
     verify_for_ms: NotRequired[int | None]
     trust_keys: NotRequired[bool]
+
+
+RECONCILED_KEYS_MAX: Final = 1_000
+
+
+class ReconcileKeysArguments(ReasonArguments, total=False):
+    """The `once_per` keys of the records that a target has, or a part of that list."""
+
+    keys: Required[
+        Annotated[
+            list[list[Annotated[str, Field(min_length=1)]]],
+            Field(max_length=RECONCILED_KEYS_MAX, description="Each key, as a list of its fields."),
+        ]
+    ]
+    complete: Annotated[
+        bool,
+        Field(
+            default=False,
+            description="If true, the list ends here, and a record without a key is sent again.",
+        ),
+    ]
 
 
 GET_CLUSTER = ReadOperation(
@@ -335,6 +362,23 @@ RELEASE_PROCESS = ActionOperation(
         returns=LetGoShape,
         segments=(Segment("process", 128),),
         client_name="RELEASE_HELD_WORK",
+    ),
+)
+RECONCILE_KEYS = ActionOperation(
+    "reconcile_keys",
+    ReconcileKeysArguments,
+    idempotent=True,
+    permission="process.release",
+    audit_as="process.reconcile",
+    scope=Scope.ENVIRONMENT,
+    redact=False,
+    runs=Local.NOT_RELAYED,
+    at_sites=HubOnly("The reconciliation of keys"),
+    route=Route(
+        "POST /cluster/reconcile/{environment}/{name}",
+        "Load the keys of a `once_per` name that its target has, after a restore or a promotion.",
+        body=JsonBody("ReconcileBody"),
+        returns=ReconciledShape,
     ),
 )
 GET_UPGRADE_STATUS = ActionOperation(

@@ -73,6 +73,8 @@ class StepProfile:
     """The name and the source of the key under which it sends each record once, if any."""
     once_for_ms: int = 0
     has_once_per: bool = False
+    once_per_length: int = 0
+    """The number of fields in its `once_per` key."""
     is_final: bool = False
     """Whether it delivers something that a later write cannot correct, such as a payment."""
     joins_rows: bool = False

@@ -32,12 +32,22 @@ class LetGoBody(Body):
     trust_keys: bool = Field(
         False,
         description=(
-            "If true, a step with a record key stops verifying the records that the cluster does "
-            "not know. A record that was sent in the data-loss window is then sent again."
+            "If true, a missing record key or source version counts as proof again. "
+            "A record that was sent in the data-loss window is then sent again."
         ),
     )
     environment: str = ""
     reason: str = ""
+
+
+class ReconciledShape(BaseModel):
+    """The result of loading the keys that a target has."""
+
+    environment: str
+    name: str
+    keys: int
+    resolved: int = Field(description="The effects in doubt that the keys have resolved as done.")
+    complete: bool
 
 
 class BackupShape(BaseModel):

@@ -31,7 +31,7 @@ _ARGUMENTS: Final = (
     *("node", "dead", "role", "subject", "process", "permissions", "lifetime_ms", "disabled"),
     *("keep_overrides", "key_name", "kept_ms", "documents_kept_ms"),
     *("members_added", "members_removed", "table", "tables", "columns"),
-    *("on_conflict", "choices", "overwrite", "remove_needed", "accept_replay"),
+    *("on_conflict", "choices", "overwrite", "remove_needed", "accept_replay", "complete"),
 )
 _POLICY_PERMISSIONS: Final = (
     "environment.",

@@ -3,6 +3,7 @@
 import pytest
 
 from molecule.cluster.views import restore_views
+from molecule.model.errors import InvalidInput, NotFound
 from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.once.test_once_per import DAY_MS, KEY, VERIFY
 from tests.fakes.billing import ALL, READ, post
@@ -81,29 +82,66 @@ async def test_only_the_step_with_a_key_is_verified(shop):
     assert (sorted(shop.sent()), shop.sent("mail")) == (ALL, ALL)
 
 
-async def test_without_verify_unknown_keys_are_in_doubt_during_the_period(shop):
+async def reconcile(billing, *keys, name="payment", complete=True):
+    keys = [[str(one)] for one in keys]
+    return await billing.node.act("reconcile_keys", f"dev/{name}", keys=keys, complete=complete)
+
+
+async def test_without_verify_unknown_keys_are_in_doubt_however_late(shop):
     await shop.apply(post(more=KEY))
     await shop.run({"id": 1})
     await lose_window(shop, 2)
     await release(shop)
+    shop.node.node.at_ms += 30 * DAY_MS
     name = await shop.run({"id": 1}, {"id": 2}, state="IN_DOUBT")
     assert len((await shop.node.read("execution", name))["doubts"]) == 1
     await shop.resolve(name, "done")
-    await shop.run({"id": 2}, {"id": 3})
-    assert shop.sent() == [1, 2, 3]
+    await shop.run({"id": 2}, {"id": 3}, state="IN_DOUBT")
+    assert shop.sent() == [1, 2]
 
 
-async def test_without_verify_the_first_run_that_reads_the_source_asks_however_late(shop):
-    await shop.apply(READ, post(more=KEY))
-    await shop.run()
-    shop.sql("INSERT INTO invoices VALUES (6, 6)")
-    await lose_window(shop, 6)
+@pytest.mark.parametrize("source", [READ, CURSOR], ids=["query", "cursor"])
+async def test_the_targets_list_lets_new_records_through(shop, source):
+    await shop.apply(source, post(more=KEY).replace("output: {into: paid}, ", ""))
+    await lose_window(shop, 2, 4)
     await release(shop)
-    shop.node.node.at_ms += DAY_MS
-    await shop.resolve(await shop.run(state="IN_DOUBT"), "done")
-    shop.sql("INSERT INTO invoices VALUES (7, 7)")
+    await reconcile(shop, 2, complete=False)
+    await reconcile(shop, 4)
     await shop.run()
-    assert shop.sent() == [*ALL, 6, 7]
+    assert shop.sent() == [2, 4, 1, 3, 5]
+
+
+async def test_the_list_resolves_its_records_that_are_in_doubt(shop):
+    await shop.apply(post(more=KEY))
+    await lose_window(shop, 1)
+    await release(shop)
+    name = await shop.run({"id": 1}, {"id": 2}, state="IN_DOUBT")
+    assert (await reconcile(shop, 1))["resolved"] == 1
+    await shop.resolve(name, "not_done")
+    assert shop.sent() == [1, 2]
+
+
+async def test_a_list_counts_only_if_it_is_complete_for_its_name_and_the_last_restore(shop):
+    await shop.apply(post(more=KEY), other=post(more="once_per: {refund: id}"))
+    await lose_window(shop)
+    await release(shop)
+    await reconcile(shop, complete=False)
+    await reconcile(shop, name="refund")
+    await shop.run({"id": 1}, state="IN_DOUBT")
+    await reconcile(shop)
+    await shop.run({"id": 2})
+    await lose_window(shop, 3)
+    await release(shop)
+    await shop.run({"id": 3}, state="IN_DOUBT")
+    assert shop.sent() == [2, 3]
+
+
+async def test_a_list_for_another_name_or_with_other_columns_is_refused(shop):
+    await shop.apply(post(more=KEY))
+    with pytest.raises(NotFound, match="known: payment"):
+        await reconcile(shop, 1, name="payments")
+    with pytest.raises(InvalidInput, match="has 1 field"):
+        await shop.node.act("reconcile_keys", "dev/payment", keys=[["1", "9.90"]], complete=True)
 
 
 @pytest.mark.parametrize("source", [CURSOR, DIFF], ids=["cursor", "diff"])

@@ -85,3 +85,33 @@ def test_the_processes_that_stop_are_named_with_the_end_of_the_period(capsys) ->
     printed = capsys.readouterr().err
     assert "prod/pay stops until 2026-12-29 02:23:48.808Z" in printed
     assert ("at charge" in printed, "copy" in printed) == (True, False)
+
+
+@pytest.mark.parametrize(
+    ("text", "requests"),
+    [
+        (
+            "company,no\nA, 7\n\nB,8\nC,9\n",
+            [([["A", "7"], ["B", "8"]], False), ([["C", "9"]], True)],
+        ),
+        ("no\n", [([], True)]),
+        ("", []),
+        ("company;no\nA;7\n", []),
+        ("company,no\nA,7\nB,\n", []),
+    ],
+)
+def test_reconcile_completes_only_a_whole_and_valid_list(
+    shell: Shell, service: FakeGatewayService, monkeypatch, tmp_path, text, requests
+) -> None:
+    sent = []
+
+    async def act(request: d.ActRequest, *_: object, **__: object) -> d.ReadReply:
+        body = json.loads(request.json)
+        sent.append((request.id, body["keys"], body["complete"]))
+        return d.ReadReply(json=b'{"resolved": 0}')
+
+    monkeypatch.setattr(service, "act", act)
+    monkeypatch.setattr(backup, "_KEYS_PER_REQUEST", 2)
+    (file := tmp_path / "paid.csv").write_text(text)
+    result = shell.run("cluster", "reconcile", "pay", "--environment", "prod", "--file", str(file))
+    assert (result.code == 0, sent) == (bool(requests), [("prod/pay", *one) for one in requests])

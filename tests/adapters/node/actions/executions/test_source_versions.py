@@ -231,7 +231,7 @@ async def test_an_upsert_needs_no_further_commit(tmp_path):
         assert (shop.rows(), claims) == ([(1, 2)], [])
 
 
-async def test_after_a_restore_the_repair_of_an_earlier_input_asks(tmp_path):
+async def test_after_a_restore_a_version_that_may_be_older_asks(tmp_path):
     async with writers(tmp_path, [PUT]) as shop:
         await shop.run(order(1), refusing=[1])
         shop.sql("INSERT INTO t VALUES (1, 2, 'written in the data-loss window')")
@@ -241,12 +241,23 @@ async def test_after_a_restore_the_repair_of_an_earlier_input_asks(tmp_path):
         state.generation = replace(state.generation, number=1)
         state.deployments[name] = replace(state.deployments[name], keys_lost_at_ms=node.at_ms)
         node.at_ms += 1_000
-        await shop.run(order(1, id_=2))
+        await shop.run(order(1, id_=2))  # A counter does not show whether the event is late.
         await shop.node.bulk("repair")
-        assert shop.rows() == [(1, 2), (2, 1)]
+        assert shop.rows() == [(1, 2)]
         assert "from before a restore" in str(await shop.open_failures())
         await shop.node.bulk("repair", overwrite=True)
         assert (shop.rows(), await shop.open_failures()) == ([(1, 1), (2, 1)], [])
+
+
+async def test_after_a_restore_a_later_time_is_written(tmp_path):
+    async with writers(tmp_path, [PUT | {"source_version": "s"}]) as shop:
+        state, name = shop.node.node.state, ("dev", "job")
+        state.generation = replace(state.generation, number=1)
+        state.deployments[name] = replace(state.deployments[name], keys_lost_at_ms=state.time_ms)
+        shop.node.node.at_ms += 1_000
+        await shop.run(order(1, "2001-01-01T00:00Z"))
+        await shop.run(order(2, "2201-01-01T00:00Z", id_=2))
+        assert shop.rows() == [(2, 2)]
 
 
 IN_ONE_PROCESS = [UPSERT | {"when": "s != 'deleted'"}, DELETE | {"when": "s = 'deleted'"}]
