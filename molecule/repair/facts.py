@@ -172,6 +172,8 @@ class Case:
     """The writes that the execution has left out."""
     guarded: frozenset[str] = frozenset()
     """The steps for which the cluster still knows each record that the attempts have sent."""
+    is_verified: bool = False
+    """Whether a rerun asks the target before each `once` request, as after an import."""
     forgotten: tuple[str, ...] = ()
     """The steps whose started executions the cluster may no longer know by their keys."""
     partly_refused: str = ""
@@ -194,6 +196,12 @@ class Case:
     def repeatable(self) -> set[str]:
         """The `once` steps that recognise the stored documents, however old those are."""
         return {path for path in self.guarded if not self.profile.steps[path].is_once_per_change}
+
+    @property
+    def verified(self) -> set[str]:
+        """The `once` steps whose `verify` tells a rerun which requests it must leave out."""
+        steps = self.profile.steps.values() if self.is_verified else ()
+        return {one.path for one in steps if one.has_verify and not one.reports_items}
 
     @property
     def bulk_steps(self) -> set[str]:

@@ -23,9 +23,11 @@ def rerun(case: Case, request: RepairRequest) -> Plan:
     # A target would take another row at the position of a sent one for a repeat of that one.
     may_shift = (case.is_load and not case.begins_at) or case.is_input_erased
     keyed = set() if request.has_new_keys or may_shift else case.repeatable - _with_refusals(case)
+    # With new keys, an operator asks for a repeat, which `verify` must not cancel.
+    verified = set() if request.has_new_keys or request.may_repeat or may_shift else case.verified
     objections = [
         *_obstacles(case),
-        *_repeated_once(case, request, {*done, *request.skipped}, keyed),
+        *_repeated_once(case, request, {*done, *request.skipped}, keyed | verified),
     ]
     if request.has_new_keys:
         objections += _with_new_keys(case, steps)

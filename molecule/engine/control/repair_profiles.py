@@ -141,6 +141,7 @@ class _Analysis:
             reads_current=node.spec.reads_current,
             has_once_per=node.once_per is not None,
             once_per_length=node.once_per.length if node.once_per else 0,
+            has_verify=node.verify is not None,
             is_final=step_roles.is_final(node),
             joins_rows=node.joins_rows
             or node.capabilities.reports_items

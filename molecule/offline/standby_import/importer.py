@@ -164,6 +164,8 @@ class Importer:
             # A source or a parent execution may have delivered the input again under another key.
             may_have_run=kind in (ActorKind.TRIGGER, ActorKind.EXECUTION)
             or name in self._dispatchers
+            # Only `verify` can tell whether a request that was in flight has arrived.
+            or not all(is_done for keys in past.once.values() for is_done in keys.values())
             or loses_key
             or bool(view["assume"])
             or cluster.was_promoted_again

@@ -17,6 +17,8 @@ from tests.generated.operator.targets import open_targets
 
 pytestmark = pytest.mark.slow
 
+ASK = {"id": "ask", "type": "http.request", "connection": "bank", "path": "/${id}"}
+VERIFY = {"steps": [ASK], "done_if": "status = 200", "not_done_if": "status = 404"}
 ANN, BOB = "ann@example.org", "bob@example.org"
 
 
@@ -40,11 +42,14 @@ class Locations:
         self.sent = b""
         new._keys = iter(range(1_000, 2_000))
 
-    async def deploy(self, *writes, on_error="fail", key=None, **options):
+    async def deploy(self, *writes, on_error="fail", key=None, verify=None, **options):
         process = Plan("events", writes, on_error).process(1) | {"options": options}
         if key:
             first, *rest = process["steps"]
             process["steps"] = [first | {"once_per": {"payment": key}}, *rest]
+        if verify:
+            first, *rest = process["steps"]
+            process["steps"] = [first | {"verify": verify}, *rest]
         for each in (self.old, self.new):
             each.node.at_ms = wall_ms()
             await each.apply(self.targets.files(process))
@@ -247,6 +252,28 @@ async def test_a_payment_in_flight_is_left_to_a_person(both):
     (question,) = await both.repair()
     assert "must not happen twice" in question
     assert await both.repair(skip=["pay"]) == []
+    assert (both.targets.rows("pay"), both.targets.rows("mirror")) == ([(1, 5, 0)], [(1, 5)])
+
+
+@pytest.mark.parametrize("has_arrived", [False, True])
+@pytest.mark.parametrize("key", [None, "id"])
+async def test_verify_decides_about_a_payment_in_flight(both, key, has_arrived):
+    async def die_after_paying(_commands):
+        if both.targets.payments:
+            raise PrimaryLost
+
+    await both.deploy("pay", "mirror", key=key, verify=VERIFY)
+    both.targets.refuse("mirror", [1])
+    both.old.before_commit = die_after_paying
+    with pytest.raises(PrimaryLost):
+        await both.strand(row(1, 5), run=True)
+    both.targets.refuse()
+    if not has_arrived:
+        both.targets.payments.clear()
+    await both.promote(protected=False)
+
+    assert await both.import_all() == ["imported"]
+    assert await both.repair() == []
     assert (both.targets.rows("pay"), both.targets.rows("mirror")) == ([(1, 5, 0)], [(1, 5)])
 
 

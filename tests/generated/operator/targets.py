@@ -107,12 +107,15 @@ class Targets:
     async def serve_bank(self, reader, writer):
         with contextlib.closing(writer), contextlib.suppress(asyncio.IncompleteReadError):
             head = (await reader.readuntil(b"\r\n\r\n")).decode()
-            length = re.search(r"(?i)content-length: (\d+)", head)
-            row = json.loads(await reader.readexactly(int(length[1])))
-            status = 422 if ("pay", row["id"]) in self.refused else 200
-            if status == 200:
-                self.payments.append((row["id"], row["price"], row["version"]))
-                self.paid_keys.add(re.search(r"(?i)idempotency-key: (\S+)", head)[1])
+            if asked := re.match(r"GET /(\d+)", head):
+                status = 200 if any(one[0] == int(asked[1]) for one in self.payments) else 404
+            else:
+                length = re.search(r"(?i)content-length: (\d+)", head)
+                row = json.loads(await reader.readexactly(int(length[1])))
+                status = 422 if ("pay", row["id"]) in self.refused else 200
+                if status == 200:
+                    self.payments.append((row["id"], row["price"], row["version"]))
+                    self.paid_keys.add(re.search(r"(?i)idempotency-key: (\S+)", head)[1])
             writer.write(
                 b"HTTP/1.1 %d X\r\nContent-Length: 0\r\nConnection: close\r\n\r\n" % status
             )

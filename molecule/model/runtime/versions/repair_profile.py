@@ -75,6 +75,7 @@ class StepProfile:
     has_once_per: bool = False
     once_per_length: int = 0
     """The number of fields in its `once_per` key."""
+    has_verify: bool = False
     is_final: bool = False
     """Whether it delivers something that a later write cannot correct, such as a payment."""
     joins_rows: bool = False

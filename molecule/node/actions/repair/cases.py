@@ -7,6 +7,7 @@ from typing import Final, Protocol, TypeVar
 from molecule.cluster.lifecycle import dedup_window
 from molecule.cluster.rules import replay_table
 from molecule.cluster.rules.data import key_sets
+from molecule.cluster.rules.executions import imported_executions
 from molecule.cluster.state.cluster_state import Version
 from molecule.model.effect import ITEMS_REFUSED, LIST_REFUSED, Effect
 from molecule.model.records.write_claims import OUTDATED
@@ -208,6 +209,7 @@ class CaseReader:
             ran_to_end=await sources.ran_to_end(view),
             has_completed=await self._any_completed(family.chains[family.origin]),
             skipped=tuple(view.get("skipped", ())),
+            is_verified=imported_executions.may_have_duplicate(sources.state(), view["origin"]),
             past=past,
         )
         case = replace(case, guarded=await self._guarded(case, attempts))
