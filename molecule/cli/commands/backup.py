@@ -1,4 +1,4 @@
-"""The `molecule cluster backup` command, and `held`, `release` and `reconcile` for after a restore."""
+"""The `molecule cluster` commands `backup`, and `held`, `release` and `reconcile` for a restore."""
 
 import asyncio
 import csv

@@ -15,6 +15,7 @@ from molecule.node.access.authorizer import Authorizer
 from molecule.node.access.request_guard import RequestGuard
 from molecule.node.actions.administration.alerts import AlertActions
 from molecule.node.actions.administration.drain import DrainActions
+from molecule.node.actions.administration.key_reconciliation import KeyReconciliation
 from molecule.node.actions.administration.membership import MembershipActions
 from molecule.node.actions.administration.upgrades import UpgradeActions
 from molecule.node.actions.executions.approvals import ApprovalActions
@@ -174,6 +175,7 @@ class GatewayFixture:
         owners = (
             DeadLetterActions(repairs=self.repairs, forwarder=forwarder, limits=limits),
             RecoveryActions(self.repairs),
+            KeyReconciliation(self.repairs.sources, forwarder),
             *self._controls(node, reads),
             ReplicationActions(
                 forwarder=forwarder,

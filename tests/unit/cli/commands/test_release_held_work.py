@@ -101,7 +101,7 @@ def test_the_processes_that_stop_are_named_with_the_end_of_the_period(capsys) ->
     ],
 )
 def test_reconcile_completes_only_a_whole_and_valid_list(
-    shell: Shell, service: FakeGatewayService, monkeypatch, tmp_path, text, requests
+    shell: Shell, service: FakeGatewayService, *, monkeypatch, tmp_path, text, requests
 ) -> None:
     sent = []
 

@@ -85,6 +85,16 @@ def test_only_a_plausible_timestamp_proves_that_a_key_is_new(key, expected):
     assert assumed(replica, "e1", idempotency_key=key) == expected
 
 
+def test_a_listeners_lost_key_is_doubted_for_as_long_as_it_would_be_kept():
+    replica = restored()
+    sent = {"process": "watch", "key_kept_ms": 30 * DAY_MS}
+    release_watch(replica)
+    replica.at_ms += 29 * DAY_MS
+    assert assumed(replica, "e1", idempotency_key="order-1", **sent) == "verify"
+    replica.at_ms += 2 * DAY_MS
+    assert assumed(replica, "e2", idempotency_key="order-2", **sent) == ""
+
+
 def test_a_batch_from_the_data_loss_window_is_too_old():
     key = f"{make_key(LATER_MS - 1, bytes(10))}/0"
     assert reason(restored().submit("e1", idempotency_key=key)) == "too_old"
