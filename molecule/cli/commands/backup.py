@@ -305,6 +305,8 @@ def _read_keys(file: Path) -> list[list[str]]:
     header, *keys = rows
     if any(mark in header[0] for mark in ";\t"):
         raise Failure(f"{file} must separate its columns by commas", code=ExitCode.WRONG_USAGE)
+    if any(map(str.isdigit, header)):
+        raise Failure(f"{file} must start with a header line", code=ExitCode.WRONG_USAGE)
     for number, key in enumerate(keys, 2):
         if len(key) != len(header) or not all(key):
             message = f"row {number} of {file} needs a value in each of {len(header)} column(s)"

@@ -255,9 +255,10 @@ class WriteGuard:
         return {
             document: _after_restore(part, at)
             for part, own in zip(form.parts, verdicts, strict=True)
-            if part.plan.step.source_version and not part.plan.follows_read
+            if part.plan.step.source_version or part.plan.event_scope is not None
+            if part.records.versions and not part.plan.follows_read
             for at, (document, _) in enumerate(part.records.rows)
-            if at not in own
+            if not (at in own and _is_never_sent(own[at]))
             if not (
                 is_new_input
                 and source_versions.is_time_after(part.records.versions[at], lost_at_ms)
@@ -454,6 +455,10 @@ def _with_whole_documents(part: Part, verdicts: dict[int, Verdict]) -> dict[int,
         else one
         for at, one in verdicts.items()
     }
+
+
+def _is_never_sent(verdict: Verdict) -> bool:
+    return verdict.action is Action.SKIP or (verdict.action is Action.REFUSE and verdict.is_older)
 
 
 def _older(part: Part, at: int) -> Failure:

@@ -131,6 +131,7 @@ async def test_a_list_counts_only_if_it_is_complete_for_its_name_and_the_last_re
     await reconcile(shop)
     await shop.run({"id": 2})
     await lose_window(shop, 3)
+    shop.node.node.at_ms += DAY_MS
     await release(shop)
     await shop.run({"id": 3}, state="IN_DOUBT")
     assert shop.sent() == [2, 3]

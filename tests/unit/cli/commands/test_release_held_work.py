@@ -96,6 +96,7 @@ def test_the_processes_that_stop_are_named_with_the_end_of_the_period(capsys) ->
         ),
         ("no\n", [([], True)]),
         ("", []),
+        ("A,7\nB,8\n", []),
         ("company;no\nA;7\n", []),
         ("company,no\nA,7\nB,\n", []),
     ],

@@ -1,6 +1,7 @@
 """The `source_version` of a listener covers each write of its execution."""
 
 import contextlib
+from dataclasses import replace
 
 import pytest
 
@@ -92,3 +93,35 @@ async def test_an_event_without_a_version_is_written(tmp_path):
     async with listening(tmp_path, plain(UPSERT)) as (shop, receive):
         await receive(order(3), order(None, "new"))
         assert shop.rows("s") == [("new",)]
+
+
+def lose_versions(shop):
+    node, name = shop.node.node, ("dev", "job")
+    state = node.state
+    state.generation = replace(state.generation, number=1)
+    state.deployments[name] = replace(state.deployments[name], keys_lost_at_ms=node.at_ms)
+    node.at_ms += 1_000
+
+
+async def test_after_a_restore_only_an_event_that_cannot_be_late_is_written(tmp_path):
+    def event(year, id_):
+        return {"id": id_, "n": year and f"{year}-01-01T00:00Z", "s": str(year)}
+
+    async with listening(tmp_path, plain(UPSERT, values={"id": "id", "s": "s"})) as (shop, receive):
+        await receive(event(2001, 1))
+        shop.sql("UPDATE t SET s = '2003'")
+        lose_versions(shop)
+        await receive(event(2000, 1), event(2002, 1), event(2201, 2), event(None, 3))
+        assert shop.rows("id, s") == [(1, "2003"), (2, "2201"), (3, "None")]
+        (failure,) = await shop.open_failures()
+        assert "from before a restore" in str(failure)
+
+
+async def test_after_a_restore_a_late_event_does_not_set_its_remaining_columns(tmp_path):
+    state = plain(UPSERT, id="state", values={"id": "id", "n": "n"}, when="s = ''")
+    async with listening(tmp_path, state, plain(UPSERT, when="s != ''")) as (shop, receive):
+        await receive(order(5))
+        shop.sql("UPDATE t SET s = 'Paris'")
+        lose_versions(shop)
+        await receive(order(3, "Rome"))
+        assert (shop.rows("n, s"), len(await shop.open_failures())) == ([(5, "Paris")], 1)
