@@ -5,7 +5,6 @@ Every build runs them. A deployment reports the warnings that have a code, and l
 
 from molecule.definition.authoring import (
     combined_files,
-    database_mistakes,
     list_mistakes,
     order_mistakes,
     overwritten_files,
@@ -32,7 +31,6 @@ def find(definition: ProcessDefinition, root: YamlNode, *, limit: int) -> list[F
     text_output.warn(definition, findings)
     progress_mistakes.warn(definition, findings)
     order_mistakes.warn(definition, findings)
-    database_mistakes.warn(definition, findings)
     record_mistakes.warn(definition, findings)
     return [
         *findings.warnings_in_order(),

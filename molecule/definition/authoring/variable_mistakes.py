@@ -6,6 +6,7 @@ A called process shares its callers' variables and caches, so it is checked as a
 from collections.abc import Iterator, Sequence
 
 from molecule.component.purposes import Store
+from molecule.definition.analysis.record_safety import own_source, turns
 from molecule.definition.process.model import OnError, ProcessDefinition, StateDefinition, StepNode
 from molecule.definition.process.state_usage import CACHE, VARIABLE, Use, reads, written
 from molecule.definition.syntax.findings import did_you_mean
@@ -119,12 +120,15 @@ def _not_kept(state: StateDefinition, steps: Sequence[StepNode]) -> Iterator[_Wa
 def _overlapping_executions(
     definition: ProcessDefinition, state: StateDefinition
 ) -> Iterator[_Warning]:
+    """Warn if the options rule out the turns that protect a persistent variable."""
     options = definition.options
     by = options.concurrency_by
     is_ordered = options.overlap not in ("", "allow") if by is None else by.is_constant
-    if is_ordered and options.concurrency_limit <= 1:
+    if not state.persistent or (is_ordered and options.concurrency_limit <= 1):
+        return
+    if turns.decide(definition, own_source.find(definition)).takes_turns:
         return
     for step in definition.all_steps():
         for name in sorted(written([step], VARIABLE).intersection(state.persistent)):
             what = f"executions that overlap would overwrite each other's persistent {name}"
-            yield step, what, "set `options: {overlap: queue}`, without a concurrency key"
+            yield step, what, "remove `overlap` and `fast_failover` from the options"

@@ -64,6 +64,7 @@ WARNING_CODES: Final = {
     ),
     "misread_date": "delete the code, because `$toMillis` now fails for a date that does not fit",
     "omitted_column": "delete the code, because a file now has a column for each mapped field",
+    "shared_session": "delete the code, because runs that rely on a session now take turns",
     "uncleared_field": (
         "delete the code, and set `partial: true` on the mapping if an update must leave a field "
         "alone whose key the input lacks"

@@ -38,7 +38,6 @@ class WarningCode(StrEnum):
     SHARED_CATCH = auto()
     SHARED_EFFECT_KEY = auto()
     SHARED_PREFIX = auto()
-    SHARED_SESSION = auto()
     SHARED_TABLE = auto()
     SKIPPED_REPLACEMENT = auto()
     UNCHECKED_PROCEDURE = auto()

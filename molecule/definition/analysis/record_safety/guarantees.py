@@ -45,6 +45,8 @@ _WHY: Final = {
     Reason.SYNC: "because `{step}` keeps one link for each record",
     Reason.SAME_CHANGES: "because each would send the same changes to `{step}`",
     Reason.SAME_SOURCE: "because `{step}` may read the same rows in each",
+    Reason.SHARED_STATE: "because each starts from what `{step}` has stored in the one before",
+    Reason.SHARED_SESSION: "because later steps need the session of `{step}`",
     Reason.WAITS_FOR_ITSELF: "because `{step}` waits for another run of this process",
     Reason.OWN_SELECTION: "because each run's input selects the rows of `{step}`",
     Reason.OWN_INPUT: "because `{step}` uses each run's own input",

@@ -6,7 +6,7 @@ each run has work of its own. A step that declares nothing is no such evidence.
 
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import Final
+from typing import Final, Protocol, runtime_checkable
 
 from molecule.definition.analysis import step_roles
 from molecule.definition.analysis.lineage import Lineage
@@ -27,6 +27,10 @@ class Reason(Enum):
     SAME_CHANGES = auto()
     """A write without a record key follows `diff`, and learns what a run has sent when it ends."""
     SAME_SOURCE = auto()
+    SHARED_STATE = auto()
+    """A step stores a persistent variable or a bookmark, from which the next run starts."""
+    SHARED_SESSION = auto()
+    """A step leaves a temporary table or a lock in its session, which only one run can have."""
 
     # Runs may overlap.
     NO_SOURCE = auto()
@@ -45,7 +49,19 @@ class Reason(Enum):
 
 _ADDING: Final = (WriteKind.APPEND, WriteKind.SEND)
 _INPUT_NAMES: Final = frozenset({"trigger", "parent"})
-_TAKING_TURNS: Final = (Reason.SYNC, Reason.SAME_CHANGES, Reason.SAME_SOURCE)
+_TAKING_TURNS: Final = (
+    Reason.SYNC,
+    Reason.SAME_CHANGES,
+    Reason.SAME_SOURCE,
+    Reason.SHARED_STATE,
+    Reason.SHARED_SESSION,
+)
+
+
+@runtime_checkable
+class _RunsStatement(Protocol):
+    creates_temporary_table: bool
+    takes_session_lock: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,6 +106,8 @@ def decide(definition: ProcessDefinition, source: SourceProfile | None) -> Turns
     if write := _write_of_same_changes(definition):
         return Turns(Reason.SAME_CHANGES, write, merges)
     leaves = record_questions.may_leave_out(definition, source).holds
+    if sharing := _shared_between_runs(definition, has_turns=shared is not None):
+        return Turns(*sharing, merges, leaves_open_questions=leaves)
     if shared is None:
         return Turns(reason, step, leaves_open_questions=leaves)
     is_keyed = _are_all_keyed(definition, shared)
@@ -236,11 +254,64 @@ def _waits(step: StepNode) -> bool:
 
 def _write_of_same_changes(definition: ProcessDefinition) -> str:
     """Return a write for which runs take turns even if `concurrency` would let them overlap."""
-    options, plan = definition.options, definition.progress
-    if options.fast_failover or options.overlap in ("allow", "skip", "replace"):
-        return ""
+    plan = definition.progress
     write = next((path for path in plan.receivers if path not in plan.inherited), "")
-    return "" if write and _step_awaiting_own_run(definition) else write
+    return write if write and _may_impose_turns(definition) else ""
+
+
+def _shared_between_runs(
+    definition: ProcessDefinition, *, has_turns: bool
+) -> tuple[Reason, str] | None:
+    """Return the reason and the step if runs that overlap would spoil each other's state.
+
+    If the runs have turns already, they may still give them up. A bookmark that is saved late then
+    only repeats rows whose writes have keys, whereas another variable would lose an update.
+    """
+    bookmarks = definition.progress.bookmarks.values()
+    variables = set(definition.state.persistent if definition.state else ())
+    if has_turns:
+        variables.difference_update(*(one.variables for one in bookmarks))
+    for step in step_roles.nested(definition.steps):
+        if variables and variables & state_usage.written([step], state_usage.VARIABLE):
+            reason = Reason.SHARED_STATE
+        elif has_turns:
+            continue
+        elif _stores_fixed_bookmark(definition, step):
+            reason = Reason.SHARED_STATE
+        elif _leaves_session_state(definition, step):
+            reason = Reason.SHARED_SESSION
+        else:
+            continue
+        is_possible = definition.options.durability == "durable" and _may_impose_turns(definition)
+        return (reason, step.path) if is_possible else None
+    return None
+
+
+def _stores_fixed_bookmark(definition: ProcessDefinition, step: StepNode) -> bool:
+    """Return whether a step stores a bookmark in the same row of a key table in every run."""
+    if not any(step.path in one.puts for one in definition.progress.bookmarks.values()):
+        return False
+    key = step.config.expression("key")
+    return key.is_constant and not key.program.names
+
+
+def _leaves_session_state(definition: ProcessDefinition, step: StepNode) -> bool:
+    """Return whether later steps may rely on a table or a lock that this one leaves behind."""
+    own = step.component
+    if not isinstance(own, _RunsStatement):
+        return False
+    if not (own.creates_temporary_table or own.takes_session_lock):
+        return False
+    later = {x for one in step_roles.after(definition.steps, step.path) for x in one.connections}
+    return step.connection in later or (own.takes_session_lock and bool(later))
+
+
+def _may_impose_turns(definition: ProcessDefinition) -> bool:
+    """Return whether the file neither rules out turns nor needs its runs to overlap."""
+    options = definition.options
+    if options.fast_failover or options.overlap in ("allow", "skip", "replace"):
+        return False
+    return not _step_awaiting_own_run(definition)
 
 
 def _step_awaiting_own_run(definition: ProcessDefinition) -> str:

@@ -126,11 +126,12 @@ def test_a_gap_names_the_setting_that_closes_it(steps, options, step, setting):
 @pytest.mark.parametrize(
     ("steps", "options", "is_protected"),
     [
-        ([COUNT], "{}", False),
-        ([COUNT], "{concurrency: {by: id}}", False),
+        ([COUNT], "{}", True),
+        ([COUNT], "{concurrency: {by: id}}", True),
+        ([COUNT], "{overlap: allow}", False),
         ([COUNT], "{overlap: queue}", True),
         ([READ, PAY, COUNT], "{}", True),
-        ([READ, PAY_ONCE, COUNT], "{}", False),  # A run that is in doubt gives up its turn.
+        ([READ, PAY_ONCE, COUNT], "{}", True),  # Even a run that is in doubt keeps its turn.
     ],
 )
 def test_a_persistent_variable_needs_runs_that_keep_their_turn(steps, options, is_protected):

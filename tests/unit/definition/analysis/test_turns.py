@@ -194,3 +194,54 @@ def test_a_waiting_run_is_passed_only_if_it_has_taken_its_rows(steps, passes):
     definition = parse_process(text.encode(), "p.yaml", REGISTRY, Limits()).definition
     decision = turns.decide(definition, own_source.find(definition))
     assert (decision.takes_turns, decision.passes_waiting_run) == (True, passes)
+
+
+LISTENER = "{type: http.listen, method: POST, path: /load}"
+COUNT = "{id: count, type: variable.set, set: {total: $variables.total + 1}}"
+
+
+@pytest.mark.parametrize(
+    ("options", "persist", "takes_turns"),
+    [
+        ("{}", "true", True),
+        ("{concurrency: {by: id}}", "true", True),
+        ("{overlap: allow}", "true", False),
+        ("{}", "false", False),
+    ],
+)
+def test_runs_that_share_a_variable_take_turns(options, persist, takes_turns):
+    options += f"\nvariables: {{total: {{initial: 0, persist: {persist}}}}}"
+    decided = decide(COUNT, trigger=LISTENER, options=options)
+    assert decided.traits()["takes_turns"] is takes_turns
+
+
+@pytest.mark.parametrize(("key", "takes_turns"), [("""'"orders"'""", True), ("tenant", False)])
+def test_runs_that_share_a_bookmark_take_turns(key, takes_turns):
+    get = f"{{id: get, type: table.get, table: marks, key: {key}, output: {{into: last}}}}"
+    put = f"{{id: put, type: table.put, table: marks, key: {key}, value: '${{id}}'}}"
+    save = "{id: save, type: sql.upsert, connection: other, table: t, match: [id]}"
+    steps = (get, DAY % "last + days", save, put)
+    assert decide(*steps, options="{concurrency: {by: id}}").takes_turns is takes_turns
+
+
+def statement(name, text, kind="execute"):
+    return f'{{id: {name}, type: sql.{kind}, connection: db, statement: "{text}"}}'
+
+
+@pytest.mark.parametrize(
+    ("first", "takes_turns"),
+    [
+        (statement("first", "CREATE TEMP TABLE IF NOT EXISTS work (id int)"), True),
+        (statement("first", "SELECT id INTO #work FROM invoices"), True),
+        (statement("first", "SELECT pg_try_advisory_lock(7)", "query"), True),
+        (statement("first", "SELECT pg_advisory_xact_lock(7)", "query"), False),
+        (statement("first", "INSERT INTO temp VALUES ('CREATE TEMP TABLE')"), False),
+    ],
+)
+def test_runs_that_rely_on_a_session_take_turns_outside_a_transaction(first, takes_turns):
+    second = statement("second", "INSERT INTO copies SELECT id FROM work")
+    options = "{concurrency: {by: id}}"
+    assert decide(first, second, options=options).takes_turns is takes_turns
+    block = f"{{id: both, type: transaction, connection: db, steps: [{first}, {second}]}}"
+    assert not decide(block, options=options).takes_turns
+    assert not decide(first, options=options).takes_turns

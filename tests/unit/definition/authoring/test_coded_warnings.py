@@ -122,29 +122,6 @@ def test_a_risk_is_refused_until_it_is_fixed(trigger, steps, codes, fix):
     assert refusals(trigger, steps, fix) == set()
 
 
-def statement(name, text, kind="execute"):
-    effect = ", effect: idempotent" * (kind == "execute")
-    return f'{{id: {name}, type: sql.{kind}, connection: db, statement: "{text}"{effect}}}'
-
-
-@pytest.mark.parametrize(
-    ("first", "is_refused"),
-    [
-        (statement("first", "CREATE TEMP TABLE IF NOT EXISTS work (id int)"), True),
-        (statement("first", "SELECT id INTO #work FROM invoices"), True),
-        (statement("first", "SELECT pg_try_advisory_lock(7)", "query"), True),
-        (statement("first", "SELECT pg_advisory_xact_lock(7)", "query"), False),
-        (statement("first", "INSERT INTO temp VALUES ('CREATE TEMP TABLE')"), False),
-    ],
-)
-def test_later_steps_rely_on_a_session_only_in_a_transaction(first, is_refused):
-    second = statement("second", "INSERT INTO copies SELECT id FROM work")
-    assert refusals(MANUAL, [first, second], "") == ({"shared_session"} if is_refused else set())
-    members = f"{first}, {second}".replace(", effect: idempotent", "")
-    block = f"{{id: both, type: transaction, connection: db, steps: [{members}]}}"
-    assert refusals(MANUAL, [block], "") == refusals(MANUAL, [first], "") == set()
-
-
 @pytest.mark.parametrize(
     ("url", "step", "is_refused"),
     [

@@ -34,7 +34,7 @@ def check(head, steps):
         ("", [SET, CALL, FIND, READ.replace("total", "own")], ""),
         (DECLARE, [READ], ""),
         (DECLARE, [LOOP % COUNT, READ], ""),
-        (PERSIST + "options: {overlap: queue}", [SET], ""),
+        (PERSIST, [SET], ""),
         ("", [CALL], "sets the variable total, when called by top"),
         ("", [SET, READ.replace("total", "totl")], "did you mean total?"),
         (DECLARE, [SET.replace("total", "totl")], "did you mean total?"),
@@ -44,7 +44,7 @@ def check(head, steps):
         ("", [LOOP % f"{SET}, {READ}"], "concurrent work in l"),
         ("", [ADD, FIND.replace("to:", "on_error: dead_letter, to:")], "a redrive"),
         ("", [SET, "{id: c, type: collect, by: n, timeout: 1h}", READ], "receives the list"),
-        (PERSIST, [SET], "executions that overlap"),
+        (PERSIST + "options: {overlap: allow}", [SET], "executions that overlap"),
     ],
 )
 def test_warnings(head, steps, expected):
