@@ -39,6 +39,11 @@ connection:
     auth: {type: bearer}
     headers: {X-Odoo-Database: "{database}"}
     test: {method: POST, path: /res.users/context_get, body: {}}
+    # Odoo answers a wrong field or value with status 500, after it has rolled the transaction back.
+    refused_if: >-
+      name in ['builtins.ValueError', 'builtins.TypeError', 'builtins.KeyError', 'builtins.AttributeError',
+      'psycopg2.errors.InvalidTextRepresentation', 'psycopg2.errors.InvalidDatetimeFormat',
+      'psycopg2.errors.DatetimeFieldOverflow', 'psycopg2.errors.NumericValueOutOfRange']
   environment: {base_url: "{address}/json/2", credential: "{key}"}
 defaults:
   check_id: false

@@ -303,6 +303,7 @@ class MockHttpClient:
 
     response_bytes_max = 8 * 1024 * 1024
     treat_503_as_definite = False
+    refused_if = None
     sends_password = False
     base_url = "https://rehearsal.invalid"
 

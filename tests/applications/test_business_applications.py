@@ -190,6 +190,12 @@ async def test_odoo_reads_false_as_null_except_in_a_boolean(add):
     assert (order["state"], other["state"]) == ("sale", False)
 
 
+async def test_odoo_refuses_an_unknown_field_for_good(add):
+    profile, _ = await add("odoo")
+    outcome = await outcome_of(profile, "contacts.create", values={"name": "Ada", "nick": "A"})
+    assert ("Invalid field" in outcome.error, outcome.error_class) == (True, "permanent")
+
+
 async def test_odoo_times_keep_their_instant(add):
     profile, peer = await add("odoo")
     values = peer.samples["sales_orders"].values(0) | {"date_order": "2026-07-01T00:30:00+02:00"}

@@ -50,6 +50,7 @@ from molecule.connector_base.support import client_certificates, proxies
 from molecule.connector_base.support.lenient_utf8 import decode_with_latin1_fallback
 from molecule.connector_base.support.target_errors import missing_library
 from molecule.connector_base.support.unreachable import unreachable
+from molecule.expression.expression import Expression
 from molecule.model import error_text
 from molecule.model.document import Stored
 from molecule.model.effect import ErrorClass
@@ -195,6 +196,7 @@ class Http:
         self.base_url = settings.text("base_url").rstrip("/")
         self.response_bytes_max = settings.integer("response_bytes_max")
         self.treat_503_as_definite = settings.boolean("treat_503_as_definite")
+        self.refused_if: Expression | None = None
         self._pool = settings.integer("pool")
         self._ca_file = settings.optional_text("ca") or settings.optional_text("ca_file")
         self._headers = dict(settings.text_map("headers"))

@@ -10,7 +10,7 @@ from molecule.component.contract import CallContext, Request
 from molecule.component.spec import Field
 from molecule.connector_base.http.header_checks import check_headers
 from molecule.connector_base.http.parameters import joined_values, query_pairs
-from molecule.expression.expression import data_error
+from molecule.expression.expression import Expression, data_error
 from molecule.expression.names import Names
 from molecule.model.document import Document
 from molecule.model.errors import InvalidConfig
@@ -39,6 +39,7 @@ class HttpSender(Protocol):
     response_bytes_max: int
     treat_503_as_definite: bool
     sends_password: bool
+    refused_if: Expression | None
 
     async def send(
         self, body: Mapping[str, Any], call: CallContext

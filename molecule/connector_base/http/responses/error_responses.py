@@ -2,6 +2,7 @@
 
 import html
 import re
+import time
 from collections.abc import Iterator, Mapping
 from email.utils import parsedate_to_datetime
 from http import HTTPStatus
@@ -13,6 +14,8 @@ from molecule.connector_base.http.content_types import ContentType
 from molecule.connector_base.http.messages import HttpSender
 from molecule.connector_base.http.responses.response_bodies import decode_text, parse_body
 from molecule.connector_base.http.simple_requests import SAFE_METHODS
+from molecule.expression.expression import NOTHING, Expression
+from molecule.expression.names import Names
 from molecule.model.codec import payload
 from molecule.model.effect import ErrorClass
 from molecule.model.errors import StepError
@@ -61,6 +64,7 @@ def client_status_error(
         treat_503_as_definite=client.treat_503_as_definite,
         bytes_max=client.response_bytes_max,
         login_rejected=rejects_password(client, status),
+        refused_if=client.refused_if if status == HTTPStatus.INTERNAL_SERVER_ERROR else None,
     )
 
 
@@ -78,11 +82,13 @@ def status_error(
     treat_503_as_definite: bool = False,
     bytes_max: int = ERROR_BYTES_MAX,
     login_rejected: bool = False,
+    refused_if: Expression | None = None,
 ) -> StepError:
     """Return the `StepError` for an unsuccessful HTTP status.
 
     With `treat_503_as_definite`, a 503 response to a write is taken as proof that nothing happened,
-    even without a `Retry-After` header. Content beyond `bytes_max` counts as cut off.
+    even without a `Retry-After` header. Content beyond `bytes_max` counts as cut off. A body for
+    which `refused_if` holds is a definite refusal.
     """
     is_write = request.body["method"] not in SAFE_METHODS
     # A proxy also returns 503 if the target received the request and then disconnected. A
@@ -103,6 +109,8 @@ def status_error(
     else:
         error_class = ErrorClass.PERMANENT
     details = _details(status, headers, content, min(bytes_max, ERROR_BYTES_MAX))
+    if refused_if is not None and _holds(refused_if, details["body"]):
+        error_class = ErrorClass.PERMANENT
     offers = headers.get("www-authenticate", "") if status == HTTPStatus.UNAUTHORIZED else ""
     return StepError(
         f"{request.target} -> {status} {summarize(details['body'])}".rstrip()
@@ -114,6 +122,14 @@ def status_error(
         retry_after_ms=retry_after_ms(headers),
         **({"login_rejected": True} if login_rejected else {}),
     )
+
+
+def _holds(condition: Expression, body: Any) -> bool:
+    try:
+        value = condition.of(body, {}, Names(now_ms=time.time_ns() // 1_000_000))
+    except StepError:
+        return False  # The body may be the page of a proxy, which proves nothing.
+    return value is not NOTHING and bool(value)
 
 
 def check_not_web_page(target: str, status: int, content: bytes) -> None:
