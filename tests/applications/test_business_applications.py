@@ -193,7 +193,7 @@ async def test_odoo_reads_false_as_null_except_in_a_boolean(add):
 async def test_odoo_refuses_an_unknown_field_for_good(add):
     profile, _ = await add("odoo")
     outcome = await outcome_of(profile, "contacts.create", values={"name": "Ada", "nick": "A"})
-    assert ("Invalid field" in outcome.error, outcome.error_class) == (True, "permanent")
+    assert ("Invalid field" in outcome.error, outcome.state) == (True, "FAILED")
 
 
 async def test_odoo_times_keep_their_instant(add):

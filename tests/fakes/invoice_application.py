@@ -30,7 +30,7 @@ class Billing:
     def __init__(self, folder, database, node):
         self.folder, self.sql, self.node = folder, database.execute, node
         self.records, self.refused, self.port = [], (), 0
-        self._keys = set()
+        self._keys, self.refusal_status = set(), 422
 
     @property
     def paid(self):
@@ -98,7 +98,7 @@ class Billing:
         if method == "GET":
             return 200, found
         if body["id"] in self.refused:
-            return 422, {}
+            return self.refusal_status, {}
         record = {"id": body["id"], "price": body.get("price")}
         self.records = [*(one for one in self.records if one not in found), record]
         return 200, {}

@@ -140,6 +140,8 @@ def run_bulk_action(
             _show_plan(planned, shared)
             return ExitCode.DONE
         if not planned["items"]:
+            for effect in planned.get("effects", ()) if action == REPAIR else ():
+                output.print_status(f"- {effect}")
             output.print_status(f"no matching items to {action}")
             return ExitCode.DONE
         for effect in planned["effects"]:

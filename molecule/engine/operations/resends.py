@@ -84,6 +84,10 @@ def _as_unknown(failure: Failure) -> Failure:
     return replace(failure, error_class=unknown, code=code, message=failure.message + _NOTE)
 
 
+_SENDS_OF_REPLACED_VERSION: Final = 2
+"""A single failure may be a timeout that only coincides with a deployment."""
+
+
 def on_failed(run: Run, frame: Effects) -> None:
     """Count a request that has failed with an unknown outcome. A crash does not count."""
     earlier = frame.unclear_sends or UnclearSends()
@@ -104,7 +108,11 @@ def final_failure(run: Run, frame: Effects) -> Failure | None:
         return None
     # A step's `retry` may raise the limit. A low one must not make `verify` pointless.
     allowed = max(run.limits.retry_default_max, frame.node.retry.max_ if frame.node.retry else 1)
-    if unclear.tries <= allowed:
+    # The new version may have the correction, and cannot send a record whose key this run holds.
+    gives_way = run.facts.is_replaced and unclear.sends >= _SENDS_OF_REPLACED_VERSION
+    if unclear.tries <= allowed and not gives_way:
         return None
     message = f"{failed.message} (sent {unclear.sends} times, and `verify` found no effect)"
+    if gives_way:
+        message += "; a later run or `molecule repair` sends it with the active version"
     return replace(failed, error_class=ErrorClass.TRANSIENT_DEFINITE, message=message)

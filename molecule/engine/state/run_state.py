@@ -110,6 +110,8 @@ class ExecutionFacts:
     """The `once_per` names for which an operator has loaded the keys that the target has."""
     skipped: frozenset[str] = field(default=frozenset(), kw_only=True)
     """The writes that a repair leaves out, each as `STEP` or `STEP DOCUMENT`."""
+    is_replaced: bool = field(default=False, kw_only=True)
+    """Whether another version of the process was active when this attempt started."""
     batches: bool = False
     """Whether the shell supports long lists and writes of several documents."""
     has_key_sets: bool = False

@@ -103,9 +103,10 @@ def run_message(
     is_awaited = _has_waiting_caller(state, execution)
     whole = child_executions.parent_or_self(state, execution)
     active = state.deployments.get((execution.environment, execution.process))
+    is_replaced = active is not None and active.version != execution.version
     run = w.RunExecution(
-        is_hold_released=active is not None
-        and active.version != execution.version
+        is_replaced=is_replaced,
+        is_hold_released=is_replaced
         and hold_records.is_released(state, execution.environment, execution.process),
         execution=execution.id,
         token=execution.token,

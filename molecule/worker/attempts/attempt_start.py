@@ -42,6 +42,7 @@ def execution_facts(
         spreads=parent is None,
         assume=order.assume,
         skipped=frozenset(order.skipped),
+        is_replaced=order.is_replaced,
         primary_lost_at_ms=order.primary_lost_at_ms,
         restored_at_ms=order.restored_at_ms,
         has_new_keys=order.has_new_keys,

@@ -70,6 +70,7 @@ def sent(step, value):
 
 class _Service:
     base_url, response_bytes_max, treat_503_as_definite = "http://127.0.0.1", 2**20, False
+    refused_if = None
 
     def __init__(self, status, content):
         self.response = status, {}, content.encode()

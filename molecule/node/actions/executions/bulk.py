@@ -18,7 +18,7 @@ from molecule.model.operations.dead_letters import (
 )
 from molecule.model.operations.declaration.base import ReasonArguments
 from molecule.model.runtime import bulk_actions
-from molecule.node.access import version_permissions
+from molecule.node.access import version_permissions, visibility
 from molecule.node.access.authorizer import BULK_PERMISSIONS
 from molecule.node.actions import change_reason
 from molecule.node.actions.executions import bulk_selection
@@ -101,10 +101,13 @@ class BulkActions:
             record_name = self._repairs.sources.reads.record_names.of_item
             samples = [{**one, "record": await record_name(one["id"])} for one in selection.samples]
             mentioned = [{"id": one, "record": await record_name(one)} for one in plans.mentioned]
+            later = (
+                _still_resending(self._state(), filters) if action == bulk_actions.REPAIR else ()
+            )
             return "", {
                 **planned,
                 "samples": samples,
-                "effects": [*plans.lines, *planned["effects"]],
+                "effects": [*plans.lines, *planned["effects"], *later],
                 "mentioned": mentioned,
                 "skippable": list(plans.skippable),
             }
@@ -155,3 +158,21 @@ class BulkActions:
         rejections.require_applied(
             await self._forwarder.propose_with_retry([command], within_s=within_s), bulk=name
         )
+
+
+def _still_resending(state: ClusterState, filters: Mapping[str, str]) -> list[str]:
+    """Return a line about the executions that may soon leave records to the active version."""
+    count = 0
+    for one in state.executions.values():
+        if not any(intent.is_open and intent.verifiable for intent in one.intents.values()):
+            continue
+        own = {"environment": one.environment, "process": one.process, "execution": one.id}
+        is_selected = all(filters.get(name, value) == value for name, value in own.items())
+        active = state.deployments.get((one.environment, one.process))
+        is_replaced = active is not None and active.version != one.version
+        count += is_selected and is_replaced and visibility.includes(one.environment, one.process)
+    line = (
+        f"{count} not included, because an earlier version still waits for `verify`; it gives up "
+        "each request that has failed twice without an effect, so repeat the command then"
+    )
+    return [line] if count else []

@@ -102,3 +102,23 @@ async def test_a_redrive_gets_the_values_of_a_corrected_mapping(billing):
     await billing.deploy(*steps(2))
     assert await billing.repair() == []
     assert prices_paid(billing)[0] == (1, 20)
+
+
+async def test_a_corrected_version_takes_over_a_request_that_is_still_resent(billing):
+    verify = """verify: {steps: [{id: ask, type: http.request, connection: api, path: '/${id}'}],
+      done_if: $count(body) > 0, not_done_if: $count(body) = 0}"""
+
+    def pay(number):
+        return with_(PAY_ONCE, f"body: {{id: '${{{number}}}'}}, {verify}, {SET_ASIDE}")
+
+    node, state = billing.node, billing.node.node.state
+    billing.refused, billing.refusal_status = [-2], 500
+    await billing.deploy(pay("-id"))
+    name = await node.submit({"id": 2})
+    for _ in range(3):
+        await node._run(state.executions[name])
+    assert state.executions[name].state == "PENDING"
+    await billing.deploy(pay("id"))
+    assert "still waits for `verify`" in (await billing.plan())["effects"][0]
+    await node._run(state.executions[name])
+    assert (await billing.repair(), billing.paid) == ([], [2])
