@@ -29,6 +29,7 @@ FIELDS: Final[dict[tuple[str, str], int]] = {
 }
 
 ENVIRONMENT_FIELDS: Final[dict[tuple[str, str], int]] = {
+    ("http", "refused_if"): 13,
     ("sql", "time_zone"): 13,
 }
 
