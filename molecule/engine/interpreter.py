@@ -44,6 +44,7 @@ from molecule.engine.operations import (
     refused_records,
     shared_effect_keys,
     signal_checks,
+    source_checks,
     synced_records,
     waits,
 )
@@ -222,6 +223,7 @@ class Interpreter:
         run = self._run
         if self.is_finished or self._suspension is not None:
             return []
+        source_checks.store_rows(run)
         run.wants_commit = True
         self._committer.flush(run)
         instructions, run.instructions = run.instructions, []

@@ -103,7 +103,10 @@ def _of_request(
     if wait := record_risks.wait_after_read(definition, source, step):
         yield (
             WarningCode.STALE_RECORD,
-            f"a row that is cancelled or corrected while {wait.path!r} waits is sent as first read",
+            (
+                "the engine cannot repeat this read, so a row that is cancelled or corrected "
+                f"while {wait.path!r} waits is sent as first read"
+            ),
             "read the row again after the wait and compare it, or mark it as taken before the wait",
         )
 

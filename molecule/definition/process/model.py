@@ -480,6 +480,19 @@ class RereadPlan:
 
 
 @dataclass(frozen=True, slots=True)
+class RowCheck:
+    """A read that is repeated before its rows are sent late; see `row_checks.py`."""
+
+    steps: tuple[StepNode, ...]
+    """The read, and any steps that split its response into rows."""
+    waits: frozenset[str]
+    after_waits: frozenset[str]
+    """The steps that get only confirmed rows once one of `waits` has ended."""
+    after_outages: frozenset[str]
+    """The steps that send only confirmed rows after any long delay."""
+
+
+@dataclass(frozen=True, slots=True)
 class BaselinePlan:
     """The stored baseline of a `diff` step or a cursor."""
 
@@ -734,6 +747,7 @@ class ProcessDefinition:
     empty_replacements: Mapping[str, str] = field(default_factory=dict, kw_only=True)
     """The warning of each replacement for a run in which an empty list leaves its old rows."""
     row_shape: RowShape | None = field(default=None, kw_only=True)
+    row_checks: Mapping[str, RowCheck] = field(default_factory=dict, kw_only=True, compare=False)
     has_undo: bool = field(init=False, compare=False, repr=False)
     """Whether any step has a compensation. Every checkpoint asks."""
     sync_step: StepNode | None = field(init=False, compare=False, repr=False)

@@ -24,7 +24,12 @@ from molecule.definition.analysis import (
     rereads,
     row_reports,
 )
-from molecule.definition.analysis.record_safety import ordered_reads, rejections, write_order
+from molecule.definition.analysis.record_safety import (
+    ordered_reads,
+    rejections,
+    row_checks,
+    write_order,
+)
 from molecule.definition.process import (
     accepted_warnings,
     compensation,
@@ -246,6 +251,7 @@ class _ProcessParser:
         if is_batch:
             batching = message_batches.plan(definition, is_automatic=self.auto_batches)
             definition = replace(definition, batching=batching)
+        definition = replace(definition, row_checks=row_checks.plan(definition))
         return replace(definition, write_order=write_order.plan(definition))
 
     def _admit(

@@ -42,6 +42,7 @@ from molecule.engine.state.frames import (
 )
 from molecule.engine.state.parents import Parents
 from molecule.engine.state.run_state import Run
+from molecule.engine.state.source_rows import SourceRows
 from molecule.engine.state.written_files import WrittenFiles
 from molecule.migrations.checkpoints import upgrade_frames
 from molecule.model.codec import lossless_json
@@ -116,6 +117,8 @@ def encode(run: Run, stored: Collection[Digest] = ()) -> EncodedPosition:
         tree["held"] = run.held.encode()
     if run.delivered:
         tree["delivered"] = [[step, writer.documents(rows)] for step, rows in run.delivered.items()]
+    if reads := [(path, one) for path, one in run.source_rows.items() if one.is_stored]:
+        tree["source_rows"] = [[path, one.encode(writer.documents)] for path, one in reads]
     if run.key_renewal is not None:
         tree["key_renewal"] = run.key_renewal
     if run.message_writes:
@@ -214,6 +217,8 @@ def restore(
     run.ledger.keyed = dict(tree.get("keyed", ()))
     run.held.add(tree.get("held"))
     run.delivered = {step: reader.documents(rows) for step, rows in tree.get("delivered", ())}
+    for path, rows in tree.get("source_rows", ()):
+        run.source_rows[path] = SourceRows.restore(rows, reader.documents)
     run.key_renewal = tree.get("key_renewal")
     if "message_writes" in tree:
         run.message_writes.restore(tree["message_writes"])

@@ -20,6 +20,7 @@ from molecule.engine.flow.failures import (
 )
 from molecule.engine.operations import (
     effects,
+    source_checks,
 )
 from molecule.engine.recovery import row_identity
 from molecule.engine.state.frames import (
@@ -44,6 +45,8 @@ def advance(run: Run, sequence: Sequence) -> None:
     depth = sequence.unmatched_depth
     if depth is not None and row_identity.start_matching(run, sequence, depth):
         return
+    if run.source_rows:
+        source_checks.keep_rows(run, sequence)
     is_loose = len(sequence.documents.items) > 1 and _is_loose(run, sequence)
     # Only an execution that has had a long list has progress.
     if is_loose or (
@@ -63,6 +66,8 @@ def advance(run: Run, sequence: Sequence) -> None:
         _end(run, sequence)
         return
     if in_doubt_branches.must_wait_for_detached(run, sequence):
+        return
+    if run.source_rows and source_checks.holds_back_step(run, sequence):
         return
     if step_runner.waits_to_claim(run, sequence, is_loose=is_loose):
         return

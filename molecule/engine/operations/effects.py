@@ -20,6 +20,7 @@ from molecule.component.clients.dispatch_client import ExecutionStarted
 from molecule.component.clients.queue_clients import ComparedList, TakenItems
 from molecule.component.contract import FailedRecord, Reply, Request
 from molecule.component.paging import page_key
+from molecule.data.lists.document_lists import DocumentList
 from molecule.data.record_journal.journal import Kind
 from molecule.definition.process.model import OnError, OutputMode
 from molecule.engine.accounting import failures as failure_accounting
@@ -32,7 +33,6 @@ from molecule.engine.flow import (
     step_contexts,
     step_outcomes,
 )
-from molecule.engine.flow.completeness import stale_rows
 from molecule.engine.flow.failures import (
     compensation,
     connection_errors,
@@ -55,6 +55,7 @@ from molecule.engine.operations import (
     restored_writes,
     retries,
     shared_effect_keys,
+    source_checks,
     waits,
     write_facts,
 )
@@ -243,6 +244,14 @@ def send(run: Run, frame: Effects) -> None:
         waits.hold(run, frame, until_ms=frame.due_ms, reason=frame.held_by)
         return
     frame.due_ms = 0
+    if run.source_rows and (obstacle := source_checks.holds_back_request(run, frame)):
+        intent_groups.end(run, has_failed=True)
+        if isinstance(obstacle, Failure):
+            source_checks.set_aside(run, frame.sequence, _current(frame), obstacle)
+            operation_progress.count_result(run, frame)
+            operation_progress.finish_document(frame, [])
+            run.resumable.append(frame)
+        return
     if run.process.definition.progress.receivers:
         ledger_keys.announce(run, frame)
     is_committed = frame.needs <= run.progress.committed
@@ -668,8 +677,6 @@ def on_request_failed(run: Run, frame: Effects, event: RequestFailed) -> None:
             _reopen_intent(run, frame, event.failure)
             return
     if is_once and not retries.is_certainly_not_done(failure, sent=event.sent):
-        if frame.tries or frame.is_known_not_done or run.outage_limits:
-            stale_rows.report(run, frame)
         resends.on_failed(run, frame)
         _mark_in_doubt(run, frame, is_fresh=True)
         return
@@ -787,6 +794,9 @@ def on_request_delayed(run: Run, frame: Effects, event: RequestDelayed) -> None:
 
 def on_verified(run: Run, frame: Effects, child: Sequence) -> None:
     """Act on the result of the `verify` steps."""
+    if source_checks.is_new_read(run, frame):
+        _on_read_again(run, frame, child.documents)
+        return
     verdict, why = in_doubt.evaluate_verify(run, frame, child)
     frame.verify = None
     has_happened = verdict is EffectOutcome.HAPPENED
@@ -815,10 +825,26 @@ def on_verified(run: Run, frame: Effects, child: Sequence) -> None:
 def on_verify_failed(run: Run, frame: Effects, failure: Failure) -> None:
     """Leave the effect in doubt because its `verify` steps failed."""
     frame.verify = None
-    if frame.refusal is not None:
+    if source_checks.is_new_read(run, frame):
+        _on_read_again(run, frame, failure)
+    elif frame.refusal is not None:
         _finish_refused(run, frame, frame.refusal, None)
     else:
         _act_on(run, frame, EffectOutcome.UNKNOWN, failure.message)
+
+
+def _on_read_again(run: Run, frame: Effects, result: DocumentList | Failure) -> None:
+    """Continue the steps and requests that have waited for a new read of their rows."""
+    if run.load is not None and not run.has_store:
+        run.with_batches(frame.node, partial(_on_read_again, run, frame, result))
+        return
+    for waiter in source_checks.on_read(run, frame, result):
+        if isinstance(waiter, Sequence):
+            run.ready.append(waiter)
+            continue
+        waiter.verify = None
+        if not waiter.sequence.dropped:
+            send(run, waiter)
 
 
 def _resolve(run: Run, frame: Effects, intent: OpenIntent) -> None:

@@ -11,7 +11,6 @@ from molecule.component.contract import Request
 from molecule.definition.process.model import OnError, StepNode
 from molecule.definition.resources.build_results import RunnableProcess
 from molecule.engine.flow import step_contexts
-from molecule.engine.flow.completeness import stale_rows
 from molecule.engine.flow.failures import error_catching
 from molecule.engine.operations import write_facts
 from molecule.engine.protocol.events import RequestFailed
@@ -160,8 +159,6 @@ def start(run: Run, frame: Effects) -> None:
 
 def end(run: Run, frame: Effects) -> None:
     """Remove the time limit after a success, so that a later outage gets the full time."""
-    if frame.tries or frame.is_known_not_done or run.outage_limits:
-        stale_rows.report(run, frame)
     if frame.outage is not None and frame.outage.probes:
         # This record has waited too, so the errors before it say nothing about the list's records.
         run.blamed_records.pop(frame.node.path, None)

@@ -26,6 +26,7 @@ from molecule.engine.operations import (
     dispatch_results,
     in_doubt,
     signal_checks,
+    source_checks,
     write_facts,
 )
 from molecule.engine.protocol.events import StoredSignal
@@ -288,6 +289,7 @@ def _on_due(run: Run, frame: Paused, place: int) -> None:
     failure = Failure(ErrorClass.LIMIT, code, message, frame.node.path)
     del frame.pending[place]
     frame.failed = failure
+    source_checks.on_wait_ended(run, frame, is_timer=False)
     outputs = step_outcomes.apply_on_error(
         run, frame.sequence, _on_failure(run, frame), document, failure
     )
@@ -328,6 +330,8 @@ def _release(
     """Let a waiting document continue with the signal's values, or unchanged if there are none."""
     document = frame.sequence.documents[place]
     outputs: list[Document] | Failure | None
+    if run.source_rows:
+        source_checks.on_wait_ended(run, frame, is_timer=frame.pending[place].awaited is None)
     if values is None:
         outputs = [write_facts.after_wait(run, frame, document)]
     elif isinstance(values, Failure):

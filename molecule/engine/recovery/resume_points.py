@@ -166,6 +166,7 @@ def rewind(run: Run) -> int:
     run.failure, run.note_count = None, 0
     run.outage_limits.clear()
     run.blamed_records.clear()
+    run.source_rows.clear()  # A repair makes its own comparison, which an operator may overrule.
     run.pinned_values = DocumentList()  # Corrected values apply to the resumed steps.
     current: list[str] = []
     for sequence in list(walk(run.roots[0])):

@@ -55,6 +55,7 @@ from molecule.engine.state.frames import (
 from molecule.engine.state.message_writes import MessageWrites
 from molecule.engine.state.parents import Parents
 from molecule.engine.state.record_ledger import RecordLedger
+from molecule.engine.state.source_rows import SourceRows
 from molecule.engine.state.written_files import WrittenFiles
 from molecule.model.document import Document, count_documents
 from molecule.model.effect import COMPENSATION_PREFIX, ErrorClass
@@ -134,6 +135,8 @@ class ExecutionFacts:
     """Whether steps take record keys from `dedup` and `diff`."""
     keeps_decisions: bool = field(default=False, kw_only=True)
     """Whether a cluster stores the decisions of approvals with `ask_once_per`."""
+    checks_rows: bool = field(default=False, kw_only=True)
+    """Whether a read may be repeated after a wait. A mocked or recorded source has one answer."""
     input_ms: int = field(default=0, kw_only=True)
     """When the original input was accepted, or 0 if writes cannot count from a due time."""
     digests_reads: bool = field(default=False, kw_only=True)
@@ -300,6 +303,8 @@ class Run:
         self.held = HeldProgress()
         self.delivered: dict[str, DocumentList] = {}
         """For each `dedup` step, the rows that a block had delivered before it failed."""
+        self.source_rows: dict[str, SourceRows] = {}
+        """For each read that may be repeated after a wait, what it has returned."""
         self.waiting_for_key: list[Effects] = []
         """The operations waiting for another effect with the same key."""
         self.drains: list[Scope | Effects] = []
@@ -524,12 +529,21 @@ class Run:
         if sources and self.facts.has_key_sets and sequence.steps[sequence.index].path in sources:
             inputs = sequence.documents
             sequence.unmatched_depth = min((item.id.count(".") for item in inputs), default=0)
+        if self.process.definition.row_checks and self.facts.checks_rows:
+            self._keep_inputs(sequence)
         if self._on_completed is not None:
             self._on_completed(self, sequence, documents)
         sequence.documents, sequence.left, sequence.groups = documents, 0, None
         sequence.index += 1
         sequence.inner = sequence.needs = None
         self.ready.append(sequence)
+
+    def _keep_inputs(self, sequence: Sequence) -> None:
+        """Keep the inputs of a read that may be repeated, unless they are a long list."""
+        path, inputs = sequence.steps[sequence.index].path, sequence.documents
+        check = self.process.definition.row_checks.get(path)
+        if check is not None and not inputs.has_batches and sequence.count == len(inputs):
+            self.source_rows[path] = SourceRows(inputs, self.now_ms, is_stored=bool(check.waits))
 
     def _is_counted_elsewhere(self, sequence: Sequence) -> bool:
         """Return True if the step's output repeats that of a streamed or distributed `foreach`."""

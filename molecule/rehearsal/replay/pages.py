@@ -172,6 +172,7 @@ def facts_of(execution: Mapping[str, Any], services: Services) -> ExecutionFacts
         has_key_sets=False,
         inherits_keys=False,
         keeps_decisions=False,
+        checks_rows=False,
         keeps_failures=True,
     )
 

@@ -60,6 +60,7 @@ def execution_facts(
         reports_deliveries=is_stored,
         inherits_keys=is_stored,
         keeps_decisions=True,
+        checks_rows=is_stored,
         marks_running=is_stored,
         counted_writes=dict(order.counted_writes) if order.has_counted_writes else None,
         keeps_resume_point=keeps_failures and batches and parent is None,

@@ -39,6 +39,7 @@ _ONCE_IN_RUN: Final = "Takes effect at most once within one run."
 _AS_READ: Final = (
     " A row is sent as it was read, even after a pause, an outage or the answer `not_done`."
 )
+_AS_CONFIRMED: Final = " After a wait or a long outage, a row that has changed is set aside."
 _AS_RECEIVED: Final = " An input is sent as it arrived, even if a later one cancels it."
 _QUEUE: Final = "Set `options: {overlap: queue}`."
 _WHY: Final = {
@@ -93,7 +94,9 @@ class _Process:
         if self._replicates(step):
             return  # The replication chooses for each change whether to replace, merge or delete.
         as_read = _AS_RECEIVED * record_risks.sends_input(definition, self._source, step)
-        if record_risks.sends_source_rows(definition, self._source, step):
+        if any(step.path in one.after_outages for one in definition.row_checks.values()):
+            as_read = _AS_CONFIRMED
+        elif record_risks.sends_source_rows(definition, self._source, step):
             as_read = _AS_READ
         if gap := _of_bad_key(step):
             yield GuaranteeLine("once", _ONCE_IN_RUN + as_read)

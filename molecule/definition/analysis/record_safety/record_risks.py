@@ -3,7 +3,7 @@
 The warnings and the lines under "NOT protected" both come from these decisions.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Final
 
 from molecule.definition.analysis import step_roles
@@ -15,7 +15,7 @@ from molecule.expression.template import StringTemplate, Template
 from molecule.model.effect import Effect
 from molecule.model.runtime.versions.source_profile import SourceProfile
 
-_PACING_MS_MAX: Final = 60_000
+PACING_MS_MAX: Final = 60_000
 """A fixed delay up to this long only spaces out requests, and ages a row no more than they do."""
 
 
@@ -130,31 +130,19 @@ def wait_after_read(
     definition: ProcessDefinition, source: SourceProfile | None, step: StepNode
 ) -> StepNode | None:
     """Return a wait during which a row can change in its source, unnoticed by this request."""
+    checks = definition.row_checks.values()
     for connection, earlier in _routes_from_source(definition, source, step):
-        if (wait := _unprotected_wait(earlier, connection, is_long_wait)) is not None:
+        wait = _unprotected_wait(earlier, connection)
+        if wait is not None and not any(wait.path in one.waits for one in checks):
             return wait
     return None
 
 
-def requests_delayed_by(
-    definition: ProcessDefinition, source: SourceProfile | None, path: str
-) -> Iterator[StepNode]:
-    """Yield the requests whose rows can change unnoticed while the step at `path` is delayed."""
-    for step in definition.all_steps():
-        for connection, earlier in _routes_from_source(definition, source, step):
-            # A delayed mark or second read still finds the source as it is by then.
-            steps = [one for one in earlier if one.path != path or one.connection != connection]
-            if _unprotected_wait([*steps, step], connection, lambda one: one.path == path):
-                yield step
-
-
-def _unprotected_wait(
-    steps: list[StepNode], connection: str | None, is_wait: Callable[[StepNode], bool]
-) -> StepNode | None:
+def _unprotected_wait(steps: list[StepNode], connection: str | None) -> StepNode | None:
     """Return a wait that no mark on the source precedes, and no read of the source follows."""
     wait, is_taken = None, False
     for one in steps:
-        if is_wait(one) and not is_taken:
+        if is_long_wait(one) and not is_taken:
             wait = one
         elif one.connection != connection:
             continue
@@ -213,7 +201,7 @@ def is_long_wait(step: StepNode) -> bool:
     if not step.spec.waits or step.is_block:
         return False
     is_fixed = "for" in step.config and step.config.has("for")
-    return not is_fixed or step.config.duration_ms("for") > _PACING_MS_MAX
+    return not is_fixed or step.config.duration_ms("for") > PACING_MS_MAX
 
 
 def _routes_from_source(

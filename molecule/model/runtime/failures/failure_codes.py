@@ -99,6 +99,10 @@ EXPLANATIONS: Final[Mapping[str, tuple[str, str]]] = {
         "an approver rejected the changes of a `diff` step, which exceeded its limit",
         "correct the source, and run the process again",
     ),
+    "row_changed": (
+        "after a wait or a long outage, a new read did not return the row as it was first read",
+        "discard the dead letter if the source is right, or repair it with `--rows stored`",
+    ),
     "result_purged": (
         "a `dispatch` step waited for an execution whose result has been purged",
         "retain documents for longer, or let the waiting execution resume sooner",

@@ -1,0 +1,203 @@
+"""Plan which reads are repeated after a wait, and before which steps their rows are compared.
+
+`engine/operations/source_checks.py` carries out the plan.
+"""
+
+from collections.abc import Iterator, Sequence
+from copy import copy
+from dataclasses import replace
+from itertools import dropwhile
+
+from molecule.definition.analysis import step_roles
+from molecule.definition.analysis.lineage import Lineage
+from molecule.definition.analysis.origins import PROPERTIES
+from molecule.definition.analysis.record_safety import own_source, record_risks
+from molecule.definition.process.model import (
+    OnError,
+    OutputMode,
+    ProcessDefinition,
+    RowCheck,
+    StepNode,
+)
+from molecule.definition.syntax.warning_codes import WarningCode
+from molecule.expression.field_paths import FieldPath
+from molecule.model.effect import Effect
+
+
+def plan(definition: ProcessDefinition) -> dict[str, RowCheck]:
+    """Return the check of each read whose rows can wait before they are sent."""
+    checks = {}
+    for read in step_roles.nested(definition.steps):
+        if _is_repeatable(definition, read) and (steps := _steps_to_rows(definition, read)):
+            check = _check(definition, steps)
+            if check.after_waits or check.after_outages:
+                checks[read.path] = check
+    return checks
+
+
+def used_fields(definition: ProcessDefinition, check: RowCheck) -> list[FieldPath]:
+    """Return the fields of a row that later steps use. The empty path is the whole row."""
+    later = list(step_roles.after(definition.steps, check.steps[-1].path))
+    paths = {one.path for one in later}
+    outermost = tuple(one for one in later if one.path.rpartition("/")[0] not in paths)
+    lineage, used = Lineage(replace(definition, steps=outermost)), set[FieldPath]()
+    for step in later:
+        keys = (step.when, step.once_key, step.effect_key, step.record_key, step.source_version)
+        if step.is_block:
+            used |= lineage.of_setting(step, (keys, step.config)).inputs
+        elif not step.capabilities.only_logs:
+            used |= lineage.of_setting(step, keys).inputs | lineage.of_result(step).inputs
+    return sorted(path for path in used if path[:1] != (PROPERTIES,))
+
+
+def repeated_steps(check: RowCheck) -> tuple[StepNode, ...]:
+    """Return copies of the steps that read the rows, which leave no trace in the execution."""
+    return tuple(map(_silent_copy, check.steps))
+
+
+def _silent_copy(step: StepNode) -> StepNode:
+    # As in `verify`, the engine then keeps the result in memory and out of the timeline.
+    config = copy(step.config)
+    config.in_verify = True
+    # Counts, marks and row ids are planned by path, so none applies to the copy.
+    return replace(
+        step,
+        path=f"{step.path}/reread",
+        config=config,
+        on_error=OnError.DROP,
+        has_default_on_error=False,
+        handles_only_data=True,
+        when_empty=None,
+    )
+
+
+def _is_repeatable(definition: ProcessDefinition, read: StepNode) -> bool:
+    """Return whether the step runs once, and the same request would show its rows' present state."""
+    declared, state = read.capabilities, definition.state
+    if read.effect is not Effect.PURE or not (read.spec.reads_current or read.is_over_http):
+        return False
+    if read.output.mode is not OutputMode.REPLACE or read.spec.per == "list":
+        return False
+    # A second read with a cursor would move it past rows that no step receives.
+    if step_roles.saves_progress(read) or declared.downloads or declared.leases_items:
+        return False
+    if state is not None and state.is_changed and read.path in state.readers:
+        return False
+    around = (one for one in definition.all_steps() if step_roles.is_inside(read.path, one))
+    earlier = step_roles.before(definition.steps, read.path)
+    # The documents that wait alone would each repeat the read.
+    return not (
+        any(one.spec.per in ("block:each", "block:rounds") for one in around)
+        or any(one.capabilities.asks_once_per for one in earlier)
+    )
+
+
+def _steps_to_rows(definition: ProcessDefinition, read: StepNode) -> tuple[StepNode, ...]:
+    """Return the read with the steps that split its response into rows, or nothing if unclear."""
+    later = list(step_roles.after(definition.steps, read.path))
+    at = next((at for at, one in enumerate(later) if step_roles.unpacks(one)), None)
+    if at is None or step_roles.splits(read) or read.data_flow.is_list:
+        return (read,)
+    steps, level = later[: at + 1], read.path.rpartition("/")[0]
+    if any(map(_waits, steps)):
+        return (read,)  # The record waits as a whole, and is split afterwards.
+    is_local = all(
+        one.kind == "step" and one.path.rpartition("/")[0] == level for one in steps
+    ) and not any(one.paths or one.spec.changes_state or one.spec.per == "list" for one in steps)
+    return (read, *steps) if is_local else ()
+
+
+def _check(definition: ProcessDefinition, steps: tuple[StepNode, ...]) -> RowCheck:
+    top, connection = definition.steps, steps[0].connection
+    later = list(step_roles.after(top, steps[-1].path))
+    # A child execution does not have the rows as they were read.
+    spread = [one for one in later if one.is_block and one.capabilities.spread]
+    later = [x for x in later if not any(step_roles.is_inside(x.path, one) for one in spread)]
+    paths = {one.path for one in later}
+    waits, after_waits, after_outages = set[str](), set[str](), set[str]()
+    for step in later:
+        if not _may_be_checked(definition, step):
+            continue
+        route = [one for one in step_roles.before(top, step.path) if one.path in paths]
+        if _needs_no_check(route, step, connection):
+            continue
+        if unchecked := list(_unchecked_waits(route, step, connection)):
+            waits.update(unchecked)
+            after_waits.add(step.path)
+        # Once a record has had an effect, its other effects must match that one.
+        is_first = not any(_sends(one) or _marks(one, connection) for one in route)
+        if _sends_one_at_a_time(step) and (unchecked or (is_first and step_roles.is_final(step))):
+            after_outages.add(step.path)
+    return RowCheck(steps, frozenset(waits), frozenset(after_waits), frozenset(after_outages))
+
+
+def _may_be_checked(definition: ProcessDefinition, step: StepNode) -> bool:
+    """Return whether the step sends rows, or is the last that has single rows before a write."""
+    if step_roles.delivers(step):
+        writes = [step]
+    elif step.is_block and step.capabilities.spread:
+        writes = list(filter(step_roles.delivers, step_roles.nested([step])))
+    elif _merges(step) and not step_roles.saves_progress(step):
+        writes = list(filter(step_roles.delivers, step_roles.after(definition.steps, step.path)))
+    else:
+        return False
+    # A replacement would delete the old version of a row that was set aside.
+    return bool(writes) and not any(
+        WarningCode.STALE_RECORD in one.accepted_warnings
+        or step_roles.replaces_rows(one)
+        or one.path in definition.rereads.refreshed
+        for one in writes
+    )
+
+
+def _needs_no_check(route: Sequence[StepNode], step: StepNode, connection: str | None) -> bool:
+    """Return whether the rows are gone, read again by the process, or only marked as sent."""
+    after_wait = dropwhile(lambda one: not _waits(one), route)
+    is_read_again = any(
+        step_roles.reads(one) and one.output.mode is OutputMode.REPLACE
+        for one in after_wait
+        if one.connection == connection
+    )
+    is_sent = any(_sends(one) and one.connection != connection for one in route)
+    return is_read_again or any(map(_merges, route)) or (is_sent and step.connection == connection)
+
+
+def _unchecked_waits(
+    route: Sequence[StepNode], step: StepNode, connection: str | None
+) -> Iterator[str]:
+    """Yield the waits that no mark precedes, and after which no earlier write is sure to check."""
+    waits, is_taken = list[str](), False
+    for one in route:
+        level = one.path.rpartition("/")[0]
+        is_certain = one.when is None and (not level or step.path.startswith(f"{level}/"))
+        if _waits(one) and not is_taken:
+            waits.append(one.path)
+        elif _sends(one) and is_certain:
+            waits.clear()
+        is_taken |= _marks(one, connection)
+    yield from waits
+
+
+def _waits(step: StepNode) -> bool:
+    return step.kind == "step" and record_risks.is_long_wait(step)
+
+
+def _sends(step: StepNode) -> bool:
+    return step_roles.delivers(step) and not step.capabilities.notifies_people
+
+
+def _marks(step: StepNode, connection: str | None) -> bool:
+    return step.connection == connection and _sends(step) and own_source.may_mark(step)
+
+
+def _merges(step: StepNode) -> bool:
+    declared = step.capabilities
+    return step_roles.combines(step) and not (declared.drops_unmatched or step_roles.delivers(step))
+
+
+def _sends_one_at_a_time(step: StepNode) -> bool:
+    declared = step.capabilities
+    is_bulk = declared.writes_jointly or (declared.writes_batches and step.once_per is None)
+    return step_roles.delivers(step) and not (
+        is_bulk or step.spec.inside or step.spec.per == "list"
+    )

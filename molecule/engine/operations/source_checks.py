@@ -1,0 +1,205 @@
+"""Repeat a read after a wait or a long outage, and set aside the rows that it does not confirm.
+
+`record_safety/row_checks.py` plans where that happens. The new read runs outside the execution's
+frames, so a checkpoint holds nothing of it, and the next owner reads again.
+
+Invariant: no row is set aside while a request for it may have had an effect at that step.
+"""
+
+import hashlib
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from functools import partial
+from typing import Final
+
+from molecule.data.lists.document_lists import DocumentList, lineage
+from molecule.definition.analysis.record_safety import row_checks
+from molecule.definition.analysis.record_safety.record_risks import PACING_MS_MAX
+from molecule.definition.process.model import OnError, RowCheck, StepNode
+from molecule.engine.flow import selection, step_outcomes
+from molecule.engine.protocol.failures import Failure
+from molecule.engine.state.frames import Effects, Paused, Sequence
+from molecule.engine.state.run_state import Run
+from molecule.engine.state.source_rows import SourceRows
+from molecule.expression.field_paths import FieldPath
+from molecule.model.codec import payload
+from molecule.model.document import Document
+from molecule.model.effect import ErrorClass
+from molecule.model.naming.ids import DocumentId
+from molecule.repair import row_comparison
+from molecule.repair.row_comparison import ROWS_MAX, PlannedWrite
+
+CHANGED_CODE: Final = "row_changed"
+_OUTAGE_MS_MIN: Final = 600_000
+"""A failover or a few retries take less."""
+_Read = tuple[RowCheck, SourceRows]
+
+
+def keep_rows(run: Run, sequence: Sequence) -> None:
+    """Keep the output of the sequence's previous step, if those are the rows of a read."""
+    previous = sequence.steps[sequence.index - 1].path if sequence.index else ""
+    for check, source in list(_reads(run)):
+        if source.rows is not None or check.steps[-1].path != previous:
+            continue
+        source.rows = sequence.documents
+        # The cluster may delete a batch to which no checkpoint refers.
+        source.is_stored |= source.rows.has_batches
+        if not source.rows or (source.rows.count > ROWS_MAX and not check.waits):
+            del run.source_rows[check.steps[0].path]
+
+
+def store_rows(run: Run) -> None:
+    """Have checkpoints hold the rows from now on, because the next owner may start much later."""
+    for source in run.source_rows.values():
+        source.is_stored = True
+
+
+def on_wait_ended(run: Run, frame: Paused, *, is_timer: bool) -> None:
+    """Require a new read for the document that continues, unless it was only paced."""
+    if is_timer and run.now_ms - frame.started_at_ms <= PACING_MS_MAX:
+        return
+    for check, source in _reads(run):
+        if frame.node.path in check.waits:
+            source.has_waited, source.checked_at_ms = True, 0
+
+
+def holds_back_step(run: Run, sequence: Sequence) -> bool:
+    """Return True if the current step starts later, after a new read or without some documents."""
+    node = sequence.steps[sequence.index]
+    reads = [one for one in _reads(run) if node.path in one[0].after_waits and one[1].has_waited]
+    if _waits_for_read(run, reads, sequence):
+        return True
+    if not any(source.outdated for _, source in reads):
+        return False
+    removed = set[DocumentId]()
+    for document in run.lists.documents(sequence.documents):
+        failure = _failure(reads, document)
+        if failure and selection.should_run(run, sequence, node, document) is True:
+            set_aside(run, sequence, document, failure)
+            removed.add(document.id)
+    if removed:
+        sequence.documents = run.lists.select(sequence.documents, lambda one: one not in removed)
+        sequence.left -= len(removed)
+        run.ready.append(sequence)
+    return bool(removed)
+
+
+def holds_back_request(run: Run, frame: Effects) -> bool | Failure:
+    """Return True if the current request waits for a new read, or why it must not be sent."""
+    may_be_done = frame.may_be_done or frame.pages or run.facts.assume
+    if (may_be_done and not frame.is_known_not_done) or frame.batching or frame.joint:
+        return False
+    reads = [
+        (check, source)
+        for check, source in _reads(run)
+        if frame.node.path in check.after_outages and source.is_stored
+        if source.has_waited or run.now_ms - source.read_at_ms >= _OUTAGE_MS_MIN
+    ]
+    if not reads:
+        return False
+    return _waits_for_read(run, reads, frame) or (
+        _failure(reads, frame.sequence.documents[frame.next]) or False
+    )
+
+
+def set_aside(run: Run, sequence: Sequence, document: Document, failure: Failure) -> None:
+    """Make a dead letter of an outdated document, whatever the step's `on_error` is."""
+    node = replace(
+        sequence.steps[sequence.index],
+        on_error=OnError.DEAD_LETTER,
+        has_default_on_error=False,
+        handles_only_data=False,
+    )
+    step_outcomes.apply_on_error(run, sequence, node, document, failure)
+
+
+def is_new_read(run: Run, frame: Effects) -> bool:
+    """Return whether the frame holds a new read, and not the `verify` steps of an effect."""
+    return any(source.reading is frame for source in run.source_rows.values())
+
+
+def on_read(run: Run, frame: Effects, result: DocumentList | Failure) -> list[Sequence | Effects]:
+    """Compare the rows of a new read, and return the steps and requests that waited for it."""
+    check, source = next(one for one in _reads(run) if one[1].reading is frame)
+    stored = source.rows or DocumentList()
+    if isinstance(result, Failure):
+        source.outdated, source.problem = set(run.lists.ids(stored)), result.message
+    else:
+        planned = partial(_as_writes, run, row_checks.used_fields(run.process.definition, check))
+        difference = row_comparison.compare(
+            planned(stored),
+            list(planned(result)),
+            steps={"row"},
+            mark="",
+            is_delivered=lambda _: False,
+        )
+        source.outdated = {one.document for one in (*difference.changed, *difference.left)}
+        source.problem = ""
+    for other in run.source_rows.values():
+        # Two slow reads would otherwise outdate each other for ever.
+        if other.checked_at_ms and frame.started_at_ms - other.checked_at_ms <= PACING_MS_MAX:
+            other.checked_at_ms = run.now_ms
+    waiting, source.waiting = source.waiting, []
+    source.reading, source.checked_at_ms, source.tries = None, run.now_ms, {}
+    return waiting
+
+
+def _reads(run: Run) -> Iterator[_Read]:
+    checks = run.process.definition.row_checks
+    return ((checks[path], one) for path, one in run.source_rows.items() if path in checks)
+
+
+def _waits_for_read(run: Run, reads: Iterable[_Read], waiter: Sequence | Effects) -> bool:
+    for check, source in reads:
+        if source.checked_at_ms and run.now_ms - source.checked_at_ms <= PACING_MS_MAX:
+            continue
+        reading = source.reading or _start_read(run, check, source)
+        if waiter not in source.waiting:
+            source.waiting.append(waiter)
+        if isinstance(waiter, Effects):
+            waiter.verify = reading.verify  # Other requests with its key must keep waiting.
+        return True
+    return False
+
+
+def _start_read(run: Run, check: RowCheck, source: SourceRows) -> Effects:
+    steps: tuple[StepNode, ...] = row_checks.repeated_steps(check)
+    # With their own ids, the inputs would replace the `$parent` of the stored rows.
+    inputs = DocumentList(replace(one, id=DocumentId(f"{one.id}:again")) for one in source.inputs)
+    holder = Sequence(steps, inputs)
+    holder.inner = source.reading = frame = Effects(holder, steps[0], verify_tries=source.tries)
+    frame.started_at_ms = run.now_ms
+    frame.verify = Sequence(steps, inputs, frame, "verify")
+    run.ready.append(frame.verify)
+    return frame
+
+
+def _as_writes(run: Run, fields: list[FieldPath], rows: DocumentList) -> Iterator[PlannedWrite]:
+    for row in run.lists.documents(rows):
+        content = payload.encode_value([_value_at(row.value, path) for path in fields])
+        yield PlannedWrite("row", row.id, hashlib.sha256(content).hexdigest(), "")
+
+
+def _value_at(value: object, path: FieldPath) -> object:
+    for name in path:
+        if not isinstance(value, dict):
+            break
+        value = value.get(name)
+    return value
+
+
+def _failure(reads: Iterable[_Read], document: Document) -> Failure | None:
+    for check, source in reads:
+        if source.outdated.isdisjoint(lineage(document.id)):
+            continue
+        read = check.steps[0].path
+        if source.problem:
+            what = f"step {read} could not read the row again after the wait ({source.problem})"
+        else:
+            what = f"the row has changed or left its source since step {read} read it"
+        message = (
+            f"{what}, so it was not sent; discard this dead letter if the source is right, or use "
+            "`molecule repair --rows stored` if the row is still owed as it was"
+        )
+        return Failure(ErrorClass.DATA, CHANGED_CODE, message)
+    return None

@@ -1,0 +1,58 @@
+"""The rows of a read as they were, which `operations/source_checks.py` compares after a wait."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Self
+
+from molecule.data.lists.document_lists import DocumentList
+from molecule.engine.state.frames import Effects, Sequence
+
+
+@dataclass(slots=True, eq=False)
+class SourceRows:
+    """One read of an execution. Only the fields up to `tries` are checkpointed."""
+
+    inputs: DocumentList
+    read_at_ms: int
+    rows: DocumentList | None = None
+    """None until the response has been split into rows."""
+    is_stored: bool = False
+    """Whether checkpoints hold the rows. Work that nothing has delayed does not pay for that."""
+    has_waited: bool = False
+    """Whether an approval, a signal or a long timer has ended since the read."""
+    tries: dict[str, int] = field(default_factory=dict)
+    """The failed tries of the new read, which every owner starts again."""
+    reading: Effects | None = None
+    """The frame that holds the new read while that runs. No root contains it."""
+    waiting: list[Sequence | Effects] = field(default_factory=list)
+    """The steps and requests that continue after the new read."""
+    checked_at_ms: int = 0
+    """When the latest new read ended, or 0 if a wait has ended since."""
+    outdated: set[str] = field(default_factory=set)
+    """The ids of the rows that it did not confirm."""
+    problem: str = ""
+    """The error of that read, if it failed."""
+
+    def encode(self, documents: Callable[[DocumentList], list[Any]]) -> dict[str, Any]:
+        """Return the state as JSON data for a checkpoint."""
+        return {
+            "inputs": documents(self.inputs),
+            "at": self.read_at_ms,
+            "rows": None if self.rows is None else documents(self.rows),
+            "waited": self.has_waited,
+            "tries": list(map(list, self.tries.items())),
+        }
+
+    @classmethod
+    def restore(
+        cls, tree: Mapping[str, Any], documents: Callable[[list[Any]], DocumentList]
+    ) -> Self:
+        """Rebuild the state from the data of `encode`."""
+        return cls(
+            documents(tree["inputs"]),
+            tree["at"],
+            None if tree["rows"] is None else documents(tree["rows"]),
+            is_stored=True,
+            has_waited=tree["waited"],
+            tries=dict(tree["tries"]),
+        )
