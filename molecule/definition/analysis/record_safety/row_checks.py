@@ -72,7 +72,7 @@ def _silent_copy(step: StepNode) -> StepNode:
 
 
 def _is_repeatable(definition: ProcessDefinition, read: StepNode) -> bool:
-    """Return whether the step runs once, and the same request would show its rows' present state."""
+    """Return whether the step runs once, and its request would show the rows' present state."""
     declared, state = read.capabilities, definition.state
     if read.effect is not Effect.PURE or not (read.spec.reads_current or read.is_over_http):
         return False

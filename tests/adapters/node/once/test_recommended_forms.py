@@ -107,6 +107,7 @@ async def test_the_approval_guide_pays_only_approved_rows_that_are_unchanged(sho
         await shop.node.settle()
     assert sorted(shop.sent("payments")) == [1, 5]
     assert shop.sql("SELECT id FROM invoices WHERE paid ORDER BY id") == [(1,), (5,)]
+    assert await shop.dead_letters() == ["row_changed"] * 2
 
 
 def example(page, heading):

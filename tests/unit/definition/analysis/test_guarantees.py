@@ -50,9 +50,9 @@ def topics(definition, step=None):
 
 @pytest.mark.parametrize(
     ("steps", "sentence"),
-    [([PAY_ONCE], "An input is sent as it arrived"), ([READ, PAY_ONCE], "sent as it was read")],
+    [([PAY_ONCE], "An input is sent as it arrived"), ([READ, PAY_ONCE], "is set aside")],
 )
-def test_the_lines_say_that_a_cancellation_does_not_stop_a_request(steps, sentence):
+def test_the_lines_say_whether_a_cancellation_stops_a_request(steps, sentence):
     assert sentence in topics(parse(*steps), "pay")["once"].text
 
 

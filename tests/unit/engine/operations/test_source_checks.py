@@ -98,7 +98,7 @@ CHECKED, AS_READ = (["1", "4"], [2, 3]), (["1", "2", "3", "4"], [])
         (READ, f"{{id: each, type: foreach, concurrency: 4, steps: [{ASK}, {PAY}]}}"),
         (
             "{id: read, type: http.request, connection: erp, path: /bills}",
-            "{id: rows, type: split, by: items}",
+            "{id: rows, type: split, path: items}",
             ASK,
             PAY,
         ),
@@ -113,7 +113,8 @@ def test_rows_that_change_during_a_wait_are_set_aside(steps):
 
 def test_a_total_has_only_the_confirmed_rows():
     total = "{id: all, type: combine}, {id: sum, type: map, to: {id: $sum($.cents), cents: '0'}}"
-    assert Payments(READ, ASK, total, PAY).outcome() == (["500"], [2, 3])
+    narrow = "{id: narrow, type: map, to: {id: id, cents: cents}}"
+    assert Payments(READ, ASK, narrow, total, PAY).outcome() == (["500"], [2, 3])
 
 
 def test_a_step_that_sends_the_whole_row_uses_every_field():
@@ -139,7 +140,7 @@ def test_the_new_read_waits_for_its_source():
 
 @pytest.mark.parametrize("error_class", [ErrorClass.PERMANENT, ErrorClass.TRANSIENT_DEFINITE])
 def test_nothing_is_sent_if_the_new_read_fails(error_class):
-    execution = Payments(READ, TIMER, PAY)
+    execution = Payments(READ[:-1] + ", retry: {max: 3, outage_wait: true}}", TIMER, PAY)
     execution.read_failure = Failure(error_class, "refused", "no such table", after_ms=MINUTE_MS)
     assert execution.outcome() == ([], [1, 2, 3, 4])
     assert "could not read the row again" in execution.letters[0].failure.message
