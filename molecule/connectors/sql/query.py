@@ -2,10 +2,11 @@
 
 import asyncio
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from copy import copy
 from functools import partial
 from itertools import compress
-from typing import Any, Final
+from typing import Any, Final, Self
 
 from molecule.component import structure
 from molecule.component.capabilities import CoreCapabilities
@@ -22,7 +23,7 @@ from molecule.connectors.sql.bulk.result_sink import PAGE_ROWS, too_many_rows
 from molecule.connectors.sql.connector import Sql
 from molecule.connectors.sql.dialects import doubts
 from molecule.connectors.sql.dialects.keyword_checks import takes_session_lock
-from molecule.connectors.sql.polling.incremental import FIELDS, Cursor, IncrementalLoad
+from molecule.connectors.sql.polling.incremental import FIELDS, Cursor, IncrementalLoad, Start
 from molecule.connectors.sql.prepared.statements import prepare_ahead, read_at_most
 from molecule.connectors.sql.rows import ROWS, shape_output
 from molecule.connectors.sql.time_rules import TimeRules, with_time_rules
@@ -95,6 +96,7 @@ class SqlQuery(CoreCapabilities, standard=True):
         self._names: list[str] = []
         """The column names of a recent result, which may repeat."""
         self.cursor: Cursor | None = Cursor.of(config, self._statement)
+        self.repeats_from: Start | None = None
         if self.cursor is None:
             self.transaction_role = control_statements.role_of(self._statement, is_query=True)
             sql = self._statement.without_literals()
@@ -111,6 +113,12 @@ class SqlQuery(CoreCapabilities, standard=True):
             reads_document=False,
             is_list=not config.expressions("parameters").items,
         )
+
+    def for_repeat(self, rows: Iterable[Any]) -> Self:
+        """Return a copy that reads at least these rows, and ignores the saved cursor."""
+        again = copy(self)
+        again.repeats_from = self.cursor.start_of(rows) if self.cursor else None
+        return again
 
     def prepare(self, document: Document, context: StepContext) -> Request:
         """Build the request from the query's parameter values."""
@@ -164,6 +172,8 @@ class SqlQuery(CoreCapabilities, standard=True):
         self, cursor: Cursor, client: Sql, request: Request, call: CallContext
     ) -> Reply:
         load = IncrementalLoad(cursor, request.body["step"], request.body["parameters"], call)
+        if self.repeats_from is not None:
+            return await _read_again(client, *load.repeat(client.dialect, self.repeats_from), call)
         statement, values = await load.start(
             client.dialect,
             lambda query, bound, limit: read_at_most(client, query, bound, call, limit),
@@ -181,6 +191,15 @@ class SqlQuery(CoreCapabilities, standard=True):
                 kept = kept if mask is None else list(compress(kept, mask))
             output = shape_output(kept, self._rows)
         return Reply(output, f"{count - load.repeats} rows, {await load.finish()}", types=types)
+
+
+async def _read_again(
+    client: Sql, statement: Statement, values: Mapping[str, Any], call: CallContext
+) -> Reply:
+    if call.list_builder is None:
+        return Reply(tuple(await _read_in_memory(client, statement, values, call)))
+    output, _ = await read_all(client, statement, values, call, builder=call.list_builder)
+    return Reply(output)
 
 
 async def _read_in_memory(

@@ -79,8 +79,10 @@ def _takes_long_lists(run: Run, frame: Effects) -> bool:
     is_read = (node.effect is Effect.PURE and not node.spec.inside) or node.spec.per == "list"
     is_read = is_read and node.output.mode is OutputMode.REPLACE
     # A child execution passes its output to its parent as ordinary documents.
-    if not (run.facts.batches and is_read) or run.facts.part_of or node.config.in_verify:
+    if not (run.facts.batches and is_read) or run.facts.part_of:
         return False
+    if node.config.in_verify:
+        return any(one.reading is frame.sequence.parent for one in run.source_rows.values())
     return not (node.undo or enclosing_compensation(frame.sequence))
 
 

@@ -1,7 +1,7 @@
 """Repeat a read after a wait or a long outage, and set aside the rows that it does not confirm.
 
 `record_safety/row_checks.py` plans where that happens. The new read runs outside the execution's
-frames, so a checkpoint holds nothing of it, and the next owner reads again.
+frames, so no checkpoint resumes it, and the next owner reads again.
 
 Invariant: no row is set aside while a request for it may have had an effect at that step.
 """
@@ -15,7 +15,7 @@ from typing import Final
 from molecule.data.lists.document_lists import DocumentList, lineage
 from molecule.definition.analysis.record_safety import row_checks
 from molecule.definition.analysis.record_safety.record_risks import PACING_MS_MAX
-from molecule.definition.process.model import OnError, RowCheck, StepNode
+from molecule.definition.process.model import OnError, RowCheck
 from molecule.engine.flow import selection, step_outcomes
 from molecule.engine.protocol.failures import Failure
 from molecule.engine.state.frames import Effects, Paused, Sequence
@@ -69,6 +69,9 @@ def holds_back_step(run: Run, sequence: Sequence) -> bool:
     reads = [one for one in _reads(run) if node.path in one[0].after_waits and one[1].has_waited]
     if _waits_for_read(run, reads, sequence):
         return True
+    if reads:
+        # The next owner must not compare rows that this one has already sent or marked.
+        run.progress.results += 1
     if not any(source.outdated for _, source in reads):
         return False
     removed = set[DocumentId]()
@@ -87,6 +90,8 @@ def holds_back_step(run: Run, sequence: Sequence) -> bool:
 def holds_back_request(run: Run, frame: Effects) -> bool | Failure:
     """Return True if the current request waits for a new read, or why it must not be sent."""
     may_be_done = frame.may_be_done or frame.pages or run.facts.assume
+    # An earlier owner may have sent a request that needs no intent.
+    may_be_done = may_be_done or (run.taken_over_at_ms and not frame.needs_intent)
     if (may_be_done and not frame.is_known_not_done) or frame.batching or frame.joint:
         return False
     reads = [
@@ -163,14 +168,23 @@ def _waits_for_read(run: Run, reads: Iterable[_Read], waiter: Sequence | Effects
 
 
 def _start_read(run: Run, check: RowCheck, source: SourceRows) -> Effects:
-    steps: tuple[StepNode, ...] = row_checks.repeated_steps(check)
     # With their own ids, the inputs would replace the `$parent` of the stored rows.
     inputs = DocumentList(replace(one, id=DocumentId(f"{one.id}:again")) for one in source.inputs)
+    steps, stored = row_checks.repeated_steps(check, ()), source.rows or DocumentList()
     holder = Sequence(steps, inputs)
     holder.inner = source.reading = frame = Effects(holder, steps[0], verify_tries=source.tries)
     frame.started_at_ms = run.now_ms
-    frame.verify = Sequence(steps, inputs, frame, "verify")
-    run.ready.append(frame.verify)
+    frame.verify = sequence = Sequence(steps, inputs, frame, "verify")
+
+    def start() -> None:
+        rows = (one.value for one in run.lists.documents(stored))
+        sequence.steps = row_checks.repeated_steps(check, rows)
+        run.ready.append(sequence)
+
+    if stored.has_batches:
+        run.with_batches(steps[0], start)
+    else:
+        start()
     return frame
 
 

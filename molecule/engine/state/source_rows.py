@@ -1,11 +1,12 @@
 """The rows of a read as they were, which `operations/source_checks.py` compares after a wait."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Self
 
 from molecule.data.lists.document_lists import DocumentList
-from molecule.engine.state.frames import Effects, Sequence
+from molecule.engine.state.frames import Effects, Running, Sequence
+from molecule.model.document import Document, is_batch
 
 
 @dataclass(slots=True, eq=False)
@@ -41,7 +42,18 @@ class SourceRows:
             "rows": None if self.rows is None else documents(self.rows),
             "waited": self.has_waited,
             "tries": list(map(list, self.tries.items())),
+            # Never restored. The cluster may delete a batch to which no checkpoint refers.
+            "reading": documents(DocumentList(filter(is_batch, self._being_read()))),
         }
+
+    def _being_read(self) -> Iterator[Document]:
+        if self.reading is None or (sequence := self.reading.verify) is None:
+            return
+        yield from sequence.documents.items
+        if isinstance(frame := sequence.inner, Effects | Running):
+            yield from frame.outputs.items
+        if isinstance(frame, Effects) and frame.pages is not None:
+            yield from frame.pages.items.items
 
     @classmethod
     def restore(

@@ -11,10 +11,10 @@ import base64
 import time
 from bisect import bisect_left, bisect_right
 from collections import Counter
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from decimal import Decimal
 from itertools import accumulate
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from molecule.component.config import Config
 from molecule.component.contract import CallContext
@@ -56,6 +56,18 @@ ReadRows = Callable[[Statement, Mapping[str, Any], int], Awaitable[list[dict[str
 """Runs a query and returns its rows, or None if there are more than the given number."""
 
 
+class Start(NamedTuple):
+    """The lower bound of a repeated load. Without a `value`, the load reads all rows."""
+
+    column: str
+    value: str | None
+    is_rowversion: bool
+
+
+def _rowversion_bytes(cell: bytes | str) -> bytes:
+    return cell if isinstance(cell, bytes) else base64.b64decode(cell)
+
+
 class Cursor(CursorSettings):
     """The settings of an incremental load."""
 
@@ -72,6 +84,23 @@ class Cursor(CursorSettings):
     def of(cls, config: Config, statement: Statement) -> Cursor | None:
         """Return the step's settings, or None if it reads all rows."""
         return cls(config, statement) if saved_cursors.is_incremental(config) else None
+
+    def start_of(self, rows: Iterable[Mapping[str, Any]]) -> Start:
+        """Return where a query must start to return the rows of an earlier load again."""
+        column, lowest, is_rowversion = self.column, None, False
+        for row in rows:
+            if column not in row:
+                column = next(name for name in row if name.casefold() == column.casefold())
+            if (cell := row[column]) is None:
+                continue
+            text = cursor_text(cell)
+            if NOT_FINITE.fullmatch(text) or (TIME.fullmatch(text) and text < "0002"):
+                return Start(column, None, is_rowversion=False)
+            if is_rowversion := not (TIME.fullmatch(text) or NUMBER.fullmatch(text)):
+                text = str(int.from_bytes(_rowversion_bytes(cell)))
+            lowest = min(text, lowest or text, key=rank)
+        # A database may compare a float or a time with more digits than it returns.
+        return Start(column, lowest and saved_cursors.minus(lowest, Decimal(1)), is_rowversion)
 
 
 class IncrementalLoad:
@@ -131,8 +160,16 @@ class IncrementalLoad:
         earlier = state["delivered"] if state.get("target") == self._target else {}
         self._delivered = DeliveredRows(earlier, self._settled)
         self._lower_bound = bound
+        return self._from(bound, dialect)
+
+    def repeat(self, dialect: Dialect, start: Start) -> tuple[Statement, Mapping[str, Any]]:
+        """Return the statement and values for all rows from `start` on, whatever is saved."""
+        self._column, self._is_rowversion = start.column, start.is_rowversion
+        return self._from(start.value, dialect)
+
+    def _from(self, bound: str | None, dialect: Dialect) -> tuple[Statement, Mapping[str, Any]]:
         if bound is None:
-            return cursor.statement, self._values
+            return self._cursor.statement, self._values
         column = self._quoted_column(dialect)
         condition = f"{column} >= :{_BOUND} OR {column} IS NULL"
         statement = self._select(dialect, "*", condition, is_ordered=True)
@@ -314,7 +351,7 @@ class IncrementalLoad:
         """Return a value as the cursor stores it. A rowversion becomes its number."""
         if not self._is_rowversion:
             return cursor_text(cell)
-        raw = cell if isinstance(cell, bytes) else base64.b64decode(cell)
+        raw = _rowversion_bytes(cell)
         if len(raw) != _ROWVERSION_BYTES:
             raise statement_error(
                 f"cursor: {self._column} is binary but no rowversion; cast it to a number"

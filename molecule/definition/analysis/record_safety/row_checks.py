@@ -3,10 +3,11 @@
 `engine/operations/source_checks.py` carries out the plan.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from copy import copy
 from dataclasses import replace
 from itertools import dropwhile
+from typing import Any, Protocol, Self, runtime_checkable
 
 from molecule.definition.analysis import step_roles
 from molecule.definition.analysis.lineage import Lineage
@@ -22,6 +23,13 @@ from molecule.definition.process.model import (
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.expression.field_paths import FieldPath
 from molecule.model.effect import Effect
+
+
+@runtime_checkable
+class _RepeatsChanges(Protocol):
+    def for_repeat(self, rows: Iterable[Any]) -> Self:
+        """Return a copy that reads at least these rows, and ignores the saved cursor."""
+        ...
 
 
 def plan(definition: ProcessDefinition) -> dict[str, RowCheck]:
@@ -50,9 +58,12 @@ def used_fields(definition: ProcessDefinition, check: RowCheck) -> list[FieldPat
     return sorted(path for path in used if path[:1] != (PROPERTIES,))
 
 
-def repeated_steps(check: RowCheck) -> tuple[StepNode, ...]:
-    """Return copies of the steps that read the rows, which leave no trace in the execution."""
-    return tuple(map(_silent_copy, check.steps))
+def repeated_steps(check: RowCheck, rows: Iterable[Any]) -> tuple[StepNode, ...]:
+    """Return copies of the steps that have read `rows`, which leave no trace in the execution."""
+    read, *later = map(_silent_copy, check.steps)
+    if step_roles.has_cursor(read) and isinstance(read.component, _RepeatsChanges):
+        read = replace(read, component=read.component.for_repeat(rows))
+    return (read, *later)
 
 
 def _silent_copy(step: StepNode) -> StepNode:
@@ -78,8 +89,11 @@ def _is_repeatable(definition: ProcessDefinition, read: StepNode) -> bool:
         return False
     if read.output.mode is not OutputMode.REPLACE or read.spec.per == "list":
         return False
-    # A second read with a cursor would move it past rows that no step receives.
-    if step_roles.saves_progress(read) or declared.downloads or declared.leases_items:
+    # An ordinary second read would leave out delivered rows, and move the cursor past new ones.
+    repeats_changes = isinstance(read.component, _RepeatsChanges) and step_roles.splits(read)
+    if step_roles.saves_progress(read) and not repeats_changes:
+        return False
+    if declared.downloads or declared.leases_items:
         return False
     if state is not None and state.is_changed and read.path in state.readers:
         return False
