@@ -74,6 +74,21 @@ async def test_a_row_comes_again_only_if_it_has_changed(source, at, fields):
     assert await source.ids(**fields) == [1]
 
 
+@pytest.mark.parametrize(
+    ("ids", "expected"), [({2, 3}, [2, 3, 4, 5]), ({3, 4}, [3, 4, 5]), ({4}, [1, 2, 3, 4, 5])]
+)
+async def test_a_repeated_load_has_the_delivered_rows_and_keeps_the_cursor(source, ids, expected):
+    await source.insert((1, "09:00:00"), (2, "10:00:00.5"), (3, "11:00:00"), (4, None))
+    await source.ids()
+    rows = [row for row in source.outcome.values if row["id"] in ids]
+    await source.insert((5, "12:00:00"))
+    load = source.load()
+    query = load.packages.opened.process.definition.steps[0].component
+    query.repeats_from = query.for_repeat(rows).repeats_from
+    assert await source.finish(load) == expected
+    assert await source.ids() == [5]
+
+
 async def test_a_list_in_one_document_leaves_out_the_same_rows(source):
     await source.insert((1, "10:00:00"))
     await source.ids()
