@@ -38,7 +38,7 @@ def now_ms() -> int:
 def _repository(target_url: str, deployment: int) -> dict[str, str]:
     effect = once_step(effect_step(deployment), timeout_s=3)
     send = '  - {id: send, type: site.send, site: "${to}", process: receive, key: lane}\n'
-    listener = "{type: http.listen, path: /book, via_hub: true, reply: result}"
+    listener = "{type: http.listen, path: /book, via_hub: true, reply: result, dedup: none}"
     processes = {
         "send": (process_header("send", options=IN_LANES), send),
         "receive": (process_header("receive", trigger='{type: site, from: ["*", hub]}'), effect),

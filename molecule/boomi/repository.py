@@ -2,8 +2,8 @@
 
 import csv
 import io
-from collections.abc import Sequence
-from typing import Final, get_args
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, get_args
 
 from molecule.boomi import missing_components, yaml_layout
 from molecule.boomi.connectors import environments, trading_partners
@@ -20,6 +20,9 @@ from molecule.boomi.translation import (
     unread_findings,
 )
 from molecule.boomi.values import FUNCTIONS
+from molecule.component.registry import discover
+from molecule.definition import package
+from molecule.definition.syntax import keywords
 
 REPORT_FILE: Final = "boomi-report.md"
 ENVIRONMENT: Final = "dev"
@@ -43,11 +46,14 @@ def translate(components: Sequence[Component], other_files: Sequence[str]) -> Tr
         trading_partners.detach_lines(component)
     calls = CallGraph(translation)
     translation.called = calls.called
-    for id_ in calls.graphs:
+    processes = {
+        f"processes/{process['process']}.yaml": (translation.names[id_], process)
+        for id_ in calls.graphs
         for process in ProcessTranslator(
             translation.components[id_], translation, calls
-        ).translate():
-            translation.files[f"processes/{process['process']}.yaml"] = yaml_layout.dump(process)
+        ).translate()
+    }
+    translation.files |= {path: yaml_layout.dump(one) for path, (_, one) in processes.items()}
     for path, content in environments.finish(translation).items():
         translation.files[path] = yaml_layout.dump(content)
     for component in components:
@@ -77,7 +83,26 @@ def translate(components: Sequence[Component], other_files: Sequence[str]) -> Tr
         if component.type == "transform.map" and component.id not in assessed:
             mapping.assess(component, translation)
     _remove_unused_functions(translation.files)
+    _accept_repeats(translation, processes)
     return translation
+
+
+def _accept_repeats(
+    translation: Translation, processes: Mapping[str, tuple[str, dict[str, Any]]]
+) -> None:
+    """Let each write without a key repeat as it does in Boomi, whose export names no key."""
+    files = {path: text.encode() for path, text in translation.files.items()}
+    for refusal in dict.fromkeys(package.read(files, discover(extensions=False)).refusals()):
+        name, process = processes[refusal.file]
+        if refusal.where == "trigger":
+            process["trigger"]["dedup"] = keywords.NO_DEDUP
+            fix = "set `dedup` to the field that identifies a request"
+        else:
+            process |= {"accept_warnings": [refusal.code], "steps": process.pop("steps")}
+            fix = f"give the step {refusal.where} a key, and remove `accept_warnings`"
+        translation.files[refusal.file] = yaml_layout.dump(process)
+        reason = "a record that comes again is written again, as in Boomi"
+        translation.entries.append(ReportEntry(name, "", "process", "review", reason, fix))
 
 
 def _remove_unused_functions(files: dict[str, str]) -> None:

@@ -23,6 +23,7 @@ from molecule.definition.imported.components import ImportedConnectors
 from molecule.definition.process import accepted_warnings, guard_steps
 from molecule.definition.process.checks import (
     rate_limit_checks,
+    record_key_checks,
     volatile_checks,
 )
 from molecule.definition.process.default_order import default_order
@@ -669,6 +670,7 @@ class _Builder:
         trigger = definition.trigger
         switched_on = environment.triggers.get(definition.name, False)
         if not self.is_stored:
+            self.findings += record_key_checks.refusals(definition, self.parsed[file].warnings)
             volatile_checks.check_gates(definition, self._gates(definition), self.findings)
             rate_limit_checks.check(definition, self._gates(definition), self.findings)
             guard_steps.check(definition, self._gates(definition), self.findings)

@@ -188,7 +188,8 @@ def coded_warnings(package: bytes, registry: Registry, limits: Limits) -> dict[s
 def refusals(package: bytes, registry: Registry, limits: Limits) -> list[str]:
     """List the errors for which a new deployment of a stored version's files would be refused."""
     files = _encode_files(packages.contents(package)["files"])
-    return [str(finding) for finding in packages.read(files, registry, limits).findings]
+    read = packages.read(files, registry, limits)
+    return [str(finding) for finding in (*read.findings, *read.refusals())]
 
 
 def _writes(definition: ProcessDefinition) -> Iterator[dict[str, Any]]:

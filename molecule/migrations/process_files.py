@@ -41,6 +41,7 @@ _MAY_BE_OLD: Final = re.compile(
     + ")|"
     + "|".join(removed_settings.WARNING_CODES)
 )
+_RENAMED_CODES: Final = dict.fromkeys(("missing_effect_key", "repeated_append"), "missing_once_per")
 _UPDATES: Final = re.compile(r".+\.(update|upsert)|salesforce\.bulk")
 _MAPPING_UPDATES: Final = (
     "sql.upsert",
@@ -255,7 +256,8 @@ def _migrate_accepted_warnings(editor: _Editor, root: YamlNode) -> None:
             editor.set(part, ("partial",), value=True)
     for part in parts:
         codes = _accepted(part)
-        if (kept := [one for one in codes if one not in removed_settings.WARNING_CODES]) != codes:
+        renamed = dict.fromkeys(_RENAMED_CODES.get(one, one) for one in codes)
+        if (kept := [one for one in renamed if one not in removed_settings.WARNING_CODES]) != codes:
             editor.delete(part, "accept_warnings")
             if kept:
                 editor.set(part, ("accept_warnings",), kept)

@@ -20,6 +20,7 @@ from itertools import compress
 from typing import Any, Final, Literal
 
 from molecule.component.config import Config
+from molecule.component.keys import key_lists
 from molecule.component.spec import Field
 from molecule.component.triggering import (
     PER_MESSAGE,
@@ -196,7 +197,7 @@ class Intake:
 
         A trigger's own `admit` delegates to this method.
         """
-        return self._dedup.text(document, names) if self._dedup is not None else ""
+        return key_lists.text(self._dedup, document, names) if self._dedup is not None else ""
 
     def fetch_size(self, usual: int) -> int:
         """Return how many messages to fetch next: `usual`, or more to fill a batch."""

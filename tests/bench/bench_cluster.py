@@ -26,6 +26,7 @@ from tests.bench import machine, processes
 from tests.bench.load import Job, LoadResult
 from tests.bench.process_exits import ExitLog
 from tests.bench.target import Target
+from tests.fakes import accepted_repeats
 from tests.tidy.source import ROOT
 
 _THREE_VOTERS = Layout(nodes=3)
@@ -226,6 +227,10 @@ class BenchCluster:
             method, f"{self.nodes[node].url}/api/v1{path}", json=body, params=query
         )
         if not answer.is_success:
+            # A job measures the same writes on each release, with or without keys.
+            sent = body["files"] if path == "/apply" and isinstance(body, dict) else {}
+            if files := accepted_repeats.after(answer.text, sent):
+                return await self.send(method, node, path, {"files": files}, **query)
             raise Disturbed(f"{path}: {answer.status_code} {answer.text[:500]}")
         return answer.json()
 

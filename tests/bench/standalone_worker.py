@@ -21,7 +21,6 @@ import psutil
 
 from molecule.component import registry as registries
 from molecule.config import Limits
-from molecule.definition import package
 from molecule.model.codec import payload
 from molecule.model.document import Document
 from molecule.model.naming.ids import DocumentId
@@ -33,6 +32,7 @@ from molecule.worker.node_client.kernel_lease import Lease, boottime_us, residen
 from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.steps.step_executor import StepExecutor
 from tests.bench.standalone_task import KILLED, Measurements, Task
+from tests.fakes import accepted_repeats
 
 _ENVIRONMENT = "bench"
 _OBJECTS = 20_000
@@ -101,8 +101,7 @@ def peak_mb() -> float:
 async def run(task: Task) -> Measurements:
     """Run the execution to completion, resuming from the folder's checkpoint if there is one."""
     registry, limits, took = registries.discover(), Limits(), Measurements()
-    files = {name: text.encode() for name, text in task.files.items()}
-    built = package.build(files, _ENVIRONMENT, registry, limits)
+    built = accepted_repeats.build(task.files, _ENVIRONMENT, registry)
     if built.findings:
         raise SystemExit("\n".join(map(str, built.findings)))
     packages, processing = ProcessCache(registry, limits), StepExecutor()

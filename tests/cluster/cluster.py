@@ -26,6 +26,7 @@ from molecule.model.runtime.execution_states import PARKED, TERMINAL
 from tests.cluster import processes
 from tests.cluster.polling import retry_until_success, wait_for
 from tests.cluster.recorder import Recorder
+from tests.fakes import accepted_repeats
 
 LEASE_S: Final = 11.0
 """Lease duration plus safety margin in the `relaxed` timing profile."""
@@ -142,9 +143,15 @@ class Cluster:
         return str(answer.json()["execution"])
 
     async def deployed(self, files: Mapping[str, str], environment: str) -> None:
-        """Deploy the files, retrying until that succeeds."""
-        body, query = {"files": dict(files)}, {"environment": environment}
-        await retry_until_success(lambda: self.post("/api/v1/apply", body, **query))
+        """Deploy the files, retrying until that succeeds, and accept their writes without a key."""
+
+        async def apply(files: Mapping[str, str]) -> httpx2.Response:
+            body = {"files": dict(files)}
+            answer = await self.post("/api/v1/apply", body, environment=environment)
+            accepting = None if answer.is_success else accepted_repeats.after(answer.text, files)
+            return await apply(accepting) if accepting else answer
+
+        await retry_until_success(lambda: apply(files))
 
     async def accepted_many(self, process: str, names: Sequence[str], *, at: str = "") -> list[str]:
         """Submit a batch, retrying until all of it is accepted, and return the execution IDs."""

@@ -193,7 +193,7 @@ NARROW: Final = (
 
 LISTENS: Final = (
     _HEAD.format(process="listens").replace(
-        "{type: manual}", '{type: http.listen, path: "/listens/{name}", timeout: 60s}'
+        "{type: manual}", '{type: http.listen, path: "/listens/{name}", timeout: 60s, dedup: none}'
     )
     + """steps:
   - {id: take, type: map, to: {name: $trigger.path.name}}
@@ -203,7 +203,7 @@ LISTENS: Final = (
 
 RESPONDS: Final = (
     _HEAD.format(process="responds").replace(
-        "{type: manual}", '{type: http.listen, path: "/responds/{name}", timeout: 60s}'
+        "{type: manual}", '{type: http.listen, path: "/responds/{name}", timeout: 60s, dedup: none}'
     )
     + """steps:
   - {id: take, type: map, to: {name: $trigger.path.name}}
@@ -249,6 +249,7 @@ ASKED: Final = (
 FILES: Final = """molecule: 2
 process: files
 owner: tests@example.com
+accept_warnings: [missing_once_per]
 trigger:
   type: file.watch
   connection: inbox

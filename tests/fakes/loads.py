@@ -15,6 +15,7 @@ from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.runtime.opened_process import OpenedProcess
 from molecule.worker.runtime.process_cache import ProcessCache
 from tests.connectors import named_database
+from tests.fakes import accepted_repeats
 from tests.fakes.executions import documents
 from tests.fakes.node_side import NodeSide, OwnerDied, Owners
 
@@ -76,7 +77,7 @@ class Load(Owners):
             },
             **(files or {}),
         }
-        built = package.build({k: v.encode() for k, v in texts.items()}, "test", _registry())
+        built = accepted_repeats.build(texts, "test", _registry())
         assert not built.findings, [str(finding) for finding in built.findings]
         (version,) = (one for one in built.versions if one.process == "load")
         process = package.open_package(version.package, built.environment_settings, _registry())

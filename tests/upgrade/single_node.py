@@ -20,6 +20,7 @@ from typing import Any, Final
 import httpx2
 
 from molecule.cli.local import ca_files, cluster_folder
+from tests.fakes import accepted_repeats
 from tests.upgrade import releases
 
 _TIMEOUT_S: Final = 120
@@ -80,7 +81,7 @@ class Api:
         return sorted(one["check"].split()[0] for one in checks if "it is held" in one["told"])
 
     def send(
-        self, method: str, path: str, body: object = None, *, key: str = "", token: str = ""
+        self, method: str, path: str, body: Any = None, *, key: str = "", token: str = ""
     ) -> httpx2.Response:
         """Return the response, repeating the request while the node is unavailable.
 
@@ -100,7 +101,12 @@ class Api:
             )
             return None if response.status_code == 503 else response
 
-        return wait_for(attempt, f"{method} {url}")
+        response = wait_for(attempt, f"{method} {url}")
+        is_refused = path.startswith("apply?") and not response.is_success
+        # The files of an earlier release need the upgrade step for writes without a key.
+        if is_refused and (files := accepted_repeats.after(response.text, body["files"])):
+            return self.send(method, path, {"files": files}, key=key, token=token)
+        return response
 
     def call(self, method: str, path: str, body: object = None, **headers: str) -> Any:
         """Return the JSON response to a request that must succeed."""

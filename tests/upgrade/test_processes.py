@@ -14,6 +14,7 @@ from molecule.definition import package
 from molecule.definition.resources import new_fields
 from molecule.definition.syntax import removed_settings
 from molecule.migrations import process_files
+from tests.fakes import accepted_repeats
 from tests.upgrade import fixtures, releases, surface
 from tests.upgrade.scripts import extract_surface, record_state
 
@@ -66,7 +67,7 @@ def test_the_files_of_a_release_pack_to_the_same_versions_unless_they_need_an_up
 
 
 def upgraded(files):
-    """Return the files after `molecule process upgrade`, without the lines that it names."""
+    """Return the files after `molecule process upgrade`, with the changes that it and lint name."""
     texts = {
         path: process_files.migrate(path, files).text
         for path, text in files.items()
@@ -74,7 +75,9 @@ def upgraded(files):
     }
     removed = "|".join(removed_settings.FIELDS.keys() - {"types"}) + "|types(?=: values)"
     line = re.compile(rf"(, |\n +)(({removed}): \w+|shape: auto|ambiguous_dates: warn)")
-    return files | {path: line.sub("", text) for path, text in texts.items()}
+    files = files | {path: line.sub("", text) for path, text in texts.items()}
+    read = package.read({path: text.encode() for path, text in files.items()}, REGISTRY)
+    return accepted_repeats.after("\n".join(map(str, read.refusals())), files) or files
 
 
 def test_the_sample_repository_is_valid() -> None:

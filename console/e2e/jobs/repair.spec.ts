@@ -10,6 +10,7 @@ import { test } from "./newUser";
 const PROCESS = `molecule: 2
 process: orders
 owner: shop@example.com
+accept_warnings: [missing_once_per]
 trigger: {type: manual}
 steps:
   - {id: read, type: file.read, connection: inbox, path: orders.csv, format: csv}

@@ -13,6 +13,7 @@ from typing import Final, cast
 from molecule.component.capabilities import Capabilities
 from molecule.component.config import Config
 from molecule.component.data_flow import DataFlow, Extent
+from molecule.component.keys import key_lists
 from molecule.component.registry import trigger
 from molecule.component.spec import Example, Field, Spec
 from molecule.component.triggering import (
@@ -118,7 +119,7 @@ class MllpListen(Capabilities, standard=True):
 
     def admit(self, document: Document, names: Names) -> str:
         """Return the document's idempotency key from the `dedup` expression, or "" if unset."""
-        return self._dedup.text(document, names) if self._dedup is not None else ""
+        return key_lists.text(self._dedup, document, names) if self._dedup is not None else ""
 
     async def run(self, context: TriggerContext) -> None:
         """Receive, commit and acknowledge messages until cancelled."""

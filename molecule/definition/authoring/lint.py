@@ -64,7 +64,7 @@ def lint_parsed(
     only: str = "",
 ) -> LintResult:
     """Like `lint`, for files that have been read. With `deployed`, check only its environment."""
-    errors, warnings = list(read.findings), list(read.warnings)
+    errors, warnings = [*read.findings, *read.refusals()], list(read.warnings)
     environments = [
         file.stem
         for file in map(PurePosixPath, sorted(files))
@@ -77,8 +77,8 @@ def lint_parsed(
         warnings += built.warnings
         strict += [environment] if built.is_strict else []
     roots = {path: process.root for path, process in read.by_file.items()}
-    others = sorted(files.keys() - roots.keys())
-    roots |= {path: root for path in others if (root := _load_root(files, path, limits))}
+    unparsed = sorted(files.keys() - roots.keys())
+    roots |= {path: root for path in unparsed if (root := _load_root(files, path, limits))}
     input_fields = _input_fields_by_process(roots)
     for path, root in roots.items():
         folder = path.partition("/")[0]
@@ -108,7 +108,9 @@ def lint_parsed(
         if not (each.file in roots and accepted_warnings.is_accepted(each, roots[each.file]))
     ]
     if strict:
-        errors += _refusals(warnings, read, roots, strict[0])
+        refused = {(each.file, each.where, each.code) for each in errors}
+        others = (x for x in warnings if (x.file, x.where, x.code) not in refused)
+        errors += _refusals(others, read, roots, strict[0])
     error_positions = {(finding.file, finding.line, finding.column) for finding in errors}
     suggestions = [
         *_suggest_fast_failover(read.definitions.values(), roots),

@@ -3,9 +3,9 @@
 import re
 from typing import Final
 
+from molecule.component.keys import key_lists
 from molecule.definition.process.common_step_fields import CommonFieldReader
 from molecule.definition.process.model import OncePer
-from molecule.expression.tokenizer import tokenize
 from molecule.model.effect import Effect
 from molecule.model.records.record_keys import DEFAULT_KEEP_MS, IF_DIFFERS
 
@@ -45,16 +45,4 @@ def read(fields: CommonFieldReader, effect: Effect, *, takes_list: bool) -> Once
         return None
     keep_ms = keep_ms or DEFAULT_KEEP_MS
     if_differs = if_differs or IF_DIFFERS[0]
-    return OncePer(name, key, keep_ms, _length(key.source), if_differs, duration is None)
-
-
-def _length(source: str) -> int:
-    """Return the number of items if the expression is one array constructor, and else 1."""
-    tokens = [token.text for token in tokenize(source)]
-    depth, length = 0, 1
-    for text in tokens[:-1] if tokens[:1] == ["["] else ():
-        depth += (text in ("[", "(", "{")) - (text in ("]", ")", "}"))
-        if not depth:
-            return 1
-        length += depth == 1 and text == ","
-    return length
+    return OncePer(name, key, keep_ms, key_lists.length(key.source), if_differs, duration is None)

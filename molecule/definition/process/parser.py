@@ -131,9 +131,9 @@ def parse_process(
             with nullcontext() if auto_batches else findings.admission():
                 definition = _with_checked_writes(definition, findings)
         errors = findings.in_order()
-        if definition is not None and not errors:
+        if definition is not None and root is not None and not errors:
             not_found_checks.warn(definition, findings)
-            record_key_checks.warn(definition, findings)
+            record_key_checks.warn(definition, root, findings)
             retry_checks.warn(definition, findings)
             transaction_checks.check_statements(definition.steps, findings)
         return ParseResult(
@@ -355,6 +355,8 @@ class _ProcessParser:
         node = removed_settings.without_removed_values(
             node, spec.fields, "trigger", self.reader.findings
         )
+        if (dedup := node.items.get("dedup")) and dedup.text == keywords.NO_DEDUP:
+            node = replace(node, items={k: v for k, v in node.items.items() if v is not dedup})
         has_messages = spec.fields.get("per") is PER_MESSAGE
         if self.auto_batches:
             position = (node.line, node.column)

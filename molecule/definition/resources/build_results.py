@@ -22,6 +22,7 @@ from molecule.definition.analysis.record_safety import (
     write_order,
 )
 from molecule.definition.analysis.rereads import repeated_removals
+from molecule.definition.process.checks import record_key_checks
 from molecule.definition.process.model import Options, ProcessDefinition, StepNode
 from molecule.definition.resources.listener_slashes import listener_of
 from molecule.definition.syntax.safe_yaml import YamlNode
@@ -228,6 +229,14 @@ class ParsedRepository:
     by_file: Mapping[str, ParsedProcess] = field(default_factory=dict)
     connectors: Mapping[str, Component] = field(default_factory=dict)
     """The connector of each connection, by the connection's name."""
+
+    def refusals(self) -> list[Finding]:
+        """Return the errors that refuse a deployment, although drafts and tests can run."""
+        return [
+            error
+            for process in self.by_file.values()
+            for error in record_key_checks.refusals(process.definition, process.warnings)
+        ]
 
 
 @dataclass(frozen=True, slots=True)

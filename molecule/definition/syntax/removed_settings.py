@@ -63,6 +63,8 @@ WARNING_CODES: Final = {
         "must still be sent"
     ),
     "misread_date": "delete the code, because `$toMillis` now fails for a date that does not fit",
+    "missing_effect_key": "write `missing_once_per`",
+    "repeated_append": "write `missing_once_per`",
     "omitted_column": "delete the code, because a file now has a column for each mapped field",
     "shared_session": "delete the code, because runs that rely on a session now take turns",
     "uncleared_field": (

@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterable
 from typing import Any, Final
 
 from molecule.component.contract import NormalizesRequests, Reply, Request
+from molecule.component.keys import key_lists
 from molecule.definition.process.model import OncePer, OutputMode, StepNode
 from molecule.engine.flow import record_marks, step_contexts
 from molecule.engine.protocol import failures
@@ -56,10 +57,7 @@ def key_of(run: Run, frame: Effects, document: Document) -> RecordKey | Failure 
 
 def declared_key(declared: OncePer, value: Any) -> RecordKey:
     """Return the key for a value of `once_per`. Raises `StepError`."""
-    parts = value if isinstance(value, list) and value else [value]
-    # JSONata leaves a missing field out of an array, which would merge different records.
-    missing = [None] * (declared.length - len(parts))
-    texts = map(declared.key.as_text, (*parts, *missing))
+    texts = key_lists.parts(declared.key, value, declared.length)
     return RecordKey(declared_digest(declared.name, texts), declared.keep_ms)
 
 

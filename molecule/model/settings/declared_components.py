@@ -10,6 +10,7 @@ COMPONENTS: Final[dict[str, int]] = {}
 FIELDS: Final[dict[tuple[str, str], int]] = {
     ("approval", "on_reject"): 13,
     ("delta.write", "time_zone"): 13,
+    ("http.listen", "dedup=none"): 13,
     ("hubspot.upsert", "partial"): 13,
     ("iceberg.write", "time_zone"): 13,
     ("map", "partial"): 13,

@@ -6,6 +6,7 @@ from typing import Any
 from molecule.access.policy import ADMIN
 from molecule.component.registry import discover
 from molecule.design import tasks
+from molecule.model.errors import InvalidProcess
 from molecule.node.access.record_store import RecordStore
 from molecule.node.actions.deployments.apply_plan import ApplyPlanner
 from molecule.node.actions.deployments.deploy import Deployer
@@ -21,13 +22,14 @@ from molecule.wire.v1 import worker_pb2 as w
 from molecule.worker.runtime.process_cache import ProcessCache
 from molecule.worker.services import node_requests
 from tests.adapters.node.one_node import WITHIN_S, OneNode
+from tests.fakes import accepted_repeats
 
 REGISTRY = discover(extensions=False)
 
 ORDERS = """\
 molecule: 2
 process: orders
-trigger: {type: http.listen, path: /orders, reply: accepted}
+trigger: {type: http.listen, path: /orders, reply: accepted, dedup: none}
 steps:
   - {id: tell, type: http.request, connection: desk, method: POST, path: /orders, timeout: 5s}
 """
@@ -133,9 +135,14 @@ class Site:
         return {one["process"]: one["version"] for one in result["processes"]}
 
     async def apply_files(self, files: Mapping[str, str], environment: str = "dev") -> None:
-        """Deploy these files."""
+        """Deploy these files, and accept their writes that have no key."""
         content = {path: text.encode() for path, text in files.items()}
-        await self.deploy.apply(ADMIN, environment, content, within_s=WITHIN_S)
+        try:
+            await self.deploy.apply(ADMIN, environment, content, within_s=WITHIN_S)
+        except InvalidProcess as error:
+            if (accepting := accepted_repeats.after(error.message, files)) is None:
+                raise
+            await self.apply_files(accepting, environment)
 
     async def plan_of(self, files: Mapping[str, str], environment: str = "dev") -> Any:
         """Return the changes that deploying these files would make."""

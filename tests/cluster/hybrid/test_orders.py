@@ -100,6 +100,7 @@ async def test_a_site_that_was_down_pays_nothing_after_a_pause(hybrid, bank, cli
 async def test_no_request_runs_while_a_site_waits_for_its_hub(hybrid, bank, cli, noun):
     west, name = hybrid.sites["west"], f"listens-{noun}"
     listener = {"type": "http.listen", "path": "/pay", "auth": "none", "reply": "accepted"}
+    listener["dedup"] = "none"
     volatile = {"molecule": 2, "process": f"{name}-now", "owner": "a@example.com"}
     volatile |= {"trigger": {"type": "manual"}, "options": {"durability": "volatile"}}
     volatile["steps"] = [PAY | {"method": "GET"}]

@@ -43,7 +43,7 @@ def repository(site):
         **listener("open-volatile", options="{durability: volatile, timeout: 20s}"),
         **listener("open-accepted", "auth: none, via_hub: true, reply: accepted"),
         **listener("open-page", step=_PAGE),
-        **listener("open-book", step=_BOOK),
+        **listener("open-book", "auth: none, via_hub: true, dedup: none", _BOOK),
         **listener("open-fails", step=_FAIL),
         **listener("open-slow", "auth: none, via_hub: true, rate: {limit: 1, per: 1h}"),
         **listener("open-token", "via_hub: true"),

@@ -16,7 +16,7 @@ FILES = {
     "processes/push.yaml": """
 molecule: 2
 process: push
-trigger: {type: http.listen, path: /push, via_hub: true}
+trigger: {type: http.listen, path: /push, via_hub: true, dedup: none}
 steps:
   - {id: get, type: http.request, method: GET, connection: crm, path: /}
   - {id: send, type: site.send, site: west, process: count}

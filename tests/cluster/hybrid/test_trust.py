@@ -20,6 +20,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="session")]
 EXPORT = """\
 molecule: 2
 process: export
+accept_warnings: [missing_once_per]
 steps:
   - {id: read, type: file.read, connection: folder, path: record.json}
   - {id: send, type: http.request, method: POST, connection: erp, path: /}

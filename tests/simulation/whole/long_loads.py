@@ -31,7 +31,7 @@ STEPS = f"""\
   - {{id: stage, type: target.upsert, {_WRITE}}}
   - {{id: order, type: sort, by: [{{by: n, order: descending}}]}}
   - {{id: mark, type: map, merge: true, to: {{refused: "n in {_BAD_ROWS["insert"]}"}}}}
-  - {{id: insert, type: target.insert, {_WRITE}}}
+  - {{id: insert, type: target.insert, accept_warnings: [missing_once_per], {_WRITE}}}
 """
 _FAILS_AT = {row: step for step, rows in _BAD_ROWS.items() for row in rows}
 _ACCOUNTED = "every row is written or becomes one dead letter"

@@ -68,7 +68,7 @@ steps:
     values: {number: number, answer: answer}
     returning: id
     exactly_once: true
-    accept_warnings: [missing_effect_key]  # Each answer needs a control number of its own.
+    accept_warnings: [missing_once_per]  # Each answer needs a control number of its own.
     timeout: 10s
     output: {into: control}
   - id: acknowledge

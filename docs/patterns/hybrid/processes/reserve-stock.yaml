@@ -5,6 +5,7 @@ owner: warehouse@example.com
 trigger:
   type: http.listen
   path: /reservations
+  dedup: none  # Callers send an Idempotency-Key.
   via_hub: true
   timeout: 10s
   schema:

@@ -7,6 +7,7 @@ owner: shop@example.com
 trigger:
   type: http.listen
   path: /reservations
+  dedup: none  # Callers send an Idempotency-Key.
   timeout: 10s
   schema:
     type: object

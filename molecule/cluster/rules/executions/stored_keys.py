@@ -17,6 +17,9 @@ from molecule.model.naming.idempotency_keys import erased_form, key_or_batch_cre
 from molecule.model.naming.ids import ExecutionId, IdempotencyKey
 from molecule.wire.v1 import commands_pb2 as wire
 
+_WHOLE_WINDOW_RULES: Final = 13
+"""From this version on, another body cannot reuse a listener's key while the key is kept."""
+
 
 def find(state: ClusterState, execution: str | None) -> EndedExecution | None:
     """Return the record of a finished execution whose idempotency key is remembered."""
@@ -56,11 +59,11 @@ def add(state: ClusterState, ended: EndedExecution) -> None:
 
 
 def is_past_window(state: ClusterState, execution: ExecutionId) -> bool:
-    """Return whether a key is only kept for a resent request, so that another body may reuse it."""
+    """Return whether another body may reuse a key that is still stored."""
     ended = None if execution in state.ended else find(state, execution)
-    return (
-        ended is not None and _expires_at_ms(state, ended._replace(key_kept_ms=0)) <= state.time_ms
-    )
+    if ended is not None and state.rules_version < _WHOLE_WINDOW_RULES:
+        ended = ended._replace(key_kept_ms=0)
+    return ended is not None and _expires_at_ms(state, ended) <= state.time_ms
 
 
 def lacks_room(state: ClusterState, command: wire.SubmitExecution) -> bool:

@@ -8,6 +8,7 @@ from molecule.component.capabilities import CoreCapabilities
 from molecule.component.config import Config
 from molecule.component.data_flow import DataFlow, Extent
 from molecule.component.imported_api import WEBHOOK
+from molecule.component.keys import key_lists
 from molecule.component.listener_protocols import ListenerSettings, ProcessBodies, RawRequest
 from molecule.component.registry import trigger
 from molecule.component.request_locations import RequestParts
@@ -83,10 +84,13 @@ _DEFAULT_LIMITS: Final = Limits()
                 default="parsed",
             ),
             "dedup": Field.expression(
-                "Expression for the idempotency key of a request. Default: the "
-                "`Idempotency-Key` header.",
+                "Expression for the key by which a resent request is recognised, or `none` to use "
+                "only the caller's `Idempotency-Key` header. Required if a step sends or adds "
+                "without a key of its own.",
                 required=False,
-            ).as_key(),
+            )
+            .as_key()
+            .added_in("0.9.0", values=["none"]),
             "dedup_by": Field.choice(
                 "With `key`, a request with a known `dedup` key is a resend even if its body "
                 "differs. The default, `key_and_body`, refuses that request.",
@@ -261,7 +265,7 @@ class HttpListen(CoreCapabilities, standard=True):
         if schema is not None and (first := schema.first_error(document.value)):
             faults = "; ".join(schema.validation_errors(document.value))
             raise refusal("body", *first, message=f"the body does not match the schema: {faults}")
-        return self._dedup.text(document, names) if self._dedup is not None else ""
+        return key_lists.text(self._dedup, document, names) if self._dedup is not None else ""
 
     async def run(self, context: TriggerContext) -> None:
         """Do nothing, because the gateways do the listening."""

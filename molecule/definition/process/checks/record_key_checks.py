@@ -1,29 +1,37 @@
-"""Ask for a key where a later run can bring a record that a write has already applied."""
+"""Require a key where a later run can bring a record that a write has already applied.
 
-from collections.abc import Iterator
+The parser reports warnings, so that drafts and tests still run. A deployment refuses them.
+"""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from functools import partial
 from typing import Final, NamedTuple
 
 from molecule.component.data_flow import Extent, Records
 from molecule.definition.analysis import inherited_keys, step_roles
-from molecule.definition.analysis.record_safety import key_advice, own_source
+from molecule.definition.analysis.record_safety import key_advice, own_source, shared_keys
 from molecule.definition.process.model import ProcessDefinition, StepNode
-from molecule.definition.syntax.findings import Advisory, Findings, OptionalAdvisory
+from molecule.definition.syntax.findings import Findings, OptionalAdvisory
+from molecule.definition.syntax.safe_yaml import YamlNode
 from molecule.definition.syntax.warning_codes import WarningCode
 from molecule.formats.records import SINGLE_RECORD_FORMATS
 from molecule.model.effect import Effect, WriteKind
+from molecule.model.errors import Finding
 from molecule.model.runtime.versions.source_profile import SourceProfile
 
-_HINT: Final = (
-    "name the record, as in `once_per: {payment: invoice_no}`, unless every run must send it"
+_CODE: Final = WarningCode.MISSING_ONCE_PER
+_ACCEPTANCE: Final = f"if a repeat is meant, add `accept_warnings: [{_CODE}]` instead"
+_LISTENER_HINT: Final = (
+    "name the field that identifies a request, as in `dedup: id`, or add `dedup: none` if callers "
+    "send an Idempotency-Key or never resend"
 )
+_HINT: Final = "name the record, as in `once_per: {payment: invoice_no}`"
 _CHANGE_HINT: Final = (
     "name the record, as in `once_per: {payment: invoice_no}`; to send each of its changes, add "
     "the cursor to the key, as in `once_per: {update: '[id, updated_at]'}`"
 )
-_DISPATCH_HINT: Final = (
-    "put a `dedup` step before it, or accept this warning if the other process has `once_per`"
-)
+_DISPATCH_HINT: Final = "put a `dedup` step before it, unless the other process has `once_per`"
 _HARMLESS: Final = (WriteKind.OVERWRITE, WriteKind.DELETE, WriteKind.REPLACE, WriteKind.CLEAR)
 
 
@@ -33,28 +41,66 @@ class _Repeat(NamedTuple):
     what: str
     is_change: bool = False
     """Whether the record comes again whenever it changes, so that its key alone is too coarse."""
-    is_from_source: bool = False
 
 
-def warn(definition: ProcessDefinition, findings: Findings) -> None:
+def warn(definition: ProcessDefinition, root: YamlNode, findings: Findings) -> None:
     """Add a warning for each such write, also in the processes that this one calls."""
-    unkeyed = [one for one in step_roles.nested(definition.steps) if _lacks_key(definition, one)]
+    steps = list(step_roles.nested(definition.steps))
+    unkeyed = [one for one in steps if _lacks_key(definition, one)]
     source = own_source.find(definition) if unkeyed else None
-    for step in unkeyed:
-        if (repeat := next(_repeats(definition, source, step), None)) is None:
+    found = [
+        (step, repeat.what, _fix(definition, step, repeat))
+        for step in unkeyed
+        if (repeat := next(_repeats(definition, source, step), None))
+    ]
+    what = "if a corrected file repeats a record, this step starts its execution again"
+    dispatches = filter(partial(_dispatches_file_again, definition), definition.all_steps())
+    found += ((step, what, _DISPATCH_HINT) for step in dispatches)
+    for step, what, hint in found:
+        place = (step.place.file, step.place.line, step.place.column)
+        findings.warnings.append(OptionalAdvisory(*place, step.path, what, hint, _CODE))
+    if step := _repeated_by_resend(definition, root, steps):
+        what = f"if the caller sends a request again, the step {step.path!r} repeats its write"
+        place = definition.trigger.place
+        findings.risk(_CODE, (place.line, place.column), "trigger", what, _LISTENER_HINT)
+
+
+def refusals(definition: ProcessDefinition, warnings: Iterable[Finding]) -> list[Finding]:
+    """Return the errors with which a deployment refuses a process that has these warnings."""
+    if definition.trigger.capabilities.is_called:
+        return []  # Each caller reports the steps that it does not protect.
+    colliding = {step.path for step in shared_keys.certain(definition)}
+    return [
+        replace(one, hint=f"{one.hint}; {_ACCEPTANCE}")
+        if one.code == _CODE and one.where != "trigger"
+        else one
+        for one in warnings
+        if one.code == _CODE
+        or (one.code == WarningCode.SHARED_EFFECT_KEY and one.where in colliding)
+    ]
+
+
+def _repeated_by_resend(
+    definition: ProcessDefinition, root: YamlNode, steps: list[StepNode]
+) -> StepNode | None:
+    """Return a write that a resent request would repeat, if the listener does not state `dedup`."""
+    trigger = definition.trigger
+    if trigger.listening is None or "dedup" not in trigger.config:
+        return None
+    if trigger.config.has("dedup") or "dedup" in root.items["trigger"].items:
+        return None
+    accepting = [one for one in steps if _CODE in one.accepted_warnings]
+    for step in steps:
+        hands_on = step.capabilities.starts_process or step.writes.kind is WriteKind.SEND
+        is_unkeyed = step.spec.inside and hands_on and step.effect_key is None
+        if not ((is_unkeyed and _may_repeat(definition, step)) or _lacks_key(definition, step)):
             continue
-        code, hint = _fix(definition, step, repeat)
-        is_request = code is WarningCode.MISSING_ONCE_PER
-        # A request that every run repeats is so likely a mistake that it may fail lint.
-        is_likely = is_request and repeat.is_from_source and step.place.file == definition.file
-        place = (step.place.file, step.place.line, step.place.column)
-        kind = Advisory if is_likely else OptionalAdvisory
-        findings.warnings.append(kind(*place, step.path, repeat.what, hint, code))
-    for step in filter(partial(_dispatches_file_again, definition), definition.all_steps()):
-        place = (step.place.file, step.place.line, step.place.column)
-        what = "if a corrected file repeats a record, this step starts its execution again"
-        code = WarningCode.MISSING_ONCE_PER
-        findings.warnings.append(OptionalAdvisory(*place, step.path, what, _DISPATCH_HINT, code))
+        if any(one is step or step_roles.is_inside(step.path, one) for one in accepting):
+            continue
+        earlier = step_roles.before(definition.steps, step.path)
+        if not any(inherited_keys.is_tracker(one) or _unpacks_once(one) for one in earlier):
+            return step
+    return None
 
 
 def _dispatches_file_again(definition: ProcessDefinition, step: StepNode) -> bool:
@@ -65,11 +111,19 @@ def _dispatches_file_again(definition: ProcessDefinition, step: StepNode) -> boo
     return is_record and _gets_records_of_files(definition, earlier)
 
 
+def _may_repeat(definition: ProcessDefinition, step: StepNode) -> bool:
+    """Return whether the step is a write that the cluster does not keep from running again."""
+    if not step_roles.delivers(step) or step.once_per:
+        return False
+    is_guarded = step.path in definition.progress.inherited
+    return not is_guarded and step.path not in definition.rereads.refreshed
+
+
 def _lacks_key(definition: ProcessDefinition, step: StepNode) -> bool:
     """Return whether the step would apply a record again that another execution has applied."""
-    if not step_roles.delivers(step) or step.spec.inside or step.once_per:
+    if step.spec.inside or not _may_repeat(definition, step):
         return False
-    if step.path in definition.progress.inherited or step.path in definition.rereads.refreshed:
+    if step.effect is Effect.IDEMPOTENT and not step.has_default_effect:
         return False
     if step.effect is Effect.ONCE:
         return not (step.capabilities.writes_jointly and step.writes.kind in _HARMLESS)
@@ -95,11 +149,11 @@ def _repeats(
         return
     if source is not None and source.is_polled and step.path in source.unrepeatable:
         if any(map(step_roles.has_cursor, earlier)):
-            what = "a cursor outputs its last rows again in each run, so this step repeats them"
-            yield _Repeat(what, is_change=True, is_from_source=True)
+            what = "if a row changes or a run fails, the cursor brings that row to this step again"
+            yield _Repeat(what, is_change=True)
         else:
             what = f"the step {source.step!r} can read a record again after this step has sent it"
-            yield _Repeat(what, is_from_source=True)
+            yield _Repeat(what)
     elif _gets_records_of_files(definition, earlier):
         yield _Repeat("if a corrected file repeats a record, this step applies it again")
 
@@ -140,15 +194,15 @@ def _gets_records_of_files(definition: ProcessDefinition, earlier: list[StepNode
     return has_records or any(map(step_roles.unpacks, earlier))
 
 
-def _fix(definition: ProcessDefinition, step: StepNode, repeat: _Repeat) -> tuple[WarningCode, str]:
+def _fix(definition: ProcessDefinition, step: StepNode, repeat: _Repeat) -> str:
     if step.appends_list:
-        return WarningCode.REPEATED_APPEND, "merge the rows by their key instead of appending them"
+        return "merge the rows by their key instead of appending them"
     if step.effect is Effect.ONCE and not step.capabilities.writes_jointly:
-        hint = _CHANGE_HINT if repeat.is_change else _HINT
-        return WarningCode.MISSING_ONCE_PER, key_advice.with_choice(step, hint)
+        hint = key_advice.with_choice(step, _CHANGE_HINT if repeat.is_change else _HINT)
+        return hint + "; if the request only reads, set `effect: pure`" * step.is_over_http
     subject = "change" if repeat.is_change else "record"
     key = key_advice.effect_key(definition, step, is_change=repeat.is_change)
     hint = f"give each {subject} that it writes a key of its own, as in {key}"
     if step.effect is Effect.ONCE:
         hint = f"use an upsert, or set `exactly_once: true` and {hint}"
-    return WarningCode.MISSING_EFFECT_KEY, key_advice.with_choice(step, hint)
+    return key_advice.with_choice(step, hint)

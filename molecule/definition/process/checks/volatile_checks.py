@@ -82,7 +82,7 @@ def _check_trigger(root: YamlNode, reader: ValueReader, trigger: TriggerNode) ->
     if listening is not None and listening.reply != "result":
         what = f"must be result {_WITH}, because the caller has to wait for the execution"
         reader.report(node.items.get("reply", node), "trigger.reply", what)
-    if "dedup" in node.items:
+    if "dedup" in node.items and trigger.config.has("dedup"):
         what = f"has no effect {_WITH}, because idempotency keys are not stored"
         reader.report(node.items["dedup"], "trigger.dedup", what, _REMOVE_HINT)
 

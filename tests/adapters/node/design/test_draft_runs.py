@@ -88,7 +88,7 @@ async def test_a_run_lists_the_errors_that_a_try_catches(api):
         files = {"processes/a.yaml": f"molecule: 2\nprocess: a\nsteps: [{step}]\n"}
         result = await run(api, files=files, documents=[{"n": "1"}, {"n": ""}, {"n": "3"}])
         assert result["state"] == "COMPLETED"
-        assert "Unable to cast" in result["caught"][0]["message"]
+        assert "is not a number" in result["caught"][0]["message"]
         return [(error["step"], error["document"]) for error in result["caught"]]
 
     assert await caught("true") == [("rows/convert", {"n": ""})]

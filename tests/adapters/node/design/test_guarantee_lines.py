@@ -12,6 +12,7 @@ FILES = {
     PATH: """\
 molecule: 2
 process: job
+accept_warnings: [missing_once_per]
 steps:
   - {id: read, type: http.paginate, connection: api, path: /invoices, by: link}
   - {id: pay, type: http.request, connection: api, method: POST, path: /pay}

@@ -58,13 +58,14 @@ async def test_an_order_that_is_resent_three_days_later_is_written_once(tmp_path
         assert erp.sql() == [("A", 6), ("B", 6)]
 
 
-async def test_another_order_may_reuse_the_key_after_its_window(tmp_path):
+async def test_another_order_may_reuse_the_key_only_after_its_window(tmp_path):
     async with shop(tmp_path) as erp:
         await erp.post(order())
-        with pytest.raises(AssertionError, match="already used with a different body"):
-            await erp.post(order(4))
+        for days in (0, 1, 28):
+            with pytest.raises(AssertionError, match="already used with a different body"):
+                await erp.post(order(4), after_days=days)
         for _ in range(2):
-            await erp.post(order(4), after_days=1)
+            await erp.post(order(4), after_days=2)
             assert sorted(erp.sql()) == [("A", 6), ("A", 8), ("B", 6), ("B", 8)]
 
 

@@ -34,7 +34,7 @@ FILES = {
     ),
     **process("notes", {"id": "note", "type": "log", "message": "admitted ${name}"}),
     **process("admits", REFUSE | {"on_error": "dead_letter"}, SHAPE, PAY),
-    **process("offers", SHAPE, PAY, type="http.listen", path="/orders", via_hub=True),
+    **process("offers", SHAPE, PAY, type="http.listen", path="/orders", via_hub=True, dedup="none"),
     **process("loads", *LOAD),
     "connections/api.yaml": "connection: api\nconnector: http\nauth: {type: bearer}\n",
 }

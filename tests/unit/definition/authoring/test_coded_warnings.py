@@ -79,14 +79,14 @@ def refusals(trigger, steps, fix, called=()):
     [
         (HOURLY, [READ, PAY], {"missing_once_per"}, ONCE_PER),
         (WATCH, [PAY], {"missing_once_per", "grown_file"}, ONCE_PER),
-        (WATCH, [BOOK], {"missing_effect_key"}, EFFECT_KEY),
-        (HOURLY, [CURSOR, INSERT], {"missing_effect_key"}, EFFECT_KEY),
-        (HOURLY, [CURSOR, APPEND], {"repeated_append"}, "mode: merge, key: [id]"),
-        (MANUAL, [DEDUP, INSERT], {"missing_effect_key"}, EFFECT_KEY),
+        (WATCH, [BOOK], {"missing_once_per"}, EFFECT_KEY),
+        (HOURLY, [CURSOR, INSERT], {"missing_once_per"}, EFFECT_KEY),
+        (HOURLY, [CURSOR, APPEND], {"missing_once_per"}, "mode: merge, key: [id]"),
+        (MANUAL, [DEDUP, INSERT], {"missing_once_per"}, EFFECT_KEY),
         (MANUAL, [DEDUP, DEDUP.replace("new", "own"), PAY], {"missing_once_per"}, ONCE_PER),
-        (HOURLY, [READ, DIFF, SPLIT, INSERT], {"missing_effect_key"}, EFFECT_KEY),
-        (HOURLY, [STATEMENT, READ, DIFF, INSERT], {"missing_effect_key"}, EFFECT_KEY),
-        (HOURLY, [READ, DIFF, APPEND], {"repeated_append"}, "mode: merge, key: [id]"),
+        (HOURLY, [READ, DIFF, SPLIT, INSERT], {"missing_once_per"}, EFFECT_KEY),
+        (HOURLY, [STATEMENT, READ, DIFF, INSERT], {"missing_once_per"}, EFFECT_KEY),
+        (HOURLY, [READ, DIFF, APPEND], {"missing_once_per"}, "mode: merge, key: [id]"),
         (
             HOURLY,
             [
@@ -94,7 +94,7 @@ def refusals(trigger, steps, fix, called=()):
                 DIFF,
                 f"{{id: all, type: foreach, spread: true, concurrency: 2, steps: [{INSERT}]}}",
             ],
-            {"missing_effect_key"},
+            {"missing_once_per"},
             EFFECT_KEY,
         ),
         (MANUAL, [DEDUP, REFUNDED], {"reversed_request"}, ONCE_PER),
@@ -216,7 +216,7 @@ def test_replications_into_one_database_need_different_names(first, second, is_r
     assert [each.code or each.what for each in result.faults] == ["shared_prefix"] * 2 * is_refused
 
 
-LISTEN = "{type: http.listen, path: /orders}"
+LISTEN = "{type: http.listen, path: /orders, dedup: none}"
 PUT = "{id: put, type: http.request, connection: desk, method: PUT, path: '/orders/${id}'}"
 GET = PUT.replace("PUT", "GET")
 

@@ -1,0 +1,121 @@
+"""Every environment refuses a write that can repeat a record, until its file names the record."""
+
+import pytest
+
+from molecule.config import Limits
+from molecule.definition import package, version_description
+from molecule.definition.authoring.lint import lint
+from molecule.expression.names import Names
+from molecule.migrations import process_files
+from molecule.model.document import Document
+from molecule.model.errors import StepError
+from tests.adapters.node.deployment_site import REGISTRY
+
+SHARED = {
+    "connections/db.yaml": "{connection: db, connector: sql}",
+    "connections/api.yaml": "{connection: api, connector: http}",
+    "environments/dev.yaml": "environment: dev\nconnections:\n"
+    "  db: {url: 'sqlite:////srv/a.db'}\n  api: {base_url: 'https://api.example.com'}\n",
+}
+HOURLY, LISTEN = "{type: schedule, every: 1h}", "{type: http.listen, path: /orders, FIX}"
+READ = "{id: read, type: sql.query, connection: db, statement: SELECT * FROM invoices}"
+POST = "{id: send, type: http.request, connection: api, method: POST, path: /, FIX}"
+INSERT = "{id: add, type: sql.insert, connection: db, table: copies, exactly_once: true, FIX}"
+DISPATCH = "{id: start, type: dispatch, process: other}"
+ACCEPT = "accept_warnings: [missing_once_per]"
+
+
+def files(trigger, steps, *, on_step="", on_trigger=""):
+    trigger, listed = trigger.replace("FIX", on_trigger), ", ".join(steps).replace("FIX", on_step)
+    process = f"molecule: 2\nprocess: job\ntrigger: {trigger}\nsteps: [{listed}]\n"
+    return {k: v.encode() for k, v in (SHARED | {"processes/job.yaml": process}).items()}
+
+
+def errors(repository):
+    found = package.build(repository, "dev", REGISTRY).findings
+    assert lint(repository, REGISTRY, Limits()).faults == found
+    return found
+
+
+@pytest.mark.parametrize(
+    ("write", "named", "fix"),
+    [
+        (POST, "`once_per: {payment: invoice_no}`", "once_per: {invoice: number}"),
+        (POST, "`effect: pure`", "effect: pure, output: replace"),
+        (POST, "once_per", "effect: idempotent"),
+        (POST, f"`{ACCEPT}`", ACCEPT),
+        (INSERT, "`effect_key: '\"job/add \" & invoice_no'`", "effect_key: number"),
+    ],
+)
+def test_a_write_after_a_read_is_refused_with_the_line_to_add(write, named, fix):
+    (error,) = errors(files(HOURLY, [READ, write]))
+    assert (error.code, named in error.hint) == ("missing_once_per", True)
+    assert errors(files(HOURLY, [READ, write], on_step=fix)) == ()
+
+
+@pytest.mark.parametrize("write", [POST, INSERT, DISPATCH])
+def test_a_listener_with_such_a_write_states_its_dedup(write):
+    (error,) = errors(files(LISTEN, [write]))
+    assert (error.where, "`dedup: id`" in error.hint) == ("trigger", True)
+    for stated in ("dedup: id", "dedup: none"):
+        assert errors(files(LISTEN, [write], on_trigger=stated)) == ()
+
+
+@pytest.mark.parametrize(
+    ("steps", "fix"),
+    [
+        ([POST], "once_per: {order: id}"),
+        ([POST], ACCEPT),
+        ([POST.replace("POST", "PUT")], ""),
+        (["{id: new, type: dedup, key: id}", POST], ""),
+    ],
+)
+def test_a_listener_whose_writes_cannot_repeat_needs_no_dedup(steps, fix):
+    assert errors(files(LISTEN, steps, on_step=fix)) == ()
+
+
+def listener_with(dedup):
+    built = package.build(files(LISTEN, [POST], on_trigger=f"dedup: {dedup}"), "dev", REGISTRY)
+    opened = package.open_package(built.versions[0].package, built.environment_settings, REGISTRY)
+    return opened.definition.trigger.component
+
+
+@pytest.mark.parametrize("body", [{"id": 7}, {"id": 7, "n": None}, {"id": "", "n": 1}])
+def test_a_request_that_lacks_a_field_of_its_key_is_rejected(body):
+    with pytest.raises(StepError, match="must return a non-empty string"):
+        listener_with("'[id, n]'").admit(Document("0", body), Names())
+
+
+@pytest.mark.parametrize(
+    ("dedup", "key"), [("none", ""), ("id", "7"), ("'[id, none]'", '["7","x"]')]
+)
+def test_the_key_of_a_request_has_no_field_one_or_several(dedup, key):
+    listener = listener_with(dedup)
+    assert listener.admit(Document("0", {"id": 7, "none": "x"}), Names()) == key
+    assert listener.listening.checked == bool(key)
+
+
+def test_a_step_that_repeats_an_earlier_steps_effect_key_is_refused():
+    first, second = INSERT.replace("FIX", "effect_key: id"), INSERT.replace("id: add", "id: more")
+    (error,) = errors(files(HOURLY, [READ, first, second], on_step="effect_key: id"))
+    assert (error.where, error.code) == ("more", "shared_effect_key")
+    assert errors(files(HOURLY, [READ, first, second], on_step="effect_key: number")) == ()
+
+
+@pytest.mark.parametrize(("trigger", "steps"), [(HOURLY, [READ, POST]), (LISTEN, [POST])])
+def test_a_draft_and_a_stored_version_still_open_and_the_preflight_names_it(trigger, steps):
+    repository = files(trigger, steps)
+    assert package.read(repository, REGISTRY).findings == ()
+    built = package.build(repository, "dev", REGISTRY, is_stored=True)
+    (version,) = built.versions
+    package.open_package(version.package, built.environment_settings, REGISTRY)
+    (refusal,) = version_description.refusals(version.package, REGISTRY, Limits())
+    assert refusal.endswith("[missing_once_per]")
+
+
+@pytest.mark.parametrize("code", ["missing_effect_key", "repeated_append"])
+def test_an_upgrade_keeps_what_a_file_has_accepted(code):
+    old = files(HOURLY, [READ, INSERT], on_step=f"accept_warnings: [{code}]")
+    texts = {path: content.decode() for path, content in old.items()}
+    upgraded = process_files.migrate("processes/job.yaml", texts, urls={}).text
+    assert errors(old | {"processes/job.yaml": upgraded.encode()}) == ()
