@@ -6,6 +6,8 @@ contain the key, so an erasure has nothing to remove from it.
 Invariant: a record is either in `state.ended` or in the keyed store.
 """
 
+from typing import Final
+
 from molecule.cluster.rules import replay_table
 from molecule.cluster.state import key_index, row_codec
 from molecule.cluster.state.cluster_state import ClusterState
