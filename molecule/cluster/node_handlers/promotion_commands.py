@@ -53,7 +53,9 @@ def promote_standby(state: ClusterState, command: wire.PromoteStandby, changes: 
     number = max(clamp_instant(command.at_ms), earlier.number + 1, promotion.last_contact_ms + 1)
     generation = Generation(number, "promote", state.time_ms, state.index, promotion)
     restore_commands.start_generation(state, generation, changes)
-    if not promotion.is_protected:
+    if promotion.is_protected:
+        lost_keys.on_protected_promotion(state, changes)
+    else:
         _verify_all_work(state, changes)
     lost = locations.standby if command.location == locations.active else locations.active
     _fail_over(state, promotion, changes)

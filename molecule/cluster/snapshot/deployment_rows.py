@@ -37,6 +37,7 @@ def encode(state: ClusterState, key: str) -> bytes | None:
         verify_period=restore_records.verify_period_row(deployment.verify_period),
         keys_lost_at_ms=deployment.keys_lost_at_ms,
         first_run_until_ms=deployment.first_run_until_ms,
+        versions_lost_at_ms=deployment.versions_lost_at_ms,
     ).SerializeToString(deterministic=True)
 
 
@@ -79,4 +80,5 @@ def restore(state: ClusterState, _key: str, value: bytes) -> None:
         verify_period=restore_records.verify_period_from_row(row),
         keys_lost_at_ms=row.keys_lost_at_ms,
         first_run_until_ms=row.first_run_until_ms,
+        versions_lost_at_ms=row.versions_lost_at_ms,
     )

@@ -303,6 +303,8 @@ class Deployment:
     """The end of a data-loss window whose record keys are missing; 0 if the keys are trusted."""
     first_run_until_ms: int = 0
     """When the first complete run after that window ended; `INSTANT_MS_MAX` until then."""
+    versions_lost_at_ms: int = 0
+    """As `keys_lost_at_ms`, for a window that has kept the keys but lost the source versions."""
 
     @property
     def is_deleted(self) -> bool:

@@ -29,7 +29,11 @@ def list_verifying(state: ClusterState) -> list[dict[str, Any]]:
         {"environment": environment, "process": process}
         for (environment, process), deployment in sorted(state.deployments.items())
         if deployment.held is None
-        and (deployment.keys_lost_at_ms or _has_period(state, deployment))
+        and (
+            deployment.keys_lost_at_ms
+            or deployment.versions_lost_at_ms
+            or _has_period(state, deployment)
+        )
     ]
 
 

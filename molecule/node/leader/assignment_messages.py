@@ -146,6 +146,8 @@ def run_message(
     if state.generation.number:
         lost_at_ms = run.keys_lost_at_ms
         run.reconciled_keys.extend(lost_keys.reconciled_names(state, whole.environment, lost_at_ms))
+        if deployed := state.deployments.get((whole.environment, whole.process)):
+            run.versions_lost_at_ms = deployed.versions_lost_at_ms
     run.writes_exclusively = writers.is_exclusive(state, execution)
     if age := whole.data_age:
         run.may_overwrite, run.set_aside_from = age.may_overwrite, age.set_aside_from

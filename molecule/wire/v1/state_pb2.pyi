@@ -792,6 +792,7 @@ class DeploymentRow(_message.Message):
     INTERVAL_SINCE_MS_FIELD_NUMBER: _builtins.int
     KEYS_LOST_AT_MS_FIELD_NUMBER: _builtins.int
     FIRST_RUN_UNTIL_MS_FIELD_NUMBER: _builtins.int
+    VERSIONS_LOST_AT_MS_FIELD_NUMBER: _builtins.int
     environment: _builtins.str
     process: _builtins.str
     version: _builtins.str
@@ -815,6 +816,8 @@ class DeploymentRow(_message.Message):
     """End of a data-loss window whose record keys are missing, or 0."""
     first_run_until_ms: _builtins.int
     """End of the first complete run after that window."""
+    versions_lost_at_ms: _builtins.int
+    """End of a window whose source versions are missing, or 0."""
     @_builtins.property
     def pause(self) -> Global___PauseRow:
         """Absent if the process is not paused."""
@@ -856,10 +859,11 @@ class DeploymentRow(_message.Message):
         interval_since_ms: _builtins.int = ...,
         keys_lost_at_ms: _builtins.int = ...,
         first_run_until_ms: _builtins.int = ...,
+        versions_lost_at_ms: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["held", b"held", "pause", b"pause", "verify_period", b"verify_period"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["activated_at_ms", b"activated_at_ms", "actor", b"actor", "breaches", b"breaches", "deleted_at_ms", b"deleted_at_ms", "due_ms", b"due_ms", "environment", b"environment", "first_run_until_ms", b"first_run_until_ms", "former", b"former", "held", b"held", "interval_since_ms", b"interval_since_ms", "keys_lost_at_ms", b"keys_lost_at_ms", "pause", b"pause", "process", b"process", "purged_before_ms", b"purged_before_ms", "repeats", b"repeats", "replaced", b"replaced", "trigger_on", b"trigger_on", "trigger_since_ms", b"trigger_since_ms", "verify_period", b"verify_period", "version", b"version"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["activated_at_ms", b"activated_at_ms", "actor", b"actor", "breaches", b"breaches", "deleted_at_ms", b"deleted_at_ms", "due_ms", b"due_ms", "environment", b"environment", "first_run_until_ms", b"first_run_until_ms", "former", b"former", "held", b"held", "interval_since_ms", b"interval_since_ms", "keys_lost_at_ms", b"keys_lost_at_ms", "pause", b"pause", "process", b"process", "purged_before_ms", b"purged_before_ms", "repeats", b"repeats", "replaced", b"replaced", "trigger_on", b"trigger_on", "trigger_since_ms", b"trigger_since_ms", "verify_period", b"verify_period", "version", b"version", "versions_lost_at_ms", b"versions_lost_at_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -1742,6 +1742,7 @@ class RunExecution(_message.Message):
     KEYS_LOST_AT_MS_FIELD_NUMBER: _builtins.int
     DOUBTS_UNKNOWN_KEYS_FIELD_NUMBER: _builtins.int
     RECONCILED_KEYS_FIELD_NUMBER: _builtins.int
+    VERSIONS_LOST_AT_MS_FIELD_NUMBER: _builtins.int
     TRACE_FIELD_NUMBER: _builtins.int
     MAY_REPEAT_FIELD_NUMBER: _builtins.int
     BATCHES_FIELD_NUMBER: _builtins.int
@@ -1803,6 +1804,8 @@ class RunExecution(_message.Message):
     """Record keys from before this time may be missing; or 0."""
     doubts_unknown_keys: _builtins.bool
     """No missing key is reliable, not even one from `diff`."""
+    versions_lost_at_ms: _builtins.int
+    """As `keys_lost_at_ms`, but only for source versions."""
     trace: _builtins.bytes
     """As in SubmitExecution."""
     may_repeat: _builtins.bool
@@ -1886,6 +1889,7 @@ class RunExecution(_message.Message):
         keys_lost_at_ms: _builtins.int = ...,
         doubts_unknown_keys: _builtins.bool = ...,
         reconciled_keys: _abc.Iterable[_builtins.str] | None = ...,
+        versions_lost_at_ms: _builtins.int = ...,
         trace: _builtins.bytes = ...,
         may_repeat: _builtins.bool = ...,
         batches: _builtins.bool = ...,
@@ -1905,7 +1909,7 @@ class RunExecution(_message.Message):
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["input_ref", b"input_ref", "position_ref", b"position_ref"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "counted_writes", b"counted_writes", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "doubts_unknown_keys", b"doubts_unknown_keys", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_counted_writes", b"has_counted_writes", "has_new_keys", b"has_new_keys", "input", b"input", "input_ms", b"input_ms", "input_ref", b"input_ref", "is_hold_released", b"is_hold_released", "is_replaced", b"is_replaced", "is_volatile", b"is_volatile", "keys_lost_at_ms", b"keys_lost_at_ms", "may_overwrite", b"may_overwrite", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "reconciled_keys", b"reconciled_keys", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "set_aside_from", b"set_aside_from", "signals", b"signals", "skipped", b"skipped", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version", "waits_for_targets", b"waits_for_targets", "workload", b"workload", "writes_exclusively", b"writes_exclusively"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["alone", b"alone", "assume", b"assume", "attempt", b"attempt", "batches", b"batches", "begins_at", b"begins_at", "cancelled", b"cancelled", "careful", b"careful", "cluster_time_ms", b"cluster_time_ms", "counted_writes", b"counted_writes", "credentials_version", b"credentials_version", "deadline_in_ms", b"deadline_in_ms", "doubts_unknown_keys", b"doubts_unknown_keys", "environment", b"environment", "environment_digest", b"environment_digest", "erasure_serial", b"erasure_serial", "execution", b"execution", "has_counted_writes", b"has_counted_writes", "has_new_keys", b"has_new_keys", "input", b"input", "input_ms", b"input_ms", "input_ref", b"input_ref", "is_hold_released", b"is_hold_released", "is_replaced", b"is_replaced", "is_volatile", b"is_volatile", "keys_lost_at_ms", b"keys_lost_at_ms", "may_overwrite", b"may_overwrite", "may_repeat", b"may_repeat", "open_intents", b"open_intents", "origin", b"origin", "position", b"position", "position_ref", b"position_ref", "primary_lost_at_ms", b"primary_lost_at_ms", "process", b"process", "protected", b"protected", "reconciled_keys", b"reconciled_keys", "restored_at_ms", b"restored_at_ms", "rules", b"rules", "sequence", b"sequence", "set_aside_from", b"set_aside_from", "signals", b"signals", "skipped", b"skipped", "submitted_at_ms", b"submitted_at_ms", "token", b"token", "trace", b"trace", "version", b"version", "versions_lost_at_ms", b"versions_lost_at_ms", "waits_for_targets", b"waits_for_targets", "workload", b"workload", "writes_exclusively", b"writes_exclusively"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

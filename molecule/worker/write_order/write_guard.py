@@ -249,7 +249,8 @@ class WriteGuard:
     ) -> dict[int, Failure]:
         """Refuse the documents whose newer version a restore may have taken from the cluster."""
         order = self._order
-        if order.may_overwrite or not (lost_at_ms := order.keys_lost_at_ms):
+        lost_at_ms = max(order.keys_lost_at_ms, order.versions_lost_at_ms)
+        if order.may_overwrite or not lost_at_ms:
             return {}
         is_new_input = (order.input_ms or order.submitted_at_ms) > lost_at_ms
         return {
@@ -474,10 +475,10 @@ def _older(part: Part, at: int) -> Failure:
 def _after_restore(part: Part, at: int) -> Failure:
     record = " ".join(map(str, part.records.keys[at]))
     message = (
-        f"the record {record} was not written: its data may be from before a restore, which may "
-        "have lost a newer source version. Check the record, then use `molecule repair` with "
-        "--overwrite to write it, or with --dismiss. Once no older version can arrive, run "
-        "`molecule cluster release --all --assume verify --trust-keys`"
+        f"the record {record} was not written: its data may be from before a restore or a "
+        "promotion, which may have lost a newer source version. Check the record, then use "
+        "`molecule repair` with --overwrite to write it, or with --dismiss. Once no older version "
+        "can arrive, run `molecule cluster release --all --assume verify --trust-keys`"
     )
     return Failure(ErrorClass.DATA, OUTDATED, message, part.plan.block or part.plan.step.path)
 

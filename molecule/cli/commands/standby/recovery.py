@@ -57,6 +57,11 @@ def _consequences(report: Mapping[str, Any]) -> Iterator[str]:
             "stop the old primary if it still runs, because it accepts requests and holds "
             "unacknowledged messages until it is fenced"
         )
+        yield (
+            "a write with a source version fails unless that version is a time after the "
+            "promotion; once no older version can arrive, end that with: molecule cluster release "
+            "--all --assume verify --trust-keys"
+        )
     else:
         yield (
             "protected mode was not in effect: stop the old primary if it still runs, because it "

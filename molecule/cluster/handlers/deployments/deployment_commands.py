@@ -220,6 +220,7 @@ def activate_version(
         verify_period=current.verify_period if current is not None else None,
         keys_lost_at_ms=lost_keys.lost_at_activation(state, command.environment, current),
         first_run_until_ms=current.first_run_until_ms if current is not None else 0,
+        versions_lost_at_ms=lost_keys.versions_at_activation(state, command.environment, current),
     )
     replace_deployment(state, activated, changes)
     connection_gates.configure(state, command.environment, version.gates, changes)

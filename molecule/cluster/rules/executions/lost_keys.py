@@ -40,7 +40,7 @@ def released(
         deployment = marked(state, deployment, state.generation.restored_at_ms)
     may_repeat = command.assume == "repeat"
     if may_repeat or command.trusts_keys:
-        deployment = replace(deployment, keys_lost_at_ms=0)
+        deployment = replace(deployment, keys_lost_at_ms=0, versions_lost_at_ms=0)
     if may_repeat or (command.HasField("verify_for_ms") and not command.verify_for_ms):
         deployment = replace(deployment, first_run_until_ms=0)
     return deployment
@@ -86,6 +86,24 @@ def lost_at_activation(state: ClusterState, environment: str, current: Deploymen
         (restored_at_ms if _awaits_release(one) else one.keys_lost_at_ms for one in peers),
         default=0,
     )
+
+
+def on_protected_promotion(state: ClusterState, changes: Changes) -> None:
+    """Distrust the source versions, because a write never waits until the standby has its own."""
+    if can_reconcile(state):
+        for deployment in list(state.deployments.values()):
+            _store(state, replace(deployment, versions_lost_at_ms=state.generation.number), changes)
+
+
+def versions_at_activation(
+    state: ClusterState, environment: str, current: Deployment | None
+) -> int:
+    """Return `versions_lost_at_ms` for an activation. Processes share a record's version."""
+    if current is not None and not current.is_deleted:
+        return current.versions_lost_at_ms
+    deployed = state.deployments.values() if state.generation.number else ()
+    peers = (one for one in deployed if one.environment == environment and not one.is_deleted)
+    return max((one.versions_lost_at_ms for one in peers), default=0)
 
 
 def _awaits_release(deployment: Deployment) -> bool:

@@ -144,7 +144,7 @@ class LetGoShape(BaseModel):
     )
     verifies_unknown_keys: bool = Field(
         False,
-        description="Whether steps with a record key and `verify` check each unknown record first.",
+        description="Whether a record whose key the cluster lacks is verified or left in doubt.",
     )
     stops_at: list[str] = Field(
         default_factory=list,

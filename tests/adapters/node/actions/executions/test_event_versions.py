@@ -5,6 +5,8 @@ from dataclasses import replace
 
 import pytest
 
+from molecule.cluster.views import restore_views
+from molecule.wire.v1 import commands_pb2 as c
 from tests.adapters.node.actions.executions.test_source_versions import (
     DELETE,
     UPSERT,
@@ -125,3 +127,28 @@ async def test_after_a_restore_a_late_event_does_not_set_its_remaining_columns(t
         lose_versions(shop)
         await receive(order(3, "Rome"))
         assert (shop.rows("n, s"), len(await shop.open_failures())) == ([(5, "Paris")], 1)
+
+
+async def test_after_a_protected_promotion_versions_are_doubted_until_they_are_trusted(tmp_path):
+    async with listening(tmp_path, plain(UPSERT)) as (shop, receive):
+        await receive(order(1))
+        shop.sql("UPDATE t SET n = 3")
+        node = shop.node.node
+        await node.commit_command(declare_standby=c.DeclareStandby(active="primary", standby="dc2"))
+        await node.commit_command(set_standby_protection=c.SetStandbyProtection(mode="on"))
+        former = [c.FormerReplica(node="n1")]
+        await node.commit_command(promote_standby=c.PromoteStandby(location="dc2", former=former))
+        node.at_ms += 1_000
+        member = c.RegisterNode(node="n1", life="2", slots=4, voter=True, location="dc2")
+        await node.commit_command(register_node=member)
+        assert node.state.generation.promotion.is_protected
+        await Shop.deploy(shop, plain(UPSERT, id="renamed"))
+        await receive(order(2))
+        assert (shop.rows(), len(await shop.open_failures())) == ([(1, 3)], 1)
+        assert {"environment": "dev", "process": "job"} in restore_views.list_verifying(node.state)
+        trust = c.ReleaseProcess(
+            environment="dev", process="job", assume="verify", trusts_keys=True
+        )
+        await node.commit_command(release_process=trust)
+        await receive(order(4))
+        assert shop.rows() == [(1, 4)]
